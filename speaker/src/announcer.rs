@@ -169,8 +169,8 @@ impl Announcer {
         let mut tick = time::interval(TICK);
         tick.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
         loop {
-            let due = self.returns.poll_timeout().into_iter().chain(self.arrivals.poll_timeout());
-            let due = due.map(|at| self.busy_until.max(Instant::from_std(at)));
+            let due = [self.returns.poll_timeout(), self.arrivals.poll_timeout(), self.staying.poll_timeout()];
+            let due = due.into_iter().flatten().map(|at| self.busy_until.max(Instant::from_std(at)));
             let judge_at = self.judge_at.into_iter().chain(due).min();
             let inputs = &mut self.inputs;
             // Events and company come from threads, which may end. The other senders live as long as this task: no error comes from them.
@@ -338,7 +338,7 @@ impl Announcer {
         view.returning = self.returns.parts();
         self.arrivals.handle_services(&view.services, now.into_std());
         view.arriving = self.arrivals.nodes();
-        self.staying.put_in(&mut view);
+        self.staying.put_in(&mut view, company.picture(), now);
         view
     }
 

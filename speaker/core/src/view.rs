@@ -51,6 +51,14 @@ pub struct View {
     pub arriving: BTreeMap<ServiceName, Vec<NodeName>>,
 }
 
+impl View {
+    /// The members by the hardware addresses of their interfaces: whose a frame is.
+    #[must_use]
+    pub fn nodes_by_mac(&self) -> BTreeMap<Mac, &NodeName> {
+        self.members.iter().flat_map(|(node, member)| member.macs().map(move |mac| (mac, node))).collect()
+    }
+}
+
 /// The part of the accepted configuration that speakers act on.
 #[derive(Debug, Clone, Default)]
 pub struct Configuration {
@@ -169,6 +177,13 @@ pub struct Member {
     pub liveness: Liveness,
     /// What it says of itself; `None` while it has said nothing.
     pub record: Option<Arc<MemberRecord>>,
+}
+
+impl Member {
+    /// The hardware addresses that its record names.
+    pub(crate) fn macs(&self) -> impl Iterator<Item = Mac> {
+        self.record.iter().flat_map(|record| &record.interfaces).map(|interface| interface.mac)
+    }
 }
 
 /// What is known of a member's life.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use speaker_core::Mac;
 use speaker_core::announce::{Announcements, Outcome, Verdict, Withheld};
 use speaker_core::layer2::{Output, Take};
-use speaker_core::view::{NodeName, View};
+use speaker_core::view::View;
 use tokio::time::Instant;
 
 /// How long an address may be asked for without news before it is said to be announced: a report may be lost. The nodes of a large cluster
@@ -107,7 +107,7 @@ impl Doubts {
         if self.found.is_empty() && self.yielded.is_empty() {
             return wanted;
         }
-        let nodes = by_hardware_address(view);
+        let nodes = view.nodes_by_mac();
         let left_to = |verdict: &mut Verdict, mac: &Mac| {
             verdict.owner = nodes.get(mac).copied().cloned();
             verdict.outcome = Outcome::Withheld(Withheld::NotOwner);
@@ -129,11 +129,6 @@ impl Doubts {
         }
         wanted
     }
-}
-
-fn by_hardware_address(view: &View) -> BTreeMap<Mac, &NodeName> {
-    let records = view.members.iter().filter_map(|(node, member)| Some((node, member.record.as_ref()?)));
-    records.flat_map(|(node, record)| record.interfaces.iter().map(move |interface| (interface.mac, node))).collect()
 }
 
 fn is_ours(verdict: &Verdict) -> bool {

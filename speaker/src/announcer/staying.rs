@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use speaker_core::keepers::Keepers;
 use speaker_core::layer2::{Output, Take};
+use speaker_core::membership::Picture;
 use speaker_core::view::{InterfaceName, View};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -51,7 +52,7 @@ impl Staying {
     }
 
     /// Puts into the view who answers now.
-    pub(super) fn put_in(&mut self, view: &mut View) {
+    pub(super) fn put_in(&mut self, view: &mut View, picture: Option<&Picture>, now: Instant) {
         // Unread until then: a speaker begins with the configuration that was in force when the last one wrote its view down.
         if !view.configuration.settings.addresses_stay {
             return;
@@ -59,7 +60,13 @@ impl Staying {
         if self.heritage.inherited.has_changed().unwrap_or(false) {
             self.keepers.handle_inherited(&self.heritage.inherited.borrow_and_update());
         }
+        self.keepers.handle_view(view, picture, now.into_std());
         view.answering = self.keepers.nodes(view);
+    }
+
+    /// When a fellow keeps an address no longer although nothing happens.
+    pub(super) fn poll_timeout(&self) -> Option<std::time::Instant> {
+        self.keepers.poll_timeout()
     }
 
     /// Notes what this node answers for from now on. What was inherited stands until membership lets this process answer at all: nothing

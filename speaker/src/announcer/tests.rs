@@ -5,6 +5,7 @@ use runtime::health::Health;
 use speaker_core::Mac;
 use speaker_core::announce::Withheld;
 use speaker_core::layer2::{Take, Wanted};
+use speaker_core::membership::message::Life;
 use speaker_core::membership::{Fellow, Liveness, Picture};
 use tokio::task::JoinHandle;
 
@@ -17,6 +18,7 @@ mod doubts;
 mod ending;
 mod interfaces;
 mod kube_proxy;
+mod staying;
 
 #[tokio::test(start_paused = true)]
 async fn before_the_first_snapshot_nothing_is_planned_and_nothing_is_ready() {
@@ -67,26 +69,6 @@ async fn when_a_fellow_dies_its_addresses_are_taken_over_in_one_trace() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_addresses_stay_a_fellow_that_answers_keeps_its_own() {
-    let mut world = World::start();
-    let mut snapshot = two_nodes();
-    let accepted = Arc::get_mut(snapshot.configuration.as_mut().unwrap()).unwrap();
-    Arc::make_mut(&mut accepted.facts).settings.addresses_stay = true;
-    world.see(snapshot);
-    let interface = InterfaceName::from("eth0");
-    let answer = |plan: &Plan| plan.interfaces[&interface].wanted.answer.clone();
-    let before = world.plan().await;
-    assert!(before.listening);
-    assert!(answer(&before).values().all(|take| *take == Take::IfSilent), "nobody is known to answer");
-    let address = *answer(&before).keys().next().unwrap();
-    let heard = Output::Heard { address, from: Mac([2, 0, 0, 0, 0, 2]) };
-    world.events.send((interface.clone(), Event { output: heard })).await.unwrap();
-    let after = world.plan().await;
-    assert_eq!(answer(&after).len(), answer(&before).len() - 1);
-    assert!(!answer(&after).contains_key(&address));
-}
-
-#[tokio::test(start_paused = true)]
 async fn what_is_found_on_the_host_is_part_of_the_decision() {
     let mut world = World::start();
     world.see(two_nodes());
@@ -110,7 +92,7 @@ async fn what_membership_says_decides_and_not_the_api_server() {
     assert!(answered(&before) < 10);
     let said = world.said.borrow().clone().unwrap();
     assert_eq!((said.facts.interfaces.len(), said.segments.len()), (1, 1), "this is what membership begins with");
-    let fellow = |liveness| Fellow { liveness, facts: Arc::new(said.facts.clone()), holding: None };
+    let fellow = |liveness| Fellow { liveness, life: Life(1), facts: Arc::new(said.facts.clone()), holding: None };
     let own = Arc::new(said.facts.clone());
     let fellows = |liveness| [("b".into(), fellow(liveness))].into();
     let picture = |liveness| Picture { fellows: fellows(liveness), own: Arc::clone(&own), ..Picture::default() };
@@ -148,7 +130,7 @@ async fn after_its_hold_down_a_node_takes_its_addresses_back_one_after_the_other
     let facts = Arc::new(world.said.borrow().as_ref().unwrap().facts.clone());
     let alive = Liveness::Alive { cut: BTreeSet::new() };
     let record = two_nodes().speakers[&NodeName::from("b")].record.clone().unwrap();
-    let fellow = Fellow { liveness: alive, facts: record, holding: None };
+    let fellow = Fellow { liveness: alive, life: Life(1), facts: record, holding: None };
     let returned = |holding| {
         let fellows = [("b".into(), fellow.clone())].into();
         Company::Known(Arc::new(Picture { fellows, own: Arc::clone(&facts), holding, ..Picture::default() }))
@@ -354,6 +336,15 @@ impl World {
 
     fn see(&mut self, snapshot: Snapshot) {
         self.snapshots.send_replace(Some(Arc::new(snapshot)));
+    }
+
+    /// This is what membership says of the node `b`.
+    fn know_fellow(&self, liveness: Liveness, life: Life) {
+        let own = Arc::new(self.said.borrow().as_ref().unwrap().facts.clone());
+        let record = two_nodes().speakers[&NodeName::from("b")].record.clone().unwrap();
+        let fellow = Fellow { liveness, life, facts: record, holding: None };
+        let picture = Picture { fellows: [("b".into(), fellow)].into(), own, ..Picture::default() };
+        self.company.send_replace(Company::Known(Arc::new(picture)));
     }
 
     async fn plan(&mut self) -> Arc<Plan> {

@@ -1,7 +1,7 @@
 use std::net::IpAddr;
 
 use speaker_core::announce::{Verdict, Withheld};
-use speaker_core::membership::message::NodeId;
+use speaker_core::membership::message::{Life, NodeId};
 use speaker_core::membership::{Fellow, Liveness, Picture};
 use speaker_core::view::ServiceName;
 
@@ -65,7 +65,7 @@ fn a_takeover_is_a_histogram_in_seconds() {
 #[test]
 fn the_other_speakers_are_counted_by_what_they_are_held_for() {
     let world = World::new();
-    let fellow = |liveness| Fellow { liveness, facts: Arc::default(), holding: None };
+    let fellow = |liveness| Fellow { liveness, life: Life(1), facts: Arc::default(), holding: None };
     let alive = || fellow(Liveness::Alive { cut: [].into() });
     let fellows = [("b".into(), alive()), ("c".into(), alive()), ("d".into(), fellow(Liveness::Dead))].into();
     world.expect("membership_members{liveness=\"Alive\"} 0");

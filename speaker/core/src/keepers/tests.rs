@@ -45,7 +45,7 @@ fn who_fell_silent_keeps_the_address_as_long_as_the_others_remember_it_and_asks_
     assert_eq!(keepers.take(X), Take::AtOnce);
     keepers.handle_wanted(&nothing, epoch());
     assert_eq!((who(&keepers).as_deref(), keepers.take(X)), (Some("a"), Take::IfSilent));
-    let mut taken = Keepers { known: keepers.known.clone() };
+    let mut taken = keepers.clone();
     taken.handle_wanted(&[(X, Take::IfSilent)].into(), epoch());
     taken.handle_output(&Output::Taken { address: X }, epoch());
     assert_eq!(
@@ -53,10 +53,10 @@ fn who_fell_silent_keeps_the_address_as_long_as_the_others_remember_it_and_asks_
         (1, Take::IfSilent),
         "on another interface it may still be asked for"
     );
-    let mut succeeded = Keepers { known: keepers.known.clone() };
+    let mut succeeded = keepers.clone();
     succeeded.handle_output(&Output::Heard { address: X, from: B }, epoch());
     assert_eq!((who(&succeeded).as_deref(), succeeded.take(X)), (Some("b"), Take::AtOnce));
-    keepers.handle_wanted(&nothing, epoch() + FORGOTTEN);
+    keepers.handle_view(&view(), None, epoch() + FORGOTTEN);
     assert_eq!(who(&keepers), None);
 }
 
@@ -68,7 +68,7 @@ fn of_two_that_announce_one_address_neither_keeps_it_until_one_goes_on() {
     assert!(keepers.handle_output(&Output::Yielded { address: X, to: B }, epoch()));
     keepers.handle_wanted(&wanted, epoch());
     assert_eq!(who(&keepers), None);
-    let mut other = Keepers { known: keepers.known.clone() };
+    let mut other = keepers.clone();
     keepers.handle_output(&Output::TakenBack { address: X }, epoch());
     assert_eq!(who(&keepers).as_deref(), Some("a"));
     assert!(other.handle_output(&Output::Heard { address: X, from: B }, epoch()), "it answered our question");
@@ -77,12 +77,28 @@ fn of_two_that_announce_one_address_neither_keeps_it_until_one_goes_on() {
 
 #[test]
 fn a_fellow_not_heard_for_long_is_forgotten() {
-    let mut keepers = Keepers::default();
-    keepers.handle_output(&Output::Heard { address: X, from: B }, epoch());
-    keepers.handle_wanted(&BTreeMap::new(), epoch() + FORGOTTEN / 2);
+    let heard = epoch();
+    let mut keepers = kept_by_b(heard);
+    assert_eq!(keepers.poll_timeout(), Some(heard + FORGOTTEN));
+    keepers.handle_view(&view(), None, epoch() + FORGOTTEN / 2);
     assert_eq!(who(&keepers).as_deref(), Some("b"));
-    keepers.handle_wanted(&BTreeMap::new(), epoch() + FORGOTTEN);
+    keepers.handle_view(&view(), None, epoch() + FORGOTTEN);
     assert_eq!(who(&keepers), None);
+}
+
+#[test]
+fn a_fellow_that_returns_keeps_nothing_that_it_does_not_announce_again() {
+    for (away, keeper) in [("b", None), ("c", Some("b"))] {
+        let (mut keepers, mut without) = (kept_by_b(epoch()), view());
+        without.members.get_mut(away).unwrap().liveness = Liveness::Dead;
+        keepers.handle_view(&without, None, epoch());
+        let back = epoch() + FORGOTTEN / 2;
+        keepers.handle_view(&without, None, back);
+        assert_eq!(who(&keepers).as_deref(), Some("b"), "what was known to be a dead node's is taken without asking");
+        keepers.handle_view(&view(), None, back);
+        keepers.handle_view(&view(), None, back + GRACE);
+        assert_eq!(who(&keepers).as_deref(), keeper, "{away} was away");
+    }
 }
 
 #[test]
@@ -92,14 +108,25 @@ fn a_speaker_that_follows_another_of_its_node_answers_for_the_same() {
     assert_eq!(who(&keepers).as_deref(), Some("a"));
 }
 
+fn kept_by_b(heard: Instant) -> Keepers {
+    let mut keepers = Keepers::default();
+    keepers.handle_view(&view(), None, heard);
+    keepers.handle_output(&Output::Heard { address: X, from: B }, heard);
+    keepers
+}
+
 /// The node that answers for [`X`].
 fn who(keepers: &Keepers) -> Option<String> {
+    keepers.nodes(&view()).get(&X).map(|node| node.as_str().to_owned())
+}
+
+fn view() -> View {
     let members = [("a", OURS), ("b", B), ("c", C)].map(|(node, mac)| {
         let interface = Interface { name: "eth0".into(), mac, subnets: Vec::new(), carrier: true, default_route: true };
         let record = MemberRecord { interfaces: vec![interface], ..MemberRecord::default() };
         (node.into(), Member { liveness: Liveness::Alive, record: Some(Arc::new(record)) })
     });
-    let view = View {
+    View {
         node: "a".into(),
         configuration: Arc::default(),
         services: Vec::new(),
@@ -108,6 +135,5 @@ fn who(keepers: &Keepers) -> Option<String> {
         answering: BTreeMap::new(),
         returning: BTreeMap::new(),
         arriving: BTreeMap::new(),
-    };
-    keepers.nodes(&view).get(&X).map(|node| node.as_str().to_owned())
+    }
 }

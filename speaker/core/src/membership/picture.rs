@@ -83,6 +83,8 @@ impl Picture {
 pub struct Fellow {
     /// Whether it lives.
     pub liveness: Liveness,
+    /// The life in which it wrote its record: another after each start and each return.
+    pub life: Life,
     /// What it says of itself.
     pub facts: Arc<MemberRecord>,
     /// It has returned and waits before it takes addresses: those on these segments, or all where none is named. `None`: it does not.
@@ -257,7 +259,8 @@ impl Records {
             let is_lost = self.given_up.contains(&member.identity.node());
             let liveness = liveness((member, is_lost), read, (detector, own));
             let holding = (read.record.hold_down != HoldDown::Free).then(|| read.record.held_on.clone());
-            Some((read.record.node.clone(), Fellow { liveness, facts: Arc::clone(&read.facts), holding }))
+            let fellow = Fellow { liveness, life: read.record.life, facts: Arc::clone(&read.facts), holding };
+            Some((read.record.node.clone(), fellow))
         });
         fellows.collect()
     }

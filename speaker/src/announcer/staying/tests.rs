@@ -10,7 +10,7 @@ fn what_was_inherited_waits_for_the_configuration_and_is_told_on_only_where_addr
     inherited_in.send_replace([address].into());
     for (stay, known) in [(false, 0), (true, 1)] {
         let mut view = view(stay);
-        staying.put_in(&mut view);
+        staying.put_in(&mut view, None, Instant::now());
         assert_eq!(view.answering.len(), known, "stay: {stay}");
         staying.note(stay, false, &BTreeMap::new());
     }

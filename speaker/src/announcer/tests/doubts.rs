@@ -65,11 +65,7 @@ async fn by_a_view_from_disk_nothing_is_taken_without_asking() {
 impl World {
     /// Nobody can confirm that the other node is dead.
     fn lose_fellow(&self) {
-        let own = Arc::new(self.said.borrow().as_ref().unwrap().facts.clone());
-        let record = two_nodes().speakers[&NodeName::from("b")].record.clone().unwrap();
-        let fellow = Fellow { liveness: Liveness::Lost, facts: record, holding: None };
-        let picture = Picture { fellows: [("b".into(), fellow)].into(), own, ..Picture::default() };
-        self.company.send_replace(Company::Known(Arc::new(picture)));
+        self.know_fellow(Liveness::Lost, Life(1));
     }
 
     /// The addresses of the next plan.

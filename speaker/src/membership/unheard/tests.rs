@@ -1,12 +1,13 @@
 use std::sync::Arc;
 
 use speaker_core::membership::Fellow;
+use speaker_core::membership::message::Life;
 
 use super::*;
 use crate::testing::endpoint;
 
 fn known(liveness: Liveness) -> Company {
-    let fellow = Fellow { liveness, facts: Arc::default(), holding: None };
+    let fellow = Fellow { liveness, life: Life(1), facts: Arc::default(), holding: None };
     Company::Known(Arc::new(Picture { fellows: [("b".into(), fellow)].into(), ..Picture::default() }))
 }
 

@@ -1,3 +1,5 @@
+use speaker_core::membership::message;
+
 use super::*;
 use crate::testing::{document_with, link};
 
@@ -17,7 +19,7 @@ fn the_segment() -> SegmentId {
 }
 
 fn fellow(liveness: Life) -> Fellow {
-    Fellow { liveness, facts: Arc::new(facts_of(2)), holding: None }
+    Fellow { liveness, life: message::Life(1), facts: Arc::new(facts_of(2)), holding: None }
 }
 
 /// What is held of node `b`, which the API server calls alive, when membership says this.

@@ -1,6 +1,6 @@
 //! A Service that is served on every node, with what a test of the wire asks about it: who answers, who has claimed it since.
 //!
-//! Rule: tests of the wire share one such Service, which stays: none of them changes it, and its pods are not what is tested.
+//! Rule: tests of the wire share one such Service, which stays: each leaves it as it was, and its pods are not what is tested.
 //! What it does not do: judge frames; the checker does.
 
 pub mod fault;

@@ -176,7 +176,7 @@ pub(crate) fn succeeded(
 }
 
 /// Waits until a metric of a node's speaker is above this.
-fn wait_metric(platform: &Platform<'_>, node: &str, series: &str, above: f64) -> Result<()> {
+pub(crate) fn wait_metric(platform: &Platform<'_>, node: &str, series: &str, above: f64) -> Result<()> {
     until(&format!("{node} to count {series}"), GENEROUS, || {
         let value = platform.speaker_metric(node, series)?;
         ensure!(value > Some(above), "it is {value:?}");

@@ -7,21 +7,25 @@ use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::node::Node;
-use e2e::platform::served::Served;
 use e2e::platform::served::frames::Silences;
+use e2e::platform::served::{self, Served};
 use e2e::platform::{GENEROUS, NAMESPACE, Platform, TOLERATED, condition, spec};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::membership::succeeded;
+use crate::membership::{SOON, succeeded, wait_metric};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("a_speaker_whose_pod_is_deleted_fails_no_new_connection", a_deleted_pod_fails_nothing),
     ("a_speaker_that_gets_sigterm_hands_over_and_takes_back_and_fails_no_new_connection", sigterm_fails_nothing),
     ("a_node_leaves_by_the_taint_and_the_cordon_that_the_stack_names", a_sign_on_the_node_moves_its_addresses),
     ("where_addresses_stay_a_node_that_returns_gets_none_back", addresses_stay),
+    (
+        "where_addresses_stay_one_is_answered_again_whose_speaker_was_replaced_while_it_had_no_endpoints",
+        a_keeper_forgets,
+    ),
     ("a_speaker_without_net_raw_exits_saying_so", without_net_raw),
     ("a_metrics_port_that_is_taken_is_named_with_its_field_and_announcements_go_on", a_taken_metrics_port),
     ("an_operator_whose_port_is_taken_names_the_flag", a_taken_operator_port),
@@ -120,6 +124,30 @@ fn addresses_stay(lab: &Lab) -> Result<()> {
     platform.restore()?;
     served.wait_owner_is(&elected, GENEROUS)?;
     served.kept_its_address()
+}
+
+/// `preempt: false`: nobody takes over what has no endpoints, so the others last heard of it from a speaker that is no more.
+fn a_keeper_forgets(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let served = Served::of_both_families(&platform)?;
+    let elected = served.wait_owner()?;
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
+    platform.delete_speakers(&[platform.speaker_pod(&elected)?])?;
+    let keeper = served.wait_other_owner(&elected)?;
+    let select = |label: Value| {
+        let patch = json!({"spec": {"selector": {"of-no-pod": label}}}).to_string();
+        lab.kubectl(&["patch", "service", "-n", served::NAMESPACE, "web", "--patch", &patch])
+    };
+    select(json!("true"))?;
+    let replaced = wait_metric(&platform, &elected, "lbstack_speaker_withheld{reason=\"NoEndpoints\"}", 1.0)
+        .and_then(|()| platform.delete_speakers(&[platform.speaker_pod(&keeper)?]))
+        .and_then(|()| platform.end_hold_downs());
+    // Also after a failure: other tests need the Service.
+    select(Value::Null)?;
+    let answered = replaced.and_then(|()| served.wait_owner_is(&elected, SOON * 4));
+    platform.restore()?;
+    answered?;
+    served.answers()
 }
 
 /// Sends a signal to the speaker on a node; the name of its pod.

@@ -24,7 +24,8 @@ fn doubts(b: Option<Liveness>, counted: bool) -> bool {
 }
 
 fn doubts_when(unconfirmed_on: BTreeSet<SegmentId>, b: Option<Liveness>, counted: bool) -> bool {
-    let fellow = b.map(|liveness| ("b".into(), Fellow { liveness, facts: on("192.0.2.2/24"), holding: None }));
+    let fellow =
+        b.map(|liveness| ("b".into(), Fellow { liveness, life: Life(1), facts: on("192.0.2.2/24"), holding: None }));
     let own = on("192.0.2.1/24");
     let picture = Picture { fellows: fellow.into_iter().collect(), own, unconfirmed_on, ..Picture::default() };
     let liveness = if counted { crate::view::Liveness::Alive } else { crate::view::Liveness::Dead };
@@ -54,7 +55,7 @@ fn whose_cable_is_back_is_not_sure_until_it_is_called_alive() {
 #[test]
 fn who_has_lost_its_address_on_the_segment_of_the_others_does_not_take_them_for_dead() {
     let doubts = |own: &str| {
-        let fellow = Fellow { liveness: Liveness::Dead, facts: on("192.0.2.2/24"), holding: None };
+        let fellow = Fellow { liveness: Liveness::Dead, life: Life(1), facts: on("192.0.2.2/24"), holding: None };
         let fellows = [("b".into(), fellow)].into();
         let picture = Picture { fellows, own: on(own), unconfirmed_on: segment_of(own), ..Picture::default() };
         picture.leaves_doubt(&"a".into(), &BTreeMap::new())
@@ -73,7 +74,8 @@ fn who_hears_of_a_death_only_when_the_dead_returns_is_not_sure() {
 #[test]
 fn who_misses_all_others_on_one_of_two_networks_is_alone_there() {
     let picture = |cut: BTreeSet<SegmentId>, unconfirmed_on| {
-        let fellow = Fellow { liveness: Liveness::Alive { cut }, facts: on("192.0.2.2/24"), holding: None };
+        let fellow =
+            Fellow { liveness: Liveness::Alive { cut }, life: Life(1), facts: on("192.0.2.2/24"), holding: None };
         Picture { fellows: [("b".into(), fellow)].into(), unconfirmed_on, ..Picture::default() }
     };
     let second = || segment_of("198.51.100.0/24");
