@@ -14,7 +14,7 @@ VERSION = $(shell sed -n 's/^version = "\(.*\)"$$/\1/p' Cargo.toml)
 # Where the lab's programs are; builds what is missing, unless LBSTACK_LAB_BIN names a directory that has them.
 LAB_PROGRAMS = $${LBSTACK_LAB_BIN:-$$(tests/e2e/tools/build)}
 AREA ?=
-# How long `make sim` lets 500 nodes bear a lossy network; its own choice unless given.
+# How long `make sim` and `make bench AREA=layer2` let 500 nodes bear a lossy network; their own choice unless given.
 MINUTES ?=
 # How often `make soak` does what the tests do once.
 ROUNDS ?= 20
@@ -111,7 +111,7 @@ bench-lab: setup tools image
 # keepalived is for this alone, beside which it measures.
 bench-layer2: setup tools image
 	@tests/e2e/tools/setup keepalived:keepalived
-	@$(CARGO) bench $(LOCKED) --quiet -p speaker-core --bench layer2
+	@$(CARGO) bench $(LOCKED) --quiet -p speaker-core --bench layer2 -- $(MINUTES)
 	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
 	@target/release/bench layer2
 	@target/release/bench many

@@ -41,9 +41,9 @@ pub(crate) const PARTS: &[Part] = &[
 
 /// Bars: figure, what it must be, MetalLB's.
 pub(crate) const BARS: &[(&str, Bar, &str)] = &[
-    ("failover_5000_addresses_ms", AtMost(1_000.0), ""),
+    ("failover_5000_addresses_ms", AtMost(500.0), ""),
     ("failover_5000_sample_answered_ms", AtMost(1_000.0), ""),
-    ("speaker_rss_10k_after_relists_mib", AtMost(20.0), "171 at 5,000"),
+    ("speaker_rss_10k_mib", AtMost(20.0), "171 at 5,000"),
     ("speaker_rss_10k_peak_mib", AtMost(40.0), ""),
     ("speaker_idle_10k_cpu_percent", AtMost(1.0), ""),
 ];

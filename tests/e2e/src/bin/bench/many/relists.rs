@@ -36,7 +36,7 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _: Effort, report: &mut Repo
         lab.say(format_args!("{time} of {RELISTS}: the speakers have listed everything anew"));
     }
     idle::speakers(platform, "speaker_idle_10k_cpu_percent", report)?;
-    for (figure, metric) in [("speaker_rss_10k_after_relists_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
+    for (figure, metric) in [("speaker_rss_10k_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
         for octets in all(platform, metric)? {
             report.sample(figure, octets / f64::from(1 << 20));
         }
