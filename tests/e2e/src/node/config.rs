@@ -65,10 +65,18 @@ state = "/run/containerd"
     )
 }
 
-/// The plugin `ptp`, after it was said in the pod's namespace that no address needs a second of duplicate address detection.
+/// The plugin `ptp`, after it was said in the pod's namespace that no address needs a second of duplicate address detection, and that
+/// no connection lingers in TIME_WAIT.
+///
+/// A probe uses its ports again within a minute. Conntrack then forgets the earlier connection, and masquerading may give that one's port to
+/// another while the pod still remembers it. The pod answers such a SYN with an old ACK, and when that happens twice in a row the client waits
+/// a second: an outage that no load balancer has caused. FIN_WAIT2 takes the same buckets unless it may last over a minute.
 const PTP: &str = r#"#!/bin/sh
 if [ "$CNI_COMMAND" = ADD ]; then
-  nsenter --net="$CNI_NETNS" sh -c 'echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad' < /dev/null
+  nsenter --net="$CNI_NETNS" sh -ec 'cd /proc/sys/net
+    echo 0 > ipv6/conf/default/accept_dad
+    echo 0 > ipv4/tcp_max_tw_buckets
+    echo 120 > ipv4/tcp_fin_timeout' < /dev/null
 fi
 exec /usr/lib/cni/ptp
 "#;

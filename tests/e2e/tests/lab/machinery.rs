@@ -9,6 +9,7 @@ use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::node::NodeOptions;
+use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::wait::{GENEROUS, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -52,8 +53,24 @@ fn a_service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
         workload.wait_for_answers_from(address, &["a", "b", "c"])?;
     }
     enclosure::every_process_is_in_a_cgroup_of(lab, "podinfo")?;
+    no_connection_lingers_in_a_pod(lab, &workload)?;
     a_pod_can_be_stopped_in_its_tracks(lab, &workload)?;
     workload.remove()
+}
+
+/// One in TIME_WAIT may be in the way of a later one, and fail a test that allows no outage.
+fn no_connection_lingers_in_a_pod(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
+    let probe = lab.client().probe(&format!("http://{}/", ADDRESSES[0]), HUNDRED_A_SECOND)?;
+    until("pages enough for each pod to have served one", GENEROUS, || {
+        ensure!(probe.answered() >= 50, "{} so far", probe.answered());
+        Ok(())
+    })?;
+    probe.stop()?;
+    for process in lab.pod_processes("default", &workload.pod_on("b")?, "podinfo")? {
+        let sockets = std::fs::read_to_string(format!("/proc/{}/net/sockstat", process.pid))?;
+        ensure!(sockets.contains(" tw 0 "), "the pod has sockets in TIME_WAIT:\n{sockets}");
+    }
+    Ok(())
 }
 
 fn a_pod_can_be_stopped_in_its_tracks(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
