@@ -31,7 +31,8 @@ pub fn main(areas: &[Area], options: &LabOptions) -> ! {
     let mut arguments = Arguments::from_args();
     // They share a cluster, and nodes are switched off under them.
     arguments.test_threads = Some(1);
-    let trials = trials(areas);
+    let repeat = std::env::var("LBSTACK_REPEAT").ok().and_then(|times| times.parse().ok());
+    let trials = trials(areas, repeat.unwrap_or(1));
     if arguments.list || !trials.iter().any(|trial| selected(&arguments, trial)) {
         libtest_mimic::run(&arguments, trials).exit();
     }
@@ -49,10 +50,12 @@ pub fn main(areas: &[Area], options: &LabOptions) -> ! {
 /// The lab lives as long as the process; the enclosure ends whatever is left in it.
 static LAB: OnceLock<Lab> = OnceLock::new();
 
-fn trials(areas: &[Area]) -> Vec<Trial> {
+/// Each repetition has its number behind its name, and so a dump of its own.
+fn trials(areas: &[Area], times: u32) -> Vec<Trial> {
     let named =
         areas.iter().flat_map(|(area, tests)| tests.iter().map(move |(name, test)| (format!("{area}::{name}"), *test)));
-    named.map(|(name, test)| Trial::test(name.clone(), move || run(&name, test))).collect()
+    let again = (2..=times).flat_map(|time| named.clone().map(move |(name, test)| (format!("{name}_{time}"), test)));
+    named.clone().chain(again).map(|(name, test)| Trial::test(name.clone(), move || run(&name, test))).collect()
 }
 
 /// libtest-mimic's own rule, which it does not tell before it runs.
@@ -75,6 +78,8 @@ fn run(name: &str, test: Test) -> Result<(), Failed> {
 
 /// Keeps what there is to see, then puts the lab back in order for the tests that follow.
 fn failure(lab: &Lab, name: &str, mark: Mark, error: &Error) -> Failed {
+    // At once: the summary comes when all tests are through.
+    lab.say(format_args!("{error:#}"));
     let directory = dump_directory(name);
     let dumped = lab.dump(&directory, mark);
     let dumped = dumped.map_or_else(|error| format!("{error:#}"), |()| directory.display().to_string());
