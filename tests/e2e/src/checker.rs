@@ -5,7 +5,7 @@
 //!    The addresses of the lab's own hosts are not judged.
 //! 2. No address has two answering MACs for longer than [`OVERLAP_ALLOWED`]. Claims of one MAC for one address form an
 //!    *answering*: it ends with the last claim before [`ANSWERING_GAP`] of silence, or before the MAC takes the address
-//!    anew (a gratuitous frame within [`ANNOUNCED_WITHIN`], after another MAC has claimed the address and this one was
+//!    anew (a gratuitous frame within [`ANNOUNCED_WITHIN`] or during a partition, after another MAC has claimed the address and this one was
 //!    silent for [`OVERLAP_ALLOWED`], or to [`QUESTIONS_LEFT`] questions that others answered). Two answerings overlap from the later beginning to the earlier end.
 //! 3. No Service loses an address while it exists.
 //! 4. No frame was lost by the recorder.
@@ -207,14 +207,14 @@ fn nobody_holds(claims: &[(Timestamp, Claim)], history: &History, deaf: &[Span])
 fn two_answer(claims: &[(Timestamp, Claim)], partitions: &[Span]) -> Vec<Violation> {
     let mut by_address: BTreeMap<IpAddr, Vec<(Timestamp, Claim)>> = BTreeMap::new();
     let excepted = |at: Timestamp| partitions.iter().any(|span| span.from <= at && at <= later(span.to, HEALING));
-    for (at, claim) in claims.iter().filter(|(at, _)| !excepted(*at)) {
+    for (at, claim) in claims {
         by_address.entry(claim.address).or_default().push((*at, *claim));
     }
     let too_long = |span: Span| span.to.duration_since(span.from) > OVERLAP_ALLOWED;
     let violation = |address, (macs, span)| Violation::TwoAnswer { address, macs, span };
     by_address
         .into_iter()
-        .flat_map(|(address, claims)| overlaps(&claims).into_iter().map(move |overlap| (address, overlap)))
+        .flat_map(|(address, claims)| overlaps(&claims, excepted).into_iter().map(move |overlap| (address, overlap)))
         .filter(|(_, (_, span))| too_long(*span))
         .map(|(address, overlap)| violation(address, overlap))
         .collect()

@@ -2,16 +2,17 @@
 //!
 //! The rule is the second of `checker`. Invariant: the claims of one MAC are never in two answerings at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use super::{ANNOUNCED_WITHIN, ANSWERING_GAP, OVERLAP_ALLOWED, QUESTIONS_LEFT, Span};
 use crate::recorder::frame::{Claim, Mac};
 
-/// Where the answerings of two MACs for the one address of these claims (in the order of time) overlap.
-pub(super) fn overlaps(claims: &[(Timestamp, Claim)]) -> Vec<([Mac; 2], Span)> {
-    let answerings = answerings(claims);
+/// Where the answerings of two MACs for the one address of these claims (in the order of time) overlap. Of claims at an excepted time
+/// it only counts who announced itself.
+pub(super) fn overlaps(claims: &[(Timestamp, Claim)], excepted: impl Fn(Timestamp) -> bool) -> Vec<([Mac; 2], Span)> {
+    let answerings = answerings(claims, excepted);
     let mut found = Vec::new();
     for (index, (mac, span)) in answerings.iter().enumerate() {
         for (other, other_span) in answerings.iter().skip(index + 1).filter(|(other, _)| other != mac) {
@@ -31,19 +32,25 @@ fn announced(claims: &[(Timestamp, Claim)]) -> bool {
     at_once.filter(|(_, other)| other.mac == claim.mac).any(|(_, other)| other.gratuitous)
 }
 
-fn answerings(claims: &[(Timestamp, Claim)]) -> Vec<(Mac, Span)> {
+fn answerings(claims: &[(Timestamp, Claim)], excepted: impl Fn(Timestamp) -> bool) -> Vec<(Mac, Span)> {
     let mut open: BTreeMap<Mac, Span> = BTreeMap::new();
     // Questions that others have answered since a MAC was last heard.
     let mut left: BTreeMap<Mac, usize> = BTreeMap::new();
     let mut closed = Vec::new();
     let mut last_mac = None;
+    let mut announced_meanwhile = BTreeSet::new();
     for (index, (at, claim)) in claims.iter().enumerate() {
+        if excepted(*at) {
+            announced_meanwhile.extend(claim.gratuitous.then_some(claim.mac));
+            continue;
+        }
+        let has_announced = announced_meanwhile.remove(&claim.mac);
         let changed_hands = last_mac.is_some_and(|last| last != claim.mac);
         let current = open.get(&claim.mac).copied();
         let goes_on = current.filter(|span| {
             let silence = at.duration_since(span.to);
             let let_go = silence >= OVERLAP_ALLOWED || left.get(&claim.mac).is_some_and(|left| *left >= QUESTIONS_LEFT);
-            let taken_anew = changed_hands && let_go && announced(&claims[index..]);
+            let taken_anew = changed_hands && let_go && (has_announced || announced(&claims[index..]));
             silence <= ANSWERING_GAP && !taken_anew
         });
         match goes_on {

@@ -138,6 +138,15 @@ fn a_declared_partition_excepts_two_macs_until_it_has_healed_and_nothing_outside
 }
 
 #[test]
+fn who_takes_an_address_back_during_a_partition_has_not_answered_all_along() {
+    let declared = Declared { partitions: vec![span(1_700, 2_700)], ..Declared::default() };
+    for (manner, violations) in [(Gratuitous, 0), (Answer, 1)] {
+        let said = [(0, A, Answer), (100, B, Gratuitous), (1_600, B, Answer), (2_000, A, manner), (4_000, A, Answer)];
+        assert_eq!(judge(&said, &held_all_along(), &declared).len(), violations);
+    }
+}
+
+#[test]
 fn claims_of_an_address_that_nobody_holds() {
     let mut history = History::default();
     history.observe(at(10_000), "default/web", "u1", [VIP.into()].into());
