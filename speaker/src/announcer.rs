@@ -262,6 +262,7 @@ impl Announcer {
         // What a view from disk says of endpoints may have been over before this node was rebooted.
         let in_doubt = snapshot.restored
             || company.picture().is_some_and(|picture| picture.leaves_doubt(&self.node, &view.members));
+        self.doubts.handle_links(&answering, started);
         self.doubts.handle_announcements(in_doubt, &said.announcements, &announcements, started);
         // What comes from elsewhere, as a death does, is judged as it comes.
         let news = if is_new { snapshot.seen } else { started };

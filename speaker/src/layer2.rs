@@ -63,6 +63,8 @@ pub(crate) struct InterfacePlan {
     pub(crate) mac: Mac,
     /// Whether it has carrier: when that returns everything is announced again.
     pub(crate) carrier: bool,
+    /// How often this node was condemned on its segment. When that grows, others have taken over all that it answered for.
+    pub(crate) verdicts: u64,
     /// What to answer for.
     pub(crate) wanted: Wanted,
 }

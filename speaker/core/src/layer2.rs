@@ -6,7 +6,8 @@
 //! Invariants:
 //! - A question is answered as soon as it is read, whatever else is pending.
 //! - **Make before break.** An address that becomes another node's is answered on until that node is heard, or for
-//!   [`HAND_OVER_LIMIT`]; an address that nobody may announce any more falls silent at once.
+//!   [`HAND_OVER_LIMIT`]; an address that nobody may announce any more falls silent at once. What was taken while no fellow
+//!   was heard is asked for then: its owner may have answered all along, on the other side of a partition.
 //! - **One answers.** Who hears a fellow announce an address that it answers falls silent at once, and takes it back
 //!   only when its own election still says so and nobody answers (`inquiry`).
 //! - **Asked first.** An address that is to be taken only if it is silent ([`Take::IfSilent`]) is not answered before three
@@ -253,8 +254,10 @@ impl Responder {
                     Origin::New { .. } => new.push((address, Take::AtOnce)),
                 },
                 // Still answered: to ask now would be to fall silent first.
-                (Phase::HandingOver, Some(_)) => new.push((address, Take::AtOnce)),
-                (Phase::Answering(_) | Phase::Asking(_) | Phase::HandingOver, None) => gone.push(address),
+                (Phase::HandingOver | Phase::GivingBack, Some(_)) => new.push((address, Take::AtOnce)),
+                (Phase::Answering(_) | Phase::Asking(_) | Phase::HandingOver | Phase::GivingBack, None) => {
+                    gone.push(address)
+                }
             }
         }
         new.extend(answer);
@@ -264,12 +267,17 @@ impl Responder {
     fn let_go(&mut self, address: IpAddr, hand_over: bool, now: Instant) {
         let Some(held) = self.addresses.get_mut(address) else { return };
         match held.phase {
+            Phase::Answering(_) if hand_over && held.taken_alone => {
+                self.addresses.enter(address, Phase::GivingBack, now)
+            }
             Phase::Answering(_) if hand_over => {
                 self.addresses.enter(address, Phase::HandingOver, now + HAND_OVER_LIMIT);
             }
             // It runs already, with its own limit.
-            Phase::HandingOver if hand_over => {}
-            Phase::Answering(_) | Phase::HandingOver | Phase::Asking(_) => self.addresses.remove(address),
+            Phase::HandingOver | Phase::GivingBack if hand_over => {}
+            Phase::Answering(_) | Phase::HandingOver | Phase::GivingBack | Phase::Asking(_) => {
+                self.addresses.remove(address)
+            }
         }
     }
 
@@ -290,6 +298,10 @@ impl Responder {
                 self.addresses.postpone_with_others(address, now, wait);
                 self.announce(address);
             }
+            Phase::GivingBack => {
+                self.addresses.enter(address, Phase::HandingOver, now + HAND_OVER_LIMIT);
+                self.ask(address);
+            }
             Phase::HandingOver => {
                 self.addresses.remove(address);
                 self.outputs.push(Output::HandedOver { address, to: None });
@@ -304,6 +316,7 @@ impl Responder {
                         Origin::Yielded => Output::TakenBack { address },
                         Origin::New { .. } => Output::Taken { address },
                     };
+                    held.taken_alone = self.members.askers > 0;
                     self.addresses.enter(address, Phase::Answering(Schedule::default()), now);
                     self.outputs.push(taken);
                     self.take_step(address, now);

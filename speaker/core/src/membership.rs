@@ -225,6 +225,7 @@ impl Membership {
             gone: self.records.gone(&self.gossip, &self.detector),
             silent_on: presence.iter().filter(|(_, presence)| is_silent(presence)).map(|(id, _)| *id).collect(),
             mute: !presence.is_empty() && presence.values().all(is_silent),
+            verdicts: self.own.verdicts.clone(),
             holding: self.own.holding(),
             unconfirmed_on: self.own.unconfirmed_on(),
             unheard_death: self.records.has_unheard_death(),

@@ -1,5 +1,5 @@
 //! Addresses that are asked for because somebody may answer for them of whom this node does not know: it does not hear all
-//! (`Picture::leaves_doubt`), or goes by a view from disk.
+//! (`Picture::leaves_doubt`), goes by a view from disk, or has just got its carrier back.
 //!
 //! Rule: meanwhile whatever is to be taken is taken only if nobody answers for it. What was said of it before stands until the segment has
 //! answered; then that is said: a fellow has it, or nobody had it and this node does. So nodes that hear nobody do not all say that
@@ -7,19 +7,26 @@
 //! may see the cluster differently for long.
 //! Not here: addresses that are asked for although the others are heard, and what strangers have to do with them (`speaker_core::contests`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use speaker_core::Mac;
 use speaker_core::announce::{Announcements, Outcome, Verdict, Withheld};
 use speaker_core::layer2::{Output, Take};
+use speaker_core::membership::message::SegmentId;
 use speaker_core::view::View;
 use tokio::time::Instant;
+
+use crate::net::links::Link;
+use crate::observe;
 
 /// How long an address may be asked for without news before it is said to be announced: a report may be lost. The nodes of a large cluster
 /// need a dozen seconds to ask for everything.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a node whose carrier is back may have been succeeded without knowing it. Its kernel forgot all neighbours with the carrier, and
+/// looks for each once a second (`retrans_time_ms`): until then it hears fellows and cannot ask them anything.
+const RECONNECTING: Duration = Duration::from_secs(2);
 
 /// What is known of the addresses that are this node's by its own election.
 #[derive(Debug, Default)]
@@ -28,6 +35,10 @@ pub(super) struct Doubts {
     found: BTreeMap<IpAddr, Found>,
     /// Those that this node would answer for had it not heard a fellow announce them.
     yielded: BTreeMap<IpAddr, Mac>,
+    /// The segments on which an interface has carrier; `None` before the first look.
+    connected: Option<BTreeSet<SegmentId>>,
+    /// One has come back, and there is doubt until then.
+    reconnecting: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +52,16 @@ enum Found {
 }
 
 impl Doubts {
+    /// The interfaces that may answer, whole.
+    pub(super) fn handle_links(&mut self, links: &[&Link], now: Instant) {
+        let connected: BTreeSet<_> =
+            links.iter().copied().filter(|link| link.carrier).filter_map(observe::segment).collect();
+        let is_back = self.connected.as_ref().is_some_and(|before| !connected.is_subset(before));
+        self.reconnecting =
+            if is_back { Some(now + RECONNECTING) } else { self.reconnecting.filter(|until| now < *until) };
+        self.connected = Some(connected);
+    }
+
     /// What is announced from now on, whole; `before` is what was said last ([`Doubts::say`]).
     pub(super) fn handle_announcements(
         &mut self,
@@ -51,7 +72,7 @@ impl Doubts {
     ) {
         self.yielded.retain(|address, _| wanted.addresses.get(address).is_some_and(is_ours));
         let known = std::mem::take(&mut self.found);
-        if !in_doubt {
+        if !in_doubt && self.reconnecting.is_none() {
             return;
         }
         let find = |address: &IpAddr| match known.get(address) {
@@ -89,7 +110,7 @@ impl Doubts {
             Found::Nothing(since) => Some(*since + PATIENCE),
             Found::Fellow(_) | Found::Silence => None,
         });
-        asked.min()
+        asked.chain(self.reconnecting).min()
     }
 
     /// How an address of this node is taken.

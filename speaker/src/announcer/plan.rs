@@ -1,6 +1,6 @@
 //! Announcements into what each interface is to do.
 //!
-//! Rules: where this node must answer for nothing, as membership says, everything falls silent at once and is handed over to nobody.
+//! Rules: where this node must answer for nothing, as membership says, or has no carrier, everything falls silent at once and is handed over to nobody.
 //! Not here: who announces (`speaker_core::announce`), which addresses are asked for first (`speaker_core::contests`, `doubts`).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,14 +39,15 @@ pub(super) fn interfaces(
         .map(|link| {
             let name = InterfaceName::from(link.name.as_str());
             let wanted = match wanted.remove(&name) {
-                _ if silent(link) => Wanted::default(),
+                _ if silent(link) || !link.carrier => Wanted::default(),
                 Some(mut wanted) => {
                     wanted.answer.iter_mut().for_each(|(address, how)| *how = take(*address));
                     wanted
                 }
                 None => Wanted { answer: BTreeMap::new(), hand_over: Arc::clone(&handed_over) },
             };
-            (name, InterfacePlan { index: link.index, mac: link.mac, carrier: link.carrier, wanted })
+            let verdicts = observe::segment(link).map_or(0, |segment| company.verdicts_on(segment));
+            (name, InterfacePlan { index: link.index, mac: link.mac, carrier: link.carrier, verdicts, wanted })
         })
         .collect()
 }

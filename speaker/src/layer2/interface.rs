@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use speaker_core::Mac;
-use speaker_core::layer2::{FrameKind, Members, Output, Responder, Take};
+use speaker_core::layer2::{FrameKind, Members, Output, Responder, Take, Wanted};
 use speaker_core::membership::detector::SLEEP;
 use speaker_core::view::InterfaceName;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -203,10 +203,7 @@ impl Interface {
             self.responder.handle_members(&plan.members, now());
         }
         self.members = Arc::clone(&plan.members);
-        if self.mac != own.mac || (own.carrier && !self.carrier) {
-            self.responder.handle_link(own.mac, now());
-        }
-        (self.mac, self.carrier) = (own.mac, own.carrier);
+        self.catch_up(own);
         if plan.farewell && !self.farewell {
             self.farewell = true;
             self.responder.handle_farewell(now());
@@ -225,6 +222,18 @@ impl Interface {
         let silent = plan.takeover.iter().filter(|takeover| takeover.span().is_some());
         self.awaited.extend(silent.map(|takeover| (takeover.example(), Arc::clone(takeover))));
         Ok(())
+    }
+
+    /// What has befallen the interface since the last plan that was read.
+    fn catch_up(&mut self, own: &InterfacePlan) {
+        if self.plan.as_ref().is_some_and(|before| before.verdicts < own.verdicts) {
+            // Nothing is handed over: the heirs have announced themselves long ago.
+            self.responder.handle_wanted(&Wanted::default(), now());
+        }
+        if self.mac != own.mac || (own.carrier && !self.carrier) {
+            self.responder.handle_link(own.mac, now());
+        }
+        (self.mac, self.carrier) = (own.mac, own.carrier);
     }
 
     /// Counters of addresses that are no longer answered here would stay for ever. One that is handed over may still be answered, and so counted

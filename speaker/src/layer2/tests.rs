@@ -167,7 +167,7 @@ async fn client(handle: &Handle, index: u32) -> PacketSocket {
 
 fn own(index: u32, addresses: &[&str]) -> InterfacePlan {
     let answer = addresses.iter().map(|address| (address.parse::<IpAddr>().unwrap(), Take::AtOnce)).collect();
-    InterfacePlan { index, mac: US, carrier: true, wanted: Wanted { answer, hand_over: Arc::default() } }
+    InterfacePlan { index, mac: US, carrier: true, verdicts: 0, wanted: Wanted { answer, hand_over: Arc::default() } }
 }
 
 /// Waits until duplicate address detection is done; whether it failed.

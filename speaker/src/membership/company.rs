@@ -35,6 +35,11 @@ impl Company {
         }
     }
 
+    /// How often this node was condemned on a segment.
+    pub(crate) fn verdicts_on(&self, segment: SegmentId) -> u64 {
+        self.picture().and_then(|picture| picture.verdicts.get(&segment)).copied().unwrap_or_default()
+    }
+
     /// Where this node must answer for nothing, if these are the segments of membership.
     pub(crate) fn silent_on(&self, segments: &BTreeSet<SegmentId>) -> BTreeSet<SegmentId> {
         match self {

@@ -24,6 +24,8 @@ pub(super) struct Held {
     pub(super) contested: bool,
     /// A stranger's claim waits to be judged.
     pub(super) claimed: bool,
+    /// It was found silent while no fellow was heard: the way to its owner may only have been broken.
+    pub(super) taken_alone: bool,
     turn: Turn,
 }
 
@@ -42,6 +44,8 @@ pub(super) enum Phase {
     Answering(Schedule),
     /// It is another node's now: answered for until that node is heard, or until due.
     HandingOver,
+    /// The same before it has asked, when due, whether that node answers already: one that never lost it does not announce it.
+    GivingBack,
     /// It is not answered for: a fellow announced it, or it is to be taken only if it is silent. The next question is
     /// asked when due.
     Asking(Inquiry),
@@ -81,7 +85,9 @@ impl Addresses {
             }
             None => {
                 self.groups.hold(address);
-                self.held.insert(address, Held { phase, defended_at: None, contested: false, claimed: false, turn });
+                let held =
+                    Held { phase, defended_at: None, contested: false, claimed: false, taken_alone: false, turn };
+                self.held.insert(address, held);
             }
         }
         self.turns.insert((turn, address));

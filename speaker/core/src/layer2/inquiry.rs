@@ -13,7 +13,7 @@
 //! after its patience, when the lower is through.
 //! Who has once heard that somebody answers asks five times within the same time from then on: it asks again and again, for as long as its
 //! fellows are lost to it and the address is not, and of a hundred frames one may get lost.
-//! Bounds: the patience doubles with each sign of life up to [`LONGEST_PATIENCE`], with the questions below the second
+//! Bounds: the patience doubles with each answer up to [`LONGEST_PATIENCE`], with the questions below the second
 //! for which a fellow that lets go still answers clients ([`super::HAND_OVER_LIMIT`]): no gap when it is our turn.
 
 use std::time::Duration;
@@ -93,10 +93,13 @@ impl Inquiry {
         self.patience
     }
 
-    /// Somebody answers: the questions begin anew, after a longer wait.
+    /// Somebody answers: the questions begin anew, after a longer wait if any was asked. What comes unasked may be one announcement in its
+    /// two forms, of a fellow that is condemned a moment later.
     pub(super) fn sign_of_life(&mut self) {
+        if self.asked > 0 {
+            self.patience = LONGEST_PATIENCE.min(self.patience * 2);
+        }
         (self.asked, self.questions) = (0, QUESTIONS_AGAIN);
-        self.patience = LONGEST_PATIENCE.min(self.patience * 2);
     }
 
     /// The questions begin anew, after the same wait: another asks whose turn it is, or ours cannot have been heard.

@@ -105,7 +105,7 @@ impl Responder {
     }
 
     /// A fellow speaks from an address that is held here. Only an announcement says that it takes it over: during a
-    /// hand-over the node that lets go still answers.
+    /// hand-over the node that lets go still answers, though not to a fellow that asks.
     fn handle_fellow(&mut self, claim: Claim, reply: bool, now: Instant) {
         let Claim { address, mac, gratuitous } = claim;
         let ours = self.mac;
@@ -116,7 +116,7 @@ impl Responder {
                 self.addresses.enter(address, Phase::Asking(inquiry), now + inquiry.patience());
                 self.outputs.push(Output::Yielded { address, to: mac });
             }
-            Phase::HandingOver if gratuitous => {
+            Phase::HandingOver | Phase::GivingBack if gratuitous || (reply && held.taken_alone) => {
                 self.addresses.remove(address);
                 self.outputs.push(Output::HandedOver { address, to: Some(mac) });
                 self.complete_farewell();
@@ -130,7 +130,7 @@ impl Responder {
                 self.ask_later(address, now, due);
                 self.outputs.push(Output::Heard { address, from: mac });
             }
-            Phase::Answering(_) | Phase::HandingOver | Phase::Asking(_) => {
+            Phase::Answering(_) | Phase::HandingOver | Phase::GivingBack | Phase::Asking(_) => {
                 self.outputs.push(Output::Dropped(DropReason::FellowsAnswer));
             }
         }
@@ -149,7 +149,7 @@ impl Responder {
             Phase::Answering(_) if probing_fellow => Some(Manner::ToFellow),
             Phase::Answering(_) => Some(Manner::Owner),
             // A fellow that asks without claiming is about to take up what we hand over: it is to find the address free.
-            Phase::HandingOver => (!probing_fellow).then_some(Manner::Leaver),
+            Phase::HandingOver | Phase::GivingBack => (!probing_fellow).then_some(Manner::Leaver),
             Phase::Asking(_) if outranked => {
                 self.ask_anew(address, now);
                 None
@@ -195,7 +195,9 @@ impl Responder {
                     self.defend(address);
                 }
             }
-            Phase::HandingOver => self.outputs.push(Output::Conflict { address, mac, defended: false }),
+            Phase::HandingOver | Phase::GivingBack => {
+                self.outputs.push(Output::Conflict { address, mac, defended: false })
+            }
         }
     }
 }

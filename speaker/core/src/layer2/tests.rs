@@ -7,6 +7,7 @@ use crate::testing::{announcement, announces, answers_probe, arp, asks, epoch, p
 mod asking;
 mod neighbours;
 mod properties;
+mod reunion;
 mod segment;
 mod strangers;
 mod succession;

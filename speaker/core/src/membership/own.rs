@@ -23,6 +23,8 @@ pub(super) struct Own {
     seen: Arc<MemberRecord>,
     /// How this node is on each of its segments; `None`: it must answer for nothing there.
     pub(super) presence: BTreeMap<SegmentId, Option<Admission>>,
+    /// See [`super::Picture::verdicts`].
+    pub(super) verdicts: BTreeMap<SegmentId, u64>,
     hold_down: HoldDown,
     /// Where it was condemned, in this life or one before this process, and has not returned yet.
     condemned_on: BTreeSet<SegmentId>,
@@ -54,6 +56,7 @@ impl Own {
             said: None,
             seen: Arc::default(),
             presence: BTreeMap::new(),
+            verdicts: BTreeMap::new(),
             hold_down: HoldDown::default(),
             condemned_on: BTreeSet::new(),
             held_on: BTreeSet::new(),
@@ -106,6 +109,7 @@ impl Own {
     }
 
     pub(super) fn condemned(&mut self, segment: SegmentId) {
+        *self.verdicts.entry(segment).or_default() += 1;
         self.condemned_on.insert(segment);
         self.silenced(segment);
     }

@@ -29,6 +29,9 @@ pub struct Picture {
     pub silent_on: BTreeSet<SegmentId>,
     /// That is everywhere: the others do not count on this node at all.
     pub mute: bool,
+    /// How often this node was condemned on each segment. A welcome may follow within a millisecond, so that who reads only the latest
+    /// picture never finds the segment in [`Picture::silent_on`].
+    pub verdicts: BTreeMap<SegmentId, u64>,
     /// As [`Fellow::holding`].
     pub holding: Option<BTreeSet<SegmentId>>,
     /// Where nobody has called this node alive yet: it was alone there.

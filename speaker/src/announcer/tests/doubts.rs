@@ -62,6 +62,21 @@ async fn by_a_view_from_disk_nothing_is_taken_without_asking() {
     assert!(!answer.is_empty() && answer.values().all(|take| *take == Take::IfSilent));
 }
 
+/// Fellows condemn a node sooner than it holds itself alone. Its announcement would silence the heir, and then the verdict itself.
+#[tokio::test(start_paused = true)]
+async fn who_was_without_carrier_for_a_moment_asks_before_it_takes_anything() {
+    let mut world = World::start();
+    let wanted = |plan: Arc<Plan>| plan.interfaces[&InterfaceName::from("eth0")].wanted.clone();
+    let takes = |plan| wanted(plan).answer.into_values().collect::<BTreeSet<_>>();
+    world.see(two_nodes());
+    assert_eq!(takes(world.plan().await), [Take::AtOnce].into());
+    world.links.send_replace([Link { carrier: false, ..link(1) }].into());
+    assert_eq!(wanted(world.plan().await), Wanted::default(), "what is still handed over is taken back unasked");
+    world.links.send_replace([link(1)].into());
+    assert_eq!(takes(world.plan().await), [Take::IfSilent].into());
+    assert_eq!(takes(world.plan().await), [Take::AtOnce].into(), "the doubt ends by itself");
+}
+
 impl World {
     /// Nobody can confirm that the other node is dead.
     fn lose_fellow(&self) {

@@ -4,7 +4,6 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use prometheus_client::registry::Registry;
-use speaker_core::layer2::Wanted;
 use tokio::task::JoinHandle;
 
 use super::*;
@@ -16,6 +15,7 @@ mod cable;
 mod counters;
 mod hearing;
 mod sleeping;
+mod verdicts;
 
 const US: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const FELLOW: Mac = Mac([2, 0, 0, 0, 0, 2]);
@@ -306,7 +306,7 @@ impl World {
     fn plan(&self, answer: &[&str], hand_over: &[&str], farewell: bool) {
         let answer = answer.iter().map(|address| (addr(address), self.take)).collect();
         let wanted = Wanted { answer, hand_over: Arc::new(hand_over.iter().map(|address| addr(address)).collect()) };
-        let own = InterfacePlan { index: 2, mac: self.mac, carrier: self.carrier, wanted };
+        let own = InterfacePlan { index: 2, mac: self.mac, carrier: self.carrier, verdicts: 0, wanted };
         self.plans.send_replace(Arc::new(Plan {
             interfaces: BTreeMap::from([("eth0".into(), own)]),
             members: Arc::new(Members { ours: [self.mac].into(), fellows: [FELLOW].into(), askers: 0 }),

@@ -110,10 +110,18 @@ fn sleepers(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
     served.owner().map(drop)
 }
 
+/// It is back before the node has found out that it is alone, and does not know that it was succeeded. Where all hold down it may get the
+/// addresses again; it must not snatch them only to lose them.
 fn a_cable_that_is_out(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
     let (owner, since) = (served.wait_owner()?, served.mark()?);
-    let _unplugged = Fault::Unplugged.strike(platform, &owner)?;
-    succeeded(platform, served, &[&owner], since).map(drop)
+    let unplugged = Fault::Unplugged.strike(platform, &owner)?;
+    succeeded(platform, served, &[&owner], since)?;
+    let back = Timestamp::now();
+    drop(unplugged);
+    sleep(REUNION);
+    let (stays, claimants) = (served.wait_owner()?, served.claimants(back)?);
+    ensure!(stays == owner || !claimants.concat().contains(&owner), "{owner} came back, and {claimants:?} claimed");
+    Ok(())
 }
 
 /// It hears the others, and so its own verdict.

@@ -43,6 +43,7 @@ fn the_lower_hardware_address_is_through_before_the_higher_begins() {
 fn the_patience_grows_to_a_bound_below_the_hand_over_limit() {
     let mut inquiry = Inquiry::yielded(HIGH, LOW);
     for _ in 0..10 {
+        inquiry.step();
         inquiry.sign_of_life();
     }
     assert_eq!(inquiry.patience(), LONGEST_PATIENCE);

@@ -64,7 +64,7 @@ fn ipv6(index: u8) -> Ipv6Addr {
 struct Model {
     /// It may answer: taken at once or after asking, or that before and handed over since.
     answered: BTreeSet<IpAddr>,
-    /// It may ask.
+    /// It may ask, as it may for what it gives back.
     wanted: BTreeSet<IpAddr>,
     groups: BTreeSet<Ipv6Addr>,
 }
@@ -87,7 +87,9 @@ impl Model {
             }
             Output::Join { group } => prop_assert!(self.groups.insert(group), "{} is joined", group),
             Output::Leave { group } => prop_assert!(self.groups.remove(&group), "{} is not joined", group),
-            Output::Send { address, kind: FrameKind::Probe, .. } => prop_assert!(self.wanted.contains(&address)),
+            Output::Send { address, kind: FrameKind::Probe, .. } => {
+                prop_assert!(self.wanted.contains(&address) || self.answered.contains(&address));
+            }
             Output::Send { address, .. } => prop_assert!(self.answered.contains(&address), "{:?}", output),
             Output::Heard { .. }
             | Output::InUse { .. }

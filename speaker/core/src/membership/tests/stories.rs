@@ -250,6 +250,7 @@ fn who_is_condemned_and_lives_is_told_so_and_returns_holding_down() {
     network.loses = Box::new(|_, _| false);
     network.until(JOINED, Network::is_whole);
     assert!(network.picture(0).holding.is_some());
+    assert_eq!(network.picture(0).verdicts, [(the_segment(), 1)].into(), "for who did not look meanwhile");
     network.until(JOINED, |network| (1..4).all(|of| network.picture(of).fellows[&name(0)].holding.is_some()));
     network.run_for(Duration::from_secs(12));
     assert!(
