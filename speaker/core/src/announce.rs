@@ -80,17 +80,13 @@ impl Announcements {
     #[must_use]
     pub fn wanted(&self) -> BTreeMap<InterfaceName, Wanted> {
         let handed_over = self.handed_over();
-        let mut wanted: BTreeMap<InterfaceName, Wanted> = BTreeMap::new();
+        let mut answers: BTreeMap<&InterfaceName, Vec<_>> = BTreeMap::new();
         for (address, verdict) in &self.addresses {
             let Outcome::Announce { interfaces, .. } = &verdict.outcome else { continue };
-            for interface in interfaces.iter() {
-                let entry = wanted
-                    .entry(interface.clone())
-                    .or_insert_with(|| Wanted { answer: BTreeMap::new(), hand_over: Arc::clone(&handed_over) });
-                entry.answer.insert(*address, Take::AtOnce);
-            }
+            interfaces.iter().for_each(|name| answers.entry(name).or_default().push((*address, Take::AtOnce)));
         }
-        wanted
+        let wanted = |answer| Wanted { answer: BTreeMap::from_iter(answer), hand_over: Arc::clone(&handed_over) };
+        answers.into_iter().map(|(name, answer)| (name.clone(), wanted(answer))).collect()
     }
 
     /// The addresses that another node answers for: one of them that a responder of ours still answers is handed over
@@ -122,30 +118,32 @@ pub fn announce(view: &View) -> Announcements {
     let rules = Rules::new(view, &cluster);
     let subnets = Subnets::new(&cluster);
     let mut placements = Placements::default();
+    let holdings = holdings(&view.services);
     // Collected and not inserted one by one: in their order that leaves a tree half empty.
-    let addresses = by_address(&view.services).into_iter().map(|(address, services)| {
+    let addresses = holdings.chunk_by(|one, next| one.0 == next.0).filter_map(|partners| {
+        let address = partners.first()?.0;
+        let services: Few<&Service> = partners.iter().map(|(_, service)| *service).collect();
         let case = Case { address, services: &services, cluster: &cluster, rules: &rules };
         let (owner, outcome) = match case.judge(&subnets, &mut placements) {
             Ok(decided) => decided,
             Err(reason) => (None, Outcome::Withheld(reason)),
         };
         let services = services.iter().map(|service| service.name.clone()).collect();
-        (address, Verdict { services, owner, outcome })
+        Some((address, Verdict { services, owner, outcome }))
     });
     Announcements { addresses: addresses.collect() }
 }
 
-/// Every address with the Services that hold it, by name, each once.
-fn by_address(services: &[Arc<Service>]) -> BTreeMap<IpAddr, Vec<&Service>> {
-    let mut by_address: BTreeMap<_, Vec<&Service>> = BTreeMap::new();
+/// Every address with each Service that holds it, by address and name, each once. One block: ten thousand small ones, freed a moment later,
+/// would leave holes among what stays.
+fn holdings(services: &[Arc<Service>]) -> Vec<(IpAddr, &Service)> {
+    let mut holdings = Vec::with_capacity(services.len());
     for service in services {
-        service.addresses.iter().for_each(|address| by_address.entry(*address).or_default().push(service));
+        holdings.extend(service.addresses.iter().map(|address| (*address, &**service)));
     }
-    for partners in by_address.values_mut() {
-        partners.sort_by(|left, right| left.name.cmp(&right.name));
-        partners.dedup_by(|later, earlier| later.name == earlier.name);
-    }
-    by_address
+    holdings.sort_by_key(|&(address, service)| (address, &service.name));
+    holdings.dedup_by_key(|&mut (address, service)| (address, &service.name));
+    holdings
 }
 
 #[cfg(test)]

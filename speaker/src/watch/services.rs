@@ -5,6 +5,7 @@
 //! something that announcing looks at has changed.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -15,14 +16,16 @@ use super::listed::Listed;
 use crate::observe::ServiceFacts;
 use crate::snapshot::HeldService;
 
-/// Service, then name of the slice: all slices of a Service stand together.
-type SliceKey = (ServiceName, Box<str>);
+/// Service, then a hash of the slice's name, which is only ever compared: all slices of a Service stand together.
+type SliceKey = (ServiceName, u64);
 
 /// The join of Services and EndpointSlices.
 #[derive(Debug)]
 pub(super) struct Services {
     held: Listed<ServiceName, Entry>,
     slices: Listed<SliceKey, Endpoints>,
+    /// With a secret of this process, so that nobody can choose two names that count as one.
+    slice_names: RandomState,
     nodes: Interned<NodeName>,
     /// In a small cluster there are few different ones, and where pods run on every node they are long.
     endpoints: Interned<Endpoints>,
@@ -53,6 +56,7 @@ impl Services {
         Self {
             held: Listed::new(),
             slices: Listed::new(),
+            slice_names: RandomState::new(),
             nodes: Interned::new(),
             endpoints: Interned::new(),
             classes: Interned::new(),
@@ -122,7 +126,7 @@ impl Services {
     pub(super) fn put_slice(&mut self, service: &ServiceName, slice: &str, endpoints: Endpoints) -> bool {
         let service = self.shared(service);
         let endpoints = self.endpoints.share(endpoints);
-        let key = (service.clone(), slice.into());
+        let key = (service.clone(), self.slice_names.hash_one(slice));
         // A list has each slice once, and what it lacks goes when it is complete.
         let may_have_moved = !self.slices.is_listing() && !self.slices.contains(&key);
         let moved = may_have_moved && self.forget_slice_elsewhere(&key);
@@ -131,7 +135,7 @@ impl Services {
     }
 
     pub(super) fn remove_slice(&mut self, service: &ServiceName, slice: &str) -> bool {
-        self.slices.remove(&(service.clone(), slice.into())) && self.rejoin(service)
+        self.forget_slice(&(service.clone(), self.slice_names.hash_one(slice)))
     }
 
     pub(super) fn finish_slices(&mut self) -> bool {
@@ -174,7 +178,7 @@ impl Services {
     }
 
     fn slices_of(&self, name: &ServiceName) -> impl Iterator<Item = (&SliceKey, &Endpoints)> {
-        let first = (name.clone(), Box::default());
+        let first = (name.clone(), 0);
         self.slices.from(&first).take_while(move |((service, _), _)| *service == first.0)
     }
 
@@ -190,8 +194,12 @@ impl Services {
     fn forget_slice_elsewhere(&mut self, (service, slice): &SliceKey) -> bool {
         let former = self.slices.iter().map(|(key, _)| key);
         let former = former.filter(|(other, name)| name == slice && other.namespace() == service.namespace());
-        let former: Vec<ServiceName> = former.map(|(other, _)| other.clone()).collect();
-        former.iter().filter(|other| self.remove_slice(other, slice)).count() > 0
+        let former: Vec<SliceKey> = former.cloned().collect();
+        former.iter().filter(|key| self.forget_slice(key)).count() > 0
+    }
+
+    fn forget_slice(&mut self, key: &SliceKey) -> bool {
+        self.slices.remove(key) && self.rejoin(&key.0)
     }
 }
 
