@@ -186,7 +186,9 @@ impl Running<'_> {
     fn tell(&mut self, picture: Picture) {
         self.driver.metrics.knows(&picture);
         self.admitted |= !picture.mute;
-        if self.admitted {
+        // A doubt changes nothing in it, and where datagrams get lost there are many: each would have all addresses judged anew.
+        let is_new = self.driver.ends.company.borrow().picture() != Some(&picture);
+        if self.admitted && is_new {
             self.driver.ends.company.send_replace(Company::Known(Arc::new(picture)));
         }
     }
