@@ -7,9 +7,11 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context, Result, bail};
 use ipnet::IpNet;
@@ -32,6 +34,7 @@ pub struct Observers {
     holdings: Holdings,
     // Asks as long as the observers live.
     _asking: Asking,
+    paused: Arc<AtomicBool>,
     audit: AuditLog,
     hosts: Vec<IpNet>,
     lost_before: Mutex<u32>,
@@ -56,16 +59,28 @@ impl Observers {
     pub fn start(site: &Site) -> Result<Self> {
         let recorder = Recorder::start(network::BRIDGE)?;
         let holdings = Holdings::start(&site.admin_kubeconfig()).context("following the Services")?;
-        let asking = Asking::start(network::BRIDGE, holdings.held_now())?;
+        let paused = Arc::new(AtomicBool::new(false));
+        let (held, is_paused) = (holdings.held_now(), Arc::clone(&paused));
+        let asked = move || if is_paused.load(Ordering::Relaxed) { BTreeSet::new() } else { held() };
+        let asking = Asking::start(network::BRIDGE, asked)?;
         Ok(Observers {
             recorder,
             holdings,
             _asking: asking,
+            paused,
             audit: AuditLog::new(site.audit_log()),
             hosts: own_addresses()?,
             lost_before: Mutex::default(),
             declared: Mutex::default(),
         })
+    }
+
+    /// Does something while the lab asks for no address, so that speakers have nothing to do. Two who answer are not found meanwhile.
+    pub fn without_questions<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.paused.store(true, Ordering::Relaxed);
+        let done = work();
+        self.paused.store(false, Ordering::Relaxed);
+        done
     }
 
     /// The recorded frames.
