@@ -185,7 +185,13 @@ pub async fn create_numbered(
     let services = (0..count).map(|number| typed(service, namespace, &numbered(number)));
     let requests = services.collect::<Result<Vec<_>>>()?.into_iter().map(|service| {
         let api = api.clone();
-        async move { api.create(&PostParams::default(), &service).await.map(drop) }
+        async move {
+            match api.create(&PostParams::default(), &service).await {
+                // The client repeats what a busy API server has timed out on, and that may have been carried out all the same.
+                Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+                created => created.map(drop),
+            }
+        }
     });
     stream::iter(requests).buffer_unordered(at_once).try_collect::<()>().await.context("creating Services")
 }
