@@ -54,8 +54,9 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
     lab.say(format_args!("{ROLLOUTS} rollouts, {moves} moves: {report}"));
     ensure!(moves > 0, "the pod never passed to another node");
     let attempts = report.iter().flat_map(|(_, report)| report.attempts());
-    let failures: Vec<_> = attempts.filter_map(|attempt| attempt.outcome.as_ref().err()).collect();
-    let cut = failures.iter().filter(|failure| matches!(failure, Failure::Reset | Failure::NotWhole)).count();
-    ensure!(cut == failures.len() && cut <= moves, "more than what was open when the address moved: {report}");
+    let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err()).collect();
+    let cut =
+        failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::NotWhole))).count();
+    ensure!(cut == failures.len() && cut <= moves, "more than what was open when the address moved: {failures:?}");
     lab.remove_namespace(NAMESPACE)
 }
