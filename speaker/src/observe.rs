@@ -59,13 +59,7 @@ pub(crate) fn view(snapshot: &Snapshot, standings: &BTreeMap<NodeName, Standing>
 
 /// This node and the others, as its interfaces have to do with them.
 pub(crate) fn neighbourhood(view: &View, here: &Here<'_>) -> Members {
-    let ours = here.links.iter().map(|link| link.mac).collect();
-    let others = view.members.iter().filter(|(node, _)| **node != view.node);
-    let records: Vec<_> = others.filter_map(|(_, member)| member.record.as_ref()).collect();
-    let fellows = records.iter().flat_map(|record| record.interfaces.iter().map(|interface| interface.mac)).collect();
-    let is_alone = here.picture.is_none_or(Picture::is_alone);
-    let askers = if is_alone { u32::try_from(records.len()).unwrap_or(u32::MAX) } else { 0 };
-    Members { ours, fellows, askers }
+    Members::of(here.links.iter().map(|link| link.mac).collect(), view, here.picture)
 }
 
 fn is_ours(held: &HeldService, class: &str) -> bool {

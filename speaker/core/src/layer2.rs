@@ -9,7 +9,8 @@
 //!   [`HAND_OVER_LIMIT`]; an address that nobody may announce any more falls silent at once. What was taken while no fellow
 //!   was heard is asked for then: its owner may have answered all along, on the other side of a partition.
 //! - **One answers.** Who hears a fellow announce an address that it answers falls silent at once, and takes it back
-//!   only when its own election still says so and nobody answers (`inquiry`).
+//!   only when its own election still says so and nobody answers (`inquiry`). Not so for a fellow that is about to give
+//!   way ([`Members::outvoted`]): the address is announced again, which silences that one and sets clients right.
 //! - **Asked first.** An address that is to be taken only if it is silent ([`Take::IfSilent`]) is not answered before three
 //!   questions stayed without an answer (`inquiry`).
 //! - **Who slept asks first, too.** Others may have taken over meanwhile, and an announcement would silence them
@@ -35,6 +36,7 @@ mod ethernet;
 mod groups;
 mod held;
 mod inquiry;
+mod members;
 mod ndp;
 mod output;
 mod outputs;
@@ -43,12 +45,14 @@ mod reception;
 mod schedule;
 
 pub use ethernet::Frame;
+pub use members::Members;
 pub use output::{DropReason, FrameKind, Output};
 
 use claims::Claims;
 use crowd::Crowd;
 use held::{Addresses, Phase};
 use inquiry::{Inquiry, Origin, Step};
+use members::Echoes;
 use outputs::Outputs;
 use pace::Pace;
 use schedule::Schedule;
@@ -90,23 +94,13 @@ pub enum Take {
     IfSilent,
 }
 
-/// The cluster's nodes, as one interface has to do with them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Members {
-    /// The hardware addresses of this node, of its other interfaces too: what they say is no claim of another.
-    pub ours: BTreeSet<Mac>,
-    /// Those of the other nodes: what they say is no conflict.
-    pub fellows: BTreeSet<Mac>,
-    /// How many others may be asking for the same addresses as this node: all, while nobody is heard.
-    pub askers: u32,
-}
-
 /// Answers on one interface. See the crate's header for the contract of the four verbs.
 #[derive(Debug)]
 pub struct Responder {
     mac: Mac,
     seed: u64,
     members: Members,
+    echoes: Echoes,
     presence: Presence,
     addresses: Addresses,
     claims: Claims,
@@ -132,6 +126,7 @@ impl Responder {
             mac,
             seed,
             members: Members::default(),
+            echoes: Echoes::default(),
             presence: Presence::Serving,
             addresses: Addresses::default(),
             claims: Claims::default(),
@@ -160,6 +155,10 @@ impl Responder {
 
     /// Who is a fellow, whole.
     pub fn handle_members(&mut self, members: &Members, now: Instant) {
+        if members.is_alone() && !self.members.is_alone() {
+            self.addresses.confirm();
+        }
+        self.echoes.handle_members(&self.members, members, now);
         self.members.clone_from(members);
         self.crowd.handle_askers(members.askers);
         for claim in self.claims.take_if(|mac| members.ours.contains(&mac) || members.fellows.contains(&mac)) {
@@ -316,7 +315,7 @@ impl Responder {
                         Origin::Yielded => Output::TakenBack { address },
                         Origin::New { .. } => Output::Taken { address },
                     };
-                    held.taken_alone = self.members.askers > 0;
+                    held.taken_alone = self.members.is_alone();
                     self.addresses.enter(address, Phase::Answering(Schedule::default()), now);
                     self.outputs.push(taken);
                     self.take_step(address, now);

@@ -21,6 +21,7 @@ pub mod record;
 pub mod roster;
 pub mod seal;
 pub mod segments;
+mod sides;
 mod solitude;
 
 pub use output::{Event, Output};

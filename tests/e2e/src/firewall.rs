@@ -1,4 +1,4 @@
-//! A host that loses what is sent to one port, all or some: rules of nftables in its own network namespace.
+//! A host that loses what is sent to it or to one port, all or some: rules of nftables in its own network namespace.
 //!
 //! Invariant: what is dropped is heard again when the value is dropped.
 
@@ -19,6 +19,8 @@ pub enum Way {
 #[derive(Debug)]
 pub struct Firewall {
     netns: Netns,
+    /// Of their table.
+    family: &'static str,
 }
 
 impl Firewall {
@@ -51,6 +53,16 @@ impl Firewall {
         Self::raise(netns, &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))])
     }
 
+    /// Drops every frame that comes in by an interface, ARP too.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn drop_frames(netns: &Netns, interface: &str) -> Result<Self> {
+        let hook = format!("type filter hook ingress device {interface} priority 0; policy drop;");
+        netns.run("nft", &[&format!("create table netdev lossy; add chain netdev lossy ingress {{ {hook} }}")])?;
+        Ok(Self { netns: netns.clone(), family: "netdev" })
+    }
+
     fn raise(netns: &Netns, dropped: &[(&str, &str)]) -> Result<Self> {
         let mut rules = "create table inet lossy".to_owned();
         for (hook, matched) in dropped {
@@ -60,13 +72,13 @@ impl Firewall {
             );
         }
         netns.run("nft", &[&rules])?;
-        Ok(Self { netns: netns.clone() })
+        Ok(Self { netns: netns.clone(), family: "inet" })
     }
 }
 
 impl Drop for Firewall {
     fn drop(&mut self) {
         // A host without power has no rules any more.
-        let _gone = self.netns.run("nft", &["delete table inet lossy"]);
+        let _gone = self.netns.run("nft", &[&format!("delete table {} lossy", self.family)]);
     }
 }

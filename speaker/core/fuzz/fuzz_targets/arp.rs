@@ -1,7 +1,6 @@
 //! Frames of any octets into a responder that answers, hands over and yields: it must not panic, fill up or spin.
 #![no_main]
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +19,8 @@ fuzz_target!(|input: &[u8]| {
     let mut responder = Responder::new(OURS, 1);
     let address = |it| IpAddr::V4(Ipv4Addr::new(192, 0, 2, it));
     let answer = |until| (0..until).map(|it| (address(it), Take::AtOnce)).collect();
-    responder.handle_members(&Members { ours: BTreeSet::from([OURS]), fellows: BTreeSet::from([FELLOW]), askers: 1 }, now);
+    let members = Members { ours: [OURS].into(), fellows: [FELLOW].into(), askers: 1, ..Members::default() };
+    responder.handle_members(&members, now);
     responder.handle_wanted(&Wanted { answer: answer(8), hand_over: Arc::default() }, now);
     responder.handle_wanted(&Wanted { answer: answer(4), hand_over: Arc::new((4..8).map(address).collect()) }, now);
     while responder.poll_output().is_some() {}

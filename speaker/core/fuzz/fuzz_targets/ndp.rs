@@ -5,7 +5,7 @@
 //! each frame says whether that is done, so that what checks them is fuzzed too.
 #![no_main]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,8 @@ fuzz_target!(|input: &[u8]| {
     let mut responder = Responder::new(OURS, 1);
     let address = |it| IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, it));
     let answer = |until| (0..until).map(|it| (address(it), Take::AtOnce)).collect();
-    responder.handle_members(&Members { ours: BTreeSet::from([OURS]), fellows: BTreeSet::from([FELLOW]), askers: 1 }, now);
+    let members = Members { ours: [OURS].into(), fellows: [FELLOW].into(), askers: 1, ..Members::default() };
+    responder.handle_members(&members, now);
     responder.handle_wanted(&Wanted { answer: answer(8), hand_over: Arc::default() }, now);
     let mut answer: BTreeMap<IpAddr, Take> = answer(4);
     answer.extend((8..10).map(|it| (address(it), Take::IfSilent)));

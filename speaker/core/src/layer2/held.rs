@@ -93,6 +93,13 @@ impl Addresses {
         self.turns.insert((turn, address));
     }
 
+    /// What is answered for has been so among fellows, however it was taken.
+    pub(super) fn confirm(&mut self) {
+        for held in self.held.values_mut().filter(|held| matches!(held.phase, Phase::Answering(_))) {
+            held.taken_alone = false;
+        }
+    }
+
     /// Moves the next step of an address.
     pub(super) fn postpone(&mut self, address: IpAddr, due: Instant) {
         let Some(held) = self.held.get_mut(&address) else { return };

@@ -144,13 +144,15 @@ pub enum DropReason {
     UnrelatedReply,
     /// A fellow's frame that names an address of ours as its own without announcing it: an answer during hand-over.
     FellowsAnswer,
+    /// An announcement of an address of ours by a fellow that is missed and will give way: it is announced again here.
+    Outvoted,
     /// The outputs were not drained: the frame was not sent.
     OutputsFull,
 }
 
 impl DropReason {
     /// Every reason.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Truncated,
         Self::VlanTagged,
         Self::OtherProtocol,
@@ -165,6 +167,7 @@ impl DropReason {
         Self::NotAnswered,
         Self::UnrelatedReply,
         Self::FellowsAnswer,
+        Self::Outvoted,
         Self::OutputsFull,
     ];
 
@@ -186,6 +189,7 @@ impl DropReason {
             Self::NotAnswered => "NotAnswered",
             Self::UnrelatedReply => "UnrelatedReply",
             Self::FellowsAnswer => "FellowsAnswer",
+            Self::Outvoted => "Outvoted",
             Self::OutputsFull => "OutputsFull",
         }
     }

@@ -13,6 +13,7 @@ use super::held::Phase;
 use super::inquiry::{Inquiry, Origin};
 use super::ndp::Manner;
 use super::output::{DropReason, FrameKind, Output};
+use super::schedule::Schedule;
 use super::{DEFEND_INTERVAL, REJOINDER, Responder};
 use crate::mac::Mac;
 
@@ -108,13 +109,13 @@ impl Responder {
     /// hand-over the node that lets go still answers, though not to a fellow that asks.
     fn handle_fellow(&mut self, claim: Claim, reply: bool, now: Instant) {
         let Claim { address, mac, gratuitous } = claim;
-        let ours = self.mac;
         let Some(held) = self.addresses.get_mut(address) else { return };
         match &mut held.phase {
-            Phase::Answering(_) if gratuitous => {
-                let inquiry = Inquiry::yielded(ours, mac);
-                self.addresses.enter(address, Phase::Asking(inquiry), now + inquiry.patience());
-                self.outputs.push(Output::Yielded { address, to: mac });
+            Phase::Answering(schedule) if gratuitous => {
+                let is_outvoted = self.members.outvoted.contains(&mac) || self.echoes.contains(mac, now);
+                let is_right = is_outvoted && !(held.taken_alone && self.members.is_alone());
+                let insisting = schedule.insist().filter(|_| is_right);
+                self.insist_or_yield(claim, insisting, now);
             }
             Phase::HandingOver | Phase::GivingBack if gratuitous || (reply && held.taken_alone) => {
                 self.addresses.remove(address);
@@ -133,6 +134,18 @@ impl Responder {
             Phase::Answering(_) | Phase::HandingOver | Phase::GivingBack | Phase::Asking(_) => {
                 self.outputs.push(Output::Dropped(DropReason::FellowsAnswer));
             }
+        }
+    }
+
+    /// A fellow has announced what is answered for here.
+    fn insist_or_yield(&mut self, Claim { address, mac, .. }: Claim, insisting: Option<Schedule>, now: Instant) {
+        if let Some(schedule) = insisting {
+            self.addresses.enter(address, Phase::Answering(schedule), now);
+            self.outputs.push(Output::Dropped(DropReason::Outvoted));
+        } else {
+            let inquiry = Inquiry::yielded(self.mac, mac);
+            self.addresses.enter(address, Phase::Asking(inquiry), now + inquiry.patience());
+            self.outputs.push(Output::Yielded { address, to: mac });
         }
     }
 

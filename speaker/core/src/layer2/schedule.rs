@@ -18,6 +18,9 @@ use crate::hash;
 const SHORTEST: Duration = Duration::from_millis(100);
 /// How many announcements a burst has.
 const BURST: u32 = 6;
+/// How often a burst begins anew at most: for each frame of another's burst, in both forms of ARP. Who says more insists as well, and one must
+/// give way.
+const INSISTENCE: u32 = 2 * BURST;
 /// Between refreshes, before the spread.
 const REFRESH: Duration = Duration::from_secs(300);
 /// The largest spread, in parts of a thousand of [`REFRESH`].
@@ -27,12 +30,19 @@ const SPREAD_PERMILLE: u32 = 100;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Schedule {
     said: u32,
+    /// How often the burst began anew against a fellow's word, since one last came to its end.
+    insisted: u8,
 }
 
 impl Schedule {
     /// Whether nothing was announced yet.
     pub(super) fn is_new(self) -> bool {
         self.said == 0
+    }
+
+    /// The burst from its beginning, against a fellow's announcement; `None` when that was tried too often.
+    pub(super) fn insist(self) -> Option<Self> {
+        (u32::from(self.insisted) < INSISTENCE).then_some(Self { said: 0, insisted: self.insisted + 1 })
     }
 
     /// One more announcement was made. Returns how long to wait for the next one; `salt` differs from address to address.
@@ -42,6 +52,7 @@ impl Schedule {
         if self.said < BURST {
             return SHORTEST * (1 << before);
         }
+        self.insisted = 0;
         let permille = hash::mix(salt ^ u64::from(self.said)) % u64::from(SPREAD_PERMILLE);
         // Below SPREAD_PERMILLE, so it fits.
         let permille = u32::try_from(permille).unwrap_or(0);

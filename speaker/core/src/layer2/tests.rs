@@ -6,6 +6,7 @@ use crate::testing::{announcement, announces, answers_probe, arp, asks, epoch, p
 
 mod asking;
 mod neighbours;
+mod outvoted;
 mod properties;
 mod reunion;
 mod segment;
@@ -308,7 +309,7 @@ fn holding(addresses: &[IpAddr]) -> (Responder, Instant) {
 }
 
 fn members() -> Members {
-    Members { ours: BTreeSet::from([OURS, OTHER_OF_OURS]), fellows: BTreeSet::from([LOW, HIGH]), askers: 2 }
+    Members { ours: [OURS, OTHER_OF_OURS].into(), fellows: [LOW, HIGH].into(), askers: 2, ..Members::default() }
 }
 
 fn wanted(answer: &[Ipv4Addr], hand_over: &[Ipv4Addr]) -> Wanted {

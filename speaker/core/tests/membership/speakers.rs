@@ -85,12 +85,33 @@ fn a_closed_port_leaves_one_answerer_for_each_address() {
 #[test]
 fn a_partition_that_heals_leaves_one_answerer_for_each_address_and_moves_none_of_the_larger_part() {
     for seed in 1..8 {
-        tell(Story::Parted(1), Setup::new(3, seed).losing(1));
-        tell(Story::Parted(6), Setup::new(20, seed).losing(1));
+        tell(Story::Parted { apart: 1, millis: 10_000 }, Setup::new(3, seed).losing(1));
+        tell(Story::Parted { apart: 6, millis: 10_000 }, Setup::new(20, seed).losing(1));
     }
     // Of the smaller part, one took what the other had lost, for it had not heard of that one's death.
     for seed in 1..5 {
-        tell(Story::Parted(2), Setup::new(5, seed).losing(20));
+        tell(Story::Parted { apart: 2, millis: 10_000 }, Setup::new(5, seed).losing(20));
+    }
+}
+
+/// The smaller part repeats its announcements for three seconds, and frames pass sooner than verdicts. At 1,050 ms one comes after the welcome.
+#[test]
+fn whenever_a_partition_heals_the_larger_part_goes_on_answering() {
+    for (nodes, apart, shortest) in [(3, 1, 200), (5, 2, 700)] {
+        for millis in (shortest..2_400).step_by(50) {
+            tell(Story::Parted { apart, millis }, Setup::new(nodes, millis));
+        }
+    }
+}
+
+/// Each side has condemned only some of the other by then, and who hears its verdict bows; of two nodes each gives back what it took.
+#[test]
+fn a_partition_that_heals_before_there_is_a_larger_part_leaves_one_answerer_within_a_second() {
+    for (nodes, apart, span) in [(7, 3, 260..700), (2, 1, 500..1_500)] {
+        for millis in span.step_by(40) {
+            let outcome = Story::Parted { apart, millis }.tell(Setup::new(nodes, millis));
+            assert!(outcome.astray == 0 && outcome.doubled <= SECOND, "{nodes} nodes, {millis} ms: {outcome:?}");
+        }
     }
 }
 

@@ -309,7 +309,7 @@ impl World {
         let own = InterfacePlan { index: 2, mac: self.mac, carrier: self.carrier, verdicts: 0, wanted };
         self.plans.send_replace(Arc::new(Plan {
             interfaces: BTreeMap::from([("eth0".into(), own)]),
-            members: Arc::new(Members { ours: [self.mac].into(), fellows: [FELLOW].into(), askers: 0 }),
+            members: Arc::new(Members { ours: [self.mac].into(), fellows: [FELLOW].into(), ..Members::default() }),
             farewell,
             listening: false,
             takeover: self.takeover.clone(),

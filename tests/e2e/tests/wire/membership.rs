@@ -47,6 +47,7 @@ const SCENES: &[(&str, Scene)] = &[
     ("speakers that sleep", sleepers),
     ("a cable that is out", a_cable_that_is_out),
     ("a speaker that its fellows do not hear", an_unheard_speaker),
+    ("a node that hears nothing", a_deaf_node),
 ];
 
 pub(crate) fn rounds() -> u32 {
@@ -130,6 +131,26 @@ fn an_unheard_speaker(platform: &Platform<'_>, served: &Served<'_>) -> Result<()
     let _unheard = Fault::Unheard.strike(platform, &owner)?;
     succeeded(platform, served, &[&owner], since)?;
     wait_metric(platform, &owner, "lbstack_speaker_withheld{reason=\"SpeakerNotAlive\"}", 0.0)
+}
+
+/// It finds every address silent and announces it, as a parted node does that has not heard its verdict yet. The owner has the last word at
+/// once: one that fell silent would ask for 380 ms first.
+fn a_deaf_node(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
+    sleep(REUNION);
+    let (owner, since) = (served.wait_owner()?, served.mark()?);
+    let nodes = platform.lab.all_nodes();
+    let other = nodes.iter().map(|node| node.name()).find(|node| *node != owner).context("a second node")?;
+    let _deaf = Fault::Deaf.strike(platform, other)?;
+    wait_metric(platform, &owner, "lbstack_layer2_dropped_total{reason=\"Outvoted\"}", 0.0)?;
+    sleep(REST);
+    for (address, claims) in served.claims(since)? {
+        let retorts = claims.iter().zip(claims.iter().skip(1)).filter(|((_, node), _)| node == other);
+        let waits: Vec<_> = retorts.map(|((said, _), (retorted, _))| retorted.duration_since(*said)).collect();
+        platform.lab.say(format_args!("{other} claimed {address}, and was contradicted after {waits:?}"));
+        ensure!(waits.iter().any(|wait| wait.as_millis() < 100), "{address}: {claims:?}");
+    }
+    ensure!(served.last_claimant(since)? != other, "{other} had the last word");
+    Ok(())
 }
 
 /// While speakers run, and from the start of all: who was never heard is not dead. That somebody is not heard is said half a minute later;

@@ -30,6 +30,6 @@ fn the_same_salt_gives_the_same_waits() {
 
 #[test]
 fn a_schedule_of_many_years_goes_on() {
-    let mut schedule = Schedule { said: u32::MAX };
+    let mut schedule = Schedule { said: u32::MAX, insisted: 0 };
     assert!(schedule.said(1) >= REFRESH);
 }

@@ -7,7 +7,7 @@ fn it_is_given_back_as_soon_as_its_owner_turns_out_to_answer() {
     for [address, _] in FAMILIES {
         let (mut responder, now) = reunited(address, 2);
         let mut owner = Responder::new(LOW, 2);
-        owner.handle_members(&Members { ours: [LOW].into(), fellows: [OURS].into(), askers: 0 }, now);
+        owner.handle_members(&Members { ours: [LOW].into(), fellows: [OURS].into(), ..Members::default() }, now);
         owner.handle_wanted(&want(&[address], &[]), now);
         drain(&mut owner);
         frames(&drain(&mut responder)).iter().for_each(|frame| owner.handle_frame(frame, now));
@@ -47,7 +47,7 @@ fn what_a_fellow_snatches_and_drops_is_taken_back_as_soon_in_both_families() {
 }
 
 /// Lets time pass until the responder says this; when it does.
-fn until(responder: &mut Responder, output: Output, mut now: Instant) -> Instant {
+pub(super) fn until(responder: &mut Responder, output: Output, mut now: Instant) -> Instant {
     let limit = now + 10 * SECOND;
     while !drain(responder).contains(&output) {
         now = responder.poll_timeout().filter(|due| *due < limit).unwrap();

@@ -205,7 +205,7 @@ pub(super) fn segment(seed: u64, count: u8) -> (Segment, Vec<Station>) {
     let stations: Vec<_> = (0..count).map(|it| segment.attach(mac(it), Responder::new(mac(it), it.into()))).collect();
     for station in 0..count {
         let fellows = (0..count).filter(|other| *other != station).map(mac).collect();
-        let members = Members { ours: BTreeSet::from([mac(station)]), fellows, askers: 0 };
+        let members = Members { ours: BTreeSet::from([mac(station)]), fellows, ..Members::default() };
         segment.act(station.into(), |responder, now| responder.handle_members(&members, now));
     }
     (segment, stations)

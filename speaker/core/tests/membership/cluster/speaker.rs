@@ -149,10 +149,7 @@ impl Speaker {
             returning: BTreeMap::new(),
             arriving: BTreeMap::new(),
         };
-        let others = view.members.iter().filter(|(node, _)| **node != self.node);
-        let records = others.filter_map(|(_, member)| member.record.as_ref());
-        let fellows = records.flat_map(|record| record.interfaces.iter().map(|interface| interface.mac)).collect();
-        self.responder.handle_members(&Members { ours: [self.mac].into(), fellows, askers: 0 }, now);
+        self.responder.handle_members(&Members::of([self.mac].into(), &view, Some(&self.picture)), now);
         let wanted = self.wanted(&view);
         self.responder.handle_wanted(&wanted, now);
         self.hear_responder();

@@ -27,8 +27,8 @@ pub(crate) enum Story {
     PortNeverOpen,
     /// The port is closed to all while they run.
     PortClosed,
-    /// So many are a part of their own for ten seconds; measured from the moment at which the network is whole.
-    Parted(usize),
+    /// So many are a part of their own for so long; measured from the moment at which the network is whole.
+    Parted { apart: usize, millis: u64 },
 }
 
 /// What is measured.
@@ -59,7 +59,7 @@ impl Story {
             | Self::Mute
             | Self::Flapping { .. }
             | Self::PortClosed
-            | Self::Parted(_) => Cluster::new(setup),
+            | Self::Parted { .. } => Cluster::new(setup),
         };
         match self {
             Self::Peace { seconds } => cluster.run_for(Duration::from_secs(seconds)),
@@ -101,9 +101,9 @@ impl Story {
                 cluster.close_port();
                 cluster.run_for(Duration::from_secs(30));
             }
-            Self::Parted(apart) => {
+            Self::Parted { apart, millis } => {
                 cluster.part(0..apart);
-                cluster.run_for(Duration::from_secs(10));
+                cluster.run_for(Duration::from_millis(millis));
                 cluster.heal();
                 cluster.run_for(4 * BREATH);
             }

@@ -28,6 +28,8 @@ pub enum Fault {
     Parted,
     /// What its speaker says to the others is lost, and it hears them.
     Unheard,
+    /// Nothing reaches it, and all that it sends arrives: one fibre of two is broken.
+    Deaf,
     /// Its speaker gets no processor (SIGSTOP).
     Asleep,
     /// It and the API server no longer hear each other.
@@ -70,6 +72,7 @@ impl Fault {
                 Mend::Heal
             }
             Fault::Unheard => Mend::Open { _wall: Firewall::drop_datagrams(&node.netns()?, Way::Out, GOSSIP_PORT)? },
+            Fault::Deaf => Mend::Open { _wall: Firewall::drop_frames(&node.netns()?, "eth0")? },
             Fault::CutOff => Mend::Open { _wall: Firewall::drop_segments(&node.netns()?, API_PORT)? },
             Fault::Asleep => {
                 let speaker = platform.speaker_pod(node.name())?;
