@@ -113,23 +113,10 @@ impl<'p> Served<'p> {
     /// # Errors
     /// As [`Probes::start`]; a node does not forget.
     pub fn probe(&self) -> Result<Probes> {
-        self.forget_connections()?;
-        Probes::start(&self.platform.lab.client(), &self.addresses)
-    }
-
-    /// A node never sees the end of a connection that was open when the address left it, and conntrack keeps where it led. A later one from
-    /// the same port goes there too, and is refused if that pod's address has become another's by a reboot.
-    fn forget_connections(&self) -> Result<()> {
         for node in self.platform.lab.all_nodes().iter().filter(|node| node.is_on()) {
-            for address in &self.addresses {
-                match node.netns()?.run("conntrack", &["--delete", "--orig-dst", &address.to_string()]) {
-                    // It ends with 1 when there was none, as it does when it fails.
-                    Err(error) if format!("{error:#}").contains(" 0 flow entries have been deleted") => {}
-                    deleted => _ = deleted?,
-                }
-            }
+            self.addresses.iter().try_for_each(|address| probes::forget_connections(node, *address))?;
         }
-        Ok(())
+        Probes::start(&self.platform.lab.client(), &self.addresses)
     }
 
     /// Waits until a client has had a page from each address.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::served::probes::{Probes, url};
+use e2e::platform::served::probes::{Probes, forget_connections, url};
 use e2e::platform::{GENEROUS, workload};
 use e2e::probe::report::Failure;
 use e2e::wait::until;
@@ -48,7 +48,11 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
             ensure!(count == 1, "{count} pods");
             Ok(())
         })?;
-        moves += usize::from(platform.wait_owner(&address.to_string(), GENEROUS)? != before);
+        if platform.wait_owner(&address.to_string(), GENEROUS)? != before {
+            moves += 1;
+            // The address is back within seconds, and the one client uses its ports again.
+            forget_connections(&*lab.node(&before)?, address)?;
+        }
     }
     let report = probe.stop()?;
     lab.say(format_args!("{ROLLOUTS} rollouts, {moves} moves: {report}"));

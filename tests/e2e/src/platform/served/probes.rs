@@ -11,6 +11,7 @@ use jiff::Timestamp;
 
 use super::HUNDRED_A_SECOND;
 use crate::client::Client;
+use crate::node::Node;
 use crate::probe::Probe;
 use crate::probe::report::{Outage, Report};
 
@@ -20,6 +21,19 @@ pub fn url(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => format!("http://{address}/"),
         IpAddr::V6(address) => format!("http://[{address}]/"),
+    }
+}
+
+/// A node never sees the end of a connection that was open when the address left it, and conntrack keeps where it led. A later one from
+/// the same port goes there too: it times out if that pod is gone, and is refused if its address has become another's.
+///
+/// # Errors
+/// The node has no power, or no `conntrack`.
+pub fn forget_connections(node: &Node, address: IpAddr) -> Result<()> {
+    match node.netns()?.run("conntrack", &["--delete", "--orig-dst", &address.to_string()]) {
+        // It ends with 1 when there was none, as it does when it fails.
+        Err(error) if format!("{error:#}").contains(" 0 flow entries have been deleted") => Ok(()),
+        deleted => deleted.map(drop),
     }
 }
 
