@@ -290,12 +290,12 @@ impl Responder {
         let Some(held) = self.addresses.get_mut(address) else { return };
         match &mut held.phase {
             Phase::Answering(schedule) => {
-                let wait = schedule.said(salt);
+                let (is_in_burst, wait) = (schedule.is_in_burst(), schedule.said(salt));
                 if std::mem::take(&mut held.contested) {
                     held.defended_at = Some(now);
                 }
                 self.addresses.postpone_with_others(address, now, wait);
-                self.announce(address);
+                if is_in_burst { self.announce(address) } else { self.remind(address, FrameKind::Gratuitous) }
             }
             Phase::GivingBack => {
                 self.addresses.enter(address, Phase::HandingOver, now + HAND_OVER_LIMIT);

@@ -32,14 +32,14 @@ impl Responder {
         self.send(frame, address, FrameKind::Probe);
     }
 
-    /// One announcement against a stranger's claim (RFC 5227 2.4 (c)). IPv6 has no rule for an address in use; what it
-    /// says of a claim is what it says of any change: announce (RFC 4861 7.2.6).
-    pub(super) fn defend(&mut self, address: IpAddr) {
+    /// "This address is still here", in one frame: a refresh, or against a stranger's claim (RFC 5227 2.4 (c)). IPv6 has no rule for an address
+    /// in use; what it says of a claim is what it says of any change: announce (RFC 4861 7.2.6).
+    pub(super) fn remind(&mut self, address: IpAddr, kind: FrameKind) {
         let frame = match address {
             IpAddr::V4(ipv4) => arp::Packet::announcement(ipv4, self.mac).emit(Mac::BROADCAST),
             IpAddr::V6(ipv6) => ndp::Advertisement::announcement(ipv6, self.mac),
         };
-        self.send(frame, address, FrameKind::Defence);
+        self.send(frame, address, kind);
     }
 
     pub(super) fn send(&mut self, frame: Frame, address: IpAddr, kind: FrameKind) {

@@ -205,7 +205,7 @@ impl Responder {
                     }
                 } else {
                     held.defended_at = Some(now);
-                    self.defend(address);
+                    self.remind(address, FrameKind::Defence);
                 }
             }
             Phase::HandingOver | Phase::GivingBack => {

@@ -40,6 +40,11 @@ impl Schedule {
         self.said == 0
     }
 
+    /// Whether the next announcement is one of the burst.
+    pub(super) fn is_in_burst(self) -> bool {
+        self.said < BURST
+    }
+
     /// The burst from its beginning, against a fellow's announcement; `None` when that was tried too often.
     pub(super) fn insist(self) -> Option<Self> {
         (u32::from(self.insisted) < INSISTENCE).then_some(Self { said: 0, insisted: self.insisted + 1 })
@@ -49,7 +54,7 @@ impl Schedule {
     pub(super) fn said(&mut self, salt: u64) -> Duration {
         let before = self.said;
         self.said = self.said.saturating_add(1);
-        if self.said < BURST {
+        if self.is_in_burst() {
             return SHORTEST * (1 << before);
         }
         self.insisted = 0;

@@ -98,16 +98,16 @@ fn every_drop_reason_and_frame_kind_has_its_own_word() {
 }
 
 #[test]
-fn a_takeover_is_announced_at_once_and_five_times_more_in_both_forms() {
+fn a_takeover_is_announced_at_once_and_five_times_more_in_both_forms_and_refreshed_in_one() {
     let mut responder = Responder::new(OURS, 1);
     let start = epoch();
     responder.handle_wanted(&wanted(&[ONE], &[]), start);
     let mut said = Vec::new();
     let mut now = start;
-    for _ in 0..7 {
+    for forms in [2, 2, 2, 2, 2, 2, 1] {
         let frames: Vec<_> = frames(&drain(&mut responder));
         let reply = arp(2, (OURS, ONE), (OURS, ONE), Mac::BROADCAST);
-        assert_eq!(frames, [announcement(OURS, ONE), reply]);
+        assert_eq!(frames, [announcement(OURS, ONE), reply][..forms]);
         said.push((now - start).as_millis());
         now = responder.poll_timeout().unwrap();
         responder.handle_timeout(now);

@@ -56,7 +56,7 @@ fn the_last_claim_is_countered_too_when_ten_seconds_are_over() {
     let due = first + claims::RESPITE + DEFEND_INTERVAL;
     assert_eq!(responder.poll_timeout(), Some(due));
     responder.handle_timeout(due);
-    assert_eq!(kinds(&drain(&mut responder)), [FrameKind::Gratuitous; 2]);
+    assert_eq!(kinds(&drain(&mut responder)), [FrameKind::Gratuitous]);
     assert!(responder.poll_timeout().unwrap() > due + 100 * SECOND, "nobody has claimed it since");
 }
 

@@ -10,13 +10,15 @@ use e2e::platform::{NAMESPACE, Platform};
 
 use super::report::Report;
 
-/// How long the speakers are watched.
-const IDLE: Duration = Duration::from_secs(30);
+/// Enough where every second is like the next.
+pub(crate) const BRIEFLY: Duration = Duration::from_secs(30);
+/// Each address is announced again within this time. Thousands that came together are so within the same half minute.
+pub(crate) const A_REFRESH: Duration = Duration::from_secs(330);
 /// Clock ticks a second, which is what Linux counts processes' time in (`proc_pid_stat(5)`) on every machine that the lab runs on.
 const TICKS: f64 = 100.0;
 
 /// Each speaker is a sample, in percent, and the figure of the same name is the busiest's.
-pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, report: &mut Report) -> Result<()> {
+pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let mut speakers = Vec::new();
     for node in lab.all_nodes() {
@@ -24,7 +26,8 @@ pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, report: &mut Repor
     }
     let used = || speakers.iter().map(|speaker| ticks(speaker.pid)).collect::<Result<Vec<_>>>();
     let (before, began) = (used()?, Instant::now());
-    sleep(IDLE);
+    lab.say(format_args!("watching the speakers for {} s", watched.as_secs()));
+    sleep(watched);
     let (after, took) = (used()?, began.elapsed().as_secs_f64());
     for (before, after) in before.into_iter().zip(after) {
         report.sample(figure, (after - before) / TICKS / took * 100.0);

@@ -25,7 +25,7 @@ const SLOW: Duration = Duration::from_secs(1);
 pub(crate) fn at_rest(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     let _served = Served::of_both_families(platform)?;
     platform.rest(REST)?;
-    idle::speakers(platform, "speaker_idle_cpu_percent", report)
+    idle::speakers(platform, "speaker_idle_cpu_percent", idle::BRIEFLY, report)
 }
 
 pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {

@@ -36,8 +36,9 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _: Effort, report: &mut Repo
         lab.say(format_args!("{time} of {RELISTS}: the speakers have listed everything anew"));
     }
     // The lab asks for 64 addresses a second, and with so many each question reaches every speaker.
-    idle::speakers(platform, "speaker_asked_10k_cpu_percent", report)?;
-    lab.observers().without_questions(|| idle::speakers(platform, "speaker_idle_10k_cpu_percent", report))?;
+    idle::speakers(platform, "speaker_asked_10k_cpu_percent", idle::BRIEFLY, report)?;
+    lab.observers()
+        .without_questions(|| idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::A_REFRESH, report))?;
     for (figure, metric) in [("speaker_rss_10k_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
         for octets in all(platform, metric)? {
             report.sample(figure, octets / f64::from(1 << 20));
