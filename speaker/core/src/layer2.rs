@@ -155,7 +155,9 @@ impl Responder {
 
     /// Who is a fellow, whole.
     pub fn handle_members(&mut self, members: &Members, now: Instant) {
-        if members.is_alone() && !self.members.is_alone() {
+        if !members.is_alone() {
+            self.take_back_from(&(&members.outvoted - &self.members.outvoted), now);
+        } else if !self.members.is_alone() {
             self.addresses.confirm();
         }
         self.echoes.handle_members(&self.members, members, now);
@@ -249,7 +251,7 @@ impl Responder {
             match (&held.phase, take) {
                 (Phase::Answering(_), Some(_)) | (Phase::Asking(_), Some(Take::IfSilent)) => {}
                 (Phase::Asking(inquiry), Some(Take::AtOnce)) => match inquiry.origin() {
-                    Origin::Yielded => {}
+                    Origin::Yielded { .. } => {}
                     Origin::New { .. } => new.push((address, Take::AtOnce)),
                 },
                 // Still answered: to ask now would be to fall silent first.
@@ -277,6 +279,16 @@ impl Responder {
             Phase::Answering(_) | Phase::HandingOver | Phase::GivingBack | Phase::Asking(_) => {
                 self.addresses.remove(address)
             }
+        }
+    }
+
+    /// A node that nothing reaches finds every address silent, and announces them all a moment before it is condemned.
+    fn take_back_from(&mut self, outvoted: &BTreeSet<Mac>, now: Instant) {
+        for address in self.select(|phase| matches!(phase, Phase::Asking(inquiry) if inquiry.was_left_to(outvoted))) {
+            let Some(held) = self.addresses.get_mut(address) else { continue };
+            let Phase::Asking(inquiry) = &mut held.phase else { continue };
+            inquiry.conclude();
+            self.addresses.postpone(address, now);
         }
     }
 
@@ -312,7 +324,7 @@ impl Responder {
                 }
                 Step::Take => {
                     let taken = match inquiry.origin() {
-                        Origin::Yielded => Output::TakenBack { address },
+                        Origin::Yielded { .. } => Output::TakenBack { address },
                         Origin::New { .. } => Output::Taken { address },
                     };
                     held.taken_alone = self.members.is_alone();

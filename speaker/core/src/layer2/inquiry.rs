@@ -16,6 +16,7 @@
 //! Bounds: the patience doubles with each answer up to [`LONGEST_PATIENCE`], with the questions below the second
 //! for which a fellow that lets go still answers clients ([`super::HAND_OVER_LIMIT`]): no gap when it is our turn.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::mac::Mac;
@@ -48,7 +49,10 @@ pub(super) struct Inquiry {
 pub(super) enum Origin {
     /// It was answered for here until a fellow announced it, or may have. A stranger's answer does not keep us from taking it back:
     /// the address is in service.
-    Yielded,
+    Yielded {
+        /// That fellow, as long as no other was heard.
+        to: Option<Mac>,
+    },
     /// It was never answered for here. Anybody's answer keeps us from taking it.
     New {
         /// The stranger that was reported to use it.
@@ -69,7 +73,7 @@ impl Inquiry {
     /// An inquiry by `ours` about an address that `fellow` announced.
     pub(super) fn yielded(ours: Mac, fellow: Mac) -> Self {
         let patience = if ours < fellow { SENIOR_PATIENCE } else { JUNIOR_PATIENCE };
-        Self { patience, ..Self::woken() }
+        Self { origin: Origin::Yielded { to: Some(fellow) }, patience, ..Self::new() }
     }
 
     /// An inquiry about an address that is to be taken if it is silent. The first question is due at once; the patience is
@@ -80,7 +84,7 @@ impl Inquiry {
 
     /// An inquiry about an address that a fellow may have taken over while this process slept. The first question is due at once.
     pub(super) fn woken() -> Self {
-        Self { origin: Origin::Yielded, ..Self::new() }
+        Self { origin: Origin::Yielded { to: None }, ..Self::new() }
     }
 
     /// Why it is asked.
@@ -107,15 +111,30 @@ impl Inquiry {
         self.asked = 0;
     }
 
-    /// A fellow announced it while it was asked for.
-    pub(super) fn yield_to_fellow(&mut self) {
-        self.origin = Origin::Yielded;
+    /// Nothing needs to be asked any more.
+    pub(super) fn conclude(&mut self) {
+        self.asked = self.questions;
+    }
+
+    /// A fellow answered for it, or announced it, while it was asked for.
+    pub(super) fn hear(&mut self, fellow: Mac, gratuitous: bool) {
+        self.origin = match self.origin {
+            Origin::Yielded { to } => Origin::Yielded { to: to.filter(|to| *to == fellow) },
+            Origin::New { .. } if gratuitous => Origin::Yielded { to: None },
+            Origin::New { .. } => self.origin,
+        };
+        self.sign_of_life();
+    }
+
+    /// Whether it was answered for here until one of these announced it, and no other has since.
+    pub(super) fn was_left_to(&self, fellows: &BTreeSet<Mac>) -> bool {
+        matches!(self.origin, Origin::Yielded { to: Some(to) } if fellows.contains(&to))
     }
 
     /// A stranger turned out to use the address. Whether that is to be reported: once for each in turn.
     pub(super) fn is_news(&mut self, stranger: Mac) -> bool {
         match &mut self.origin {
-            Origin::Yielded => false,
+            Origin::Yielded { .. } => false,
             Origin::New { user } => user.replace(stranger) != Some(stranger),
         }
     }

@@ -123,10 +123,7 @@ impl Responder {
                 self.complete_farewell();
             }
             Phase::Asking(inquiry) if gratuitous || reply => {
-                if gratuitous {
-                    inquiry.yield_to_fellow();
-                }
-                inquiry.sign_of_life();
+                inquiry.hear(mac, gratuitous);
                 let due = now + inquiry.patience();
                 self.ask_later(address, now, due);
                 self.outputs.push(Output::Heard { address, from: mac });

@@ -133,16 +133,16 @@ fn an_unheard_speaker(platform: &Platform<'_>, served: &Served<'_>) -> Result<()
     wait_metric(platform, &owner, "lbstack_speaker_withheld{reason=\"SpeakerNotAlive\"}", 0.0)
 }
 
-/// It finds every address silent and announces it, as a parted node does that has not heard its verdict yet. The owner has the last word at
-/// once: one that fell silent would ask for 380 ms first.
+/// It finds every address silent and announces it, as a parted node does that has not heard its verdict yet. Once it is condemned the owner
+/// has the last word at once: one that fell silent would ask for 380 ms first.
 fn a_deaf_node(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
     sleep(REUNION);
     let (owner, since) = (served.wait_owner()?, served.mark()?);
     let nodes = platform.lab.all_nodes();
     let other = nodes.iter().map(|node| node.name()).find(|node| *node != owner).context("a second node")?;
-    let _deaf = Fault::Deaf.strike(platform, other)?;
-    wait_metric(platform, &owner, "lbstack_layer2_dropped_total{reason=\"Outvoted\"}", 0.0)?;
+    let deaf = Fault::Deaf.strike(platform, other)?;
     sleep(REST);
+    wait_metric(platform, &owner, "lbstack_layer2_dropped_total{reason=\"Outvoted\"}", 0.0)?;
     for (address, claims) in served.claims(since)? {
         let retorts = claims.iter().zip(claims.iter().skip(1)).filter(|((_, node), _)| node == other);
         let waits: Vec<_> = retorts.map(|((said, _), (retorted, _))| retorted.duration_since(*said)).collect();
@@ -150,7 +150,9 @@ fn a_deaf_node(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
         ensure!(waits.iter().any(|wait| wait.as_millis() < 100), "{address}: {claims:?}");
     }
     ensure!(served.last_claimant(since)? != other, "{other} had the last word");
-    Ok(())
+    drop(deaf);
+    sleep(REUNION);
+    served.wait_owner().map(drop)
 }
 
 /// While speakers run, and from the start of all: who was never heard is not dead. That somebody is not heard is said half a minute later;

@@ -70,6 +70,6 @@ fn beginning_anew_does_not_lengthen_the_wait() {
 fn each_user_of_a_new_address_is_news_once_and_of_a_yielded_one_never() {
     let mut inquiry = Inquiry::new();
     assert_eq!([LOW, LOW, HIGH, HIGH, LOW].map(|user| inquiry.is_news(user)), [true, false, true, false, true]);
-    inquiry.yield_to_fellow();
+    inquiry.hear(LOW, true);
     assert!(!inquiry.is_news(HIGH));
 }

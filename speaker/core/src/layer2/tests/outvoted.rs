@@ -28,6 +28,18 @@ fn a_side_that_turns_out_to_be_the_smaller_one_insists_no_longer() {
 }
 
 #[test]
+fn what_it_announced_before_it_was_missed_is_taken_back_at_once_unless_another_may_have_it() {
+    for (fellows, askers, is_back) in [([HIGH, HIGH], 0, true), ([HIGH, LOW], 0, false), ([HIGH, HIGH], 1, false)] {
+        let (mut responder, now) = holding(&[ONE.into()]);
+        assert!(!fellows.iter().any(|fellow| insists(&mut responder, *fellow, ONE.into(), now)));
+        responder.handle_members(&missing(&[HIGH], askers), now);
+        responder.handle_timeout(now);
+        assert_eq!(drain(&mut responder).contains(&Output::TakenBack { address: ONE.into() }), is_back);
+        assert_eq!(replies(&mut responder, ONE.into(), now), is_back, "{fellows:?}, {askers}");
+    }
+}
+
+#[test]
 fn a_whole_burst_is_withstood_again_and_again_and_who_never_stops_is_not() {
     let (mut responder, mut now) = missing_high(ONE.into());
     for _ in 0..2 {

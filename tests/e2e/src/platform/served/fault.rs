@@ -51,6 +51,10 @@ enum Mend {
     Open {
         _wall: Firewall,
     },
+    /// The same, and they parted it one way.
+    Hear {
+        _wall: Firewall,
+    },
     Wake(Vec<PodProcess>),
 }
 
@@ -72,7 +76,10 @@ impl Fault {
                 Mend::Heal
             }
             Fault::Unheard => Mend::Open { _wall: Firewall::drop_datagrams(&node.netns()?, Way::Out, GOSSIP_PORT)? },
-            Fault::Deaf => Mend::Open { _wall: Firewall::drop_frames(&node.netns()?, "eth0")? },
+            Fault::Deaf => {
+                node.partitions().begin(Timestamp::now());
+                Mend::Hear { _wall: Firewall::drop_frames(&node.netns()?, "eth0")? }
+            }
             Fault::CutOff => Mend::Open { _wall: Firewall::drop_segments(&node.netns()?, API_PORT)? },
             Fault::Asleep => {
                 let speaker = platform.speaker_pod(node.name())?;
@@ -95,6 +102,7 @@ impl Drop for Lasting {
             }
             Mend::Heal => _ = self.node.heal(),
             Mend::Open { .. } => {}
+            Mend::Hear { .. } => self.node.partitions().end(Timestamp::now()),
             Mend::Wake(processes) => processes.iter().for_each(|process| _ = process.signal(Signal::SIGCONT)),
         }
     }
