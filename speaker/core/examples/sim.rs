@@ -87,12 +87,8 @@ fn rows(minutes: u64) -> Vec<Row> {
     for nodes in [3, 100] {
         rows.push(row("two die at once", "1 % lost", on(nodes, 1), Story::TwoDeaths));
         rows.push(row("one is not heard", "1 % lost", on(nodes, 1), Story::Mute));
-        rows.push(row(
-            "healed partition",
-            "1 % lost",
-            on(nodes, 1),
-            Story::Parted { apart: nodes / 3, millis: 10_000 },
-        ));
+        let parted = Story::Parted { apart: nodes / 3, millis: 10_000 };
+        rows.push(row("healed partition", "1 % lost", on(nodes, 1), parted));
     }
     rows.push(row("1 of 20 flaps", "1 % lost", on(100, 1), Story::Flapping { times: 20 }));
     for nodes in [3, 20] {
