@@ -12,8 +12,8 @@ use anyhow::{Context, Result, bail, ensure};
 use hyper::Request;
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{APIResource, APIResourceList};
-use kube::Api;
 use kube::api::{DeleteParams, ListParams};
+use kube::{Api, ResourceExt};
 use serde_json::Value;
 
 use crate::kubectl::FIELD_MANAGER;
@@ -137,6 +137,11 @@ pub(super) async fn remove_namespace(client: &kube::Client, name: &str) -> Resul
     let (services, namespaces) =
         (Api::<Service>::namespaced(client.clone(), name), Api::<Namespace>::all(client.clone()));
     let (now, all) = (DeleteParams::default(), ListParams::default());
+    // The API server ends any request after a minute, in which a slow machine does not delete thousands.
+    const AT_ONCE: usize = 200;
+    for service in services.list_metadata(&all).await?.iter().skip(AT_ONCE) {
+        services.delete(&service.name_any(), &now).await?;
+    }
     services.delete_collection(&now, &all).await?;
     match namespaces.delete(name, &now).await {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
