@@ -6,6 +6,7 @@
 use crate::hash;
 use crate::view::NodeName;
 use ipnet::IpNet;
+use std::cmp::Reverse;
 use std::fmt;
 
 /// A node within messages: its name, mixed into 64 bits. Two of a thousand names are alike with a chance of 10⁻¹³.
@@ -129,4 +130,19 @@ pub struct Verdict {
     pub side: u16,
     /// The lowest of them.
     pub first: NodeId,
+}
+
+/// How much the word of one part of a network counts against that of another: its size, then its lowest node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Weight(pub(super) u16, pub(super) Reverse<NodeId>);
+
+impl Weight {
+    pub(super) fn of(verdict: &Verdict) -> Self {
+        Self(verdict.side, Reverse(verdict.first))
+    }
+
+    /// A part without nodes has none, which is less than any.
+    pub(super) fn of_nodes(nodes: impl ExactSizeIterator<Item = NodeId>) -> Option<Self> {
+        Some(Self(u16::try_from(nodes.len()).unwrap_or(u16::MAX), Reverse(nodes.min()?)))
+    }
 }

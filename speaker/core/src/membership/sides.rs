@@ -5,10 +5,9 @@
 //! of equal ones that with the lowest [`NodeId`]. Of two nodes neither condemns the other, and each is right about what it had before.
 //! Not here: what is done about such a word ([`crate::layer2::Members::outvoted`]).
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::message::{NodeId, SegmentId};
+use super::message::{NodeId, SegmentId, Weight};
 use super::picture::{Fellow, Liveness, Picture};
 use super::segments::segment;
 use crate::Mac;
@@ -35,10 +34,10 @@ impl Picture {
                 }
             }
         }
-        let weight = |side: &[&NodeName]| (side.len(), Reverse(side.iter().copied().map(NodeId::of).min()));
+        let weight = |side: &[&NodeName]| Weight::of_nodes(side.iter().copied().map(NodeId::of));
         // Who is not called alive, and hears others, has yet to learn that it was on the smaller side.
         let is_larger = || !self.unconfirmed_on.contains(&on) && weight(&ours) > weight(&theirs);
-        if ours.len() + theirs.len() == 2 || is_larger() { macs } else { Vec::new() }
+        if macs.is_empty() || ours.len() + theirs.len() == 2 || is_larger() { macs } else { Vec::new() }
     }
 }
 

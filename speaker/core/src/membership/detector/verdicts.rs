@@ -21,20 +21,10 @@ use super::presence::Presence;
 use super::segment::Segment;
 use super::standing::{Event, Standing};
 use super::timing::{DOUBTFUL, PATIENCE, ROUND_PAUSE, ROUNDS, WITHDRAW_AFTER};
-use crate::membership::message::{Heard, Life, Message, NodeId, Question, Verdict};
+use crate::membership::message::{Heard, Life, Message, NodeId, Question, Verdict, Weight};
 use crate::membership::roster::Admission;
 use std::cmp::Reverse;
 use std::time::Instant;
-
-/// How much the word of one part of a network counts against that of another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Weight(u16, Reverse<NodeId>);
-
-impl Weight {
-    fn of(verdict: &Verdict) -> Self {
-        Self(verdict.side, Reverse(verdict.first))
-    }
-}
 
 /// What is being said to all.
 #[derive(Debug, Default)]
