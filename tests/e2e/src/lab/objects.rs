@@ -140,10 +140,15 @@ pub(super) async fn remove_namespace(client: &kube::Client, name: &str) -> Resul
     // The API server ends any request after a minute, in which a slow machine does not delete thousands.
     const AT_ONCE: usize = 200;
     for service in services.list_metadata(&all).await?.iter().skip(AT_ONCE) {
-        services.delete(&service.name_any(), &now).await?;
+        gone(services.delete(&service.name_any(), &now).await)?;
     }
     services.delete_collection(&now, &all).await?;
-    match namespaces.delete(name, &now).await {
+    gone(namespaces.delete(name, &now).await)
+}
+
+/// What was not there to be deleted is gone as well.
+fn gone<T>(deletion: kube::Result<T>) -> Result<()> {
+    match deletion {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         outcome => outcome.map(drop).map_err(Into::into),
     }
