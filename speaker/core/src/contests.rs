@@ -6,7 +6,8 @@
 //!   event gave it to its Service while this speaker ran; what was there before, or came with a list, is not, so neither a start
 //!   nor a relist asks. It stays new until it was taken, or has been another node's for `SETTLED`: that node has asked.
 //! - An address whose Service says that it is in use is taken in the same way, by whoever takes it over and after a start.
-//! - Where addresses stay with who answers for them, one of which it is not known who does is taken in the same way.
+//! - Where addresses stay with who answers for them, one of which it is not known who does is taken in the same way, until a fellow
+//!   answers. If it is this node's all the same, that fellow is letting go: news of its leaving can be faster than its own responder.
 //! - Nothing is said of an address while it is asked for: it is announced or in use, and 200 ms later it is known which.
 //! - A stranger's claim to an address in service is told for `REMEMBERED` after it was last heard.
 //!
@@ -72,9 +73,14 @@ impl Contests {
             }
         }
         let in_use = view.services.iter().filter(|service| service.in_use).flat_map(|service| &service.addresses);
+        let suspect: BTreeSet<&IpAddr> = self.unanswered.keys().chain(in_use).collect();
+        self.asked.retain(|address, found| {
+            let is_a_fellows = || view.answering.get(address).is_some_and(|node| *node != view.node);
+            !(matches!(found, Found::Nothing(_)) && is_a_fellows()) || suspect.contains(address)
+        });
         let stay = view.configuration.settings.addresses_stay.then_some(&wanted.addresses).into_iter();
         let unknown = stay.flat_map(BTreeMap::keys).filter(|address| !view.answering.contains_key(address));
-        for address in self.unanswered.keys().chain(in_use).chain(unknown) {
+        for address in suspect.into_iter().chain(unknown) {
             if is_ours(wanted, address) && !is_ours(before, address) {
                 self.asked.entry(*address).or_insert(Found::Nothing(now));
             }
@@ -120,7 +126,7 @@ impl Contests {
         asked.chain(self.claims.values().map(|(_, heard)| *heard + REMEMBERED)).min()
     }
 
-    /// How an address of this node is taken. The same for as long as it is this node's: on another interface it may still be asked
+    /// How an address of this node is taken. Silence on one interface does not change that: on another it may still be asked
     /// for.
     #[must_use]
     pub fn take(&self, address: IpAddr) -> Take {

@@ -114,6 +114,21 @@ fn where_addresses_stay_one_that_nobody_is_known_to_answer_for_is_asked_for_afte
 }
 
 #[test]
+fn an_answer_of_a_fellow_that_may_not_keep_the_address_ends_the_questions_but_for_strangers() {
+    let mut world = World { stay: true, ..World::started() };
+    world.give("old", 0, Some(ME));
+    world.give("new", 1, Some(ME));
+    world.service("used", 0, true);
+    world.elect("used", Some(ME));
+    let all = ["old", "new", "used"];
+    assert_eq!(all.map(|address| world.take(address)), [Take::IfSilent; 3]);
+    world.answering.extend(all.map(|address| (ip(address), OTHER.into())));
+    world.pass(SECOND);
+    assert_eq!(world.contests.poll_timeout(), Some(world.now + (PATIENCE - SECOND)), "questions go on, not anew");
+    assert_eq!(all.map(|address| world.take(address)), [Take::AtOnce, Take::IfSilent, Take::IfSilent]);
+}
+
+#[test]
 fn a_report_that_never_comes_keeps_nothing_unsaid_for_ever() {
     let mut world = World::started();
     world.give("x", 1, Some(ME));

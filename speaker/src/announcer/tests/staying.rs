@@ -36,13 +36,32 @@ async fn nothing_is_asked_for_that_a_fellows_successor_announces_again() {
     assert!(!world.plans.has_changed().unwrap());
 }
 
-/// A speaker that has just left one address to its fellow, and that address.
-async fn kept_by_fellow() -> (World, IpAddr) {
+#[tokio::test(start_paused = true)]
+async fn what_a_leaving_fellow_still_answers_for_is_taken_at_once() {
     let mut world = World::start();
+    let mut snapshot = where_addresses_stay();
+    let fellow = Arc::make_mut(&mut snapshot.speakers).get_mut(&NodeName::from("b")).unwrap();
+    Arc::make_mut(Arc::get_mut(fellow).unwrap().record.as_mut().unwrap()).draining = true;
+    world.see(snapshot);
+    let before = world.plan().await;
+    assert_eq!(answer(&before).values().collect::<Vec<_>>(), [&Take::IfSilent; 10]);
+    let address = *answer(&before).keys().next().unwrap();
+    world.happen(Output::Heard { address, from: FELLOW }).await;
+    time::sleep(A_MOMENT).await;
+    assert_eq!(answer(&world.plans.borrow()).get(&address), Some(&Take::AtOnce));
+}
+
+fn where_addresses_stay() -> Snapshot {
     let mut snapshot = two_nodes();
     let accepted = Arc::get_mut(snapshot.configuration.as_mut().unwrap()).unwrap();
     Arc::make_mut(&mut accepted.facts).settings.addresses_stay = true;
-    world.see(snapshot);
+    snapshot
+}
+
+/// A speaker that has just left one address to its fellow, and that address.
+async fn kept_by_fellow() -> (World, IpAddr) {
+    let mut world = World::start();
+    world.see(where_addresses_stay());
     let before = world.plan().await;
     assert!(before.listening);
     assert!(answer(&before).values().all(|take| *take == Take::IfSilent), "nobody is known to answer");
