@@ -4,6 +4,7 @@ use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use crds::names::annotation::DRAIN;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::node::Node;
@@ -132,8 +133,10 @@ fn a_keeper_forgets(lab: &Lab) -> Result<()> {
     let served = Served::of_both_families(&platform)?;
     let elected = served.wait_owner()?;
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
-    platform.delete_speakers(&[platform.speaker_pod(&elected)?])?;
+    // A deleted pod's successor may be there before the address has gone, and then rightly keeps it.
+    lab.kubectl(&["label", "node", &elected, &format!("{DRAIN}=true")])?;
     let keeper = served.wait_other_owner(&elected)?;
+    lab.kubectl(&["label", "node", &elected, &format!("{DRAIN}-")])?;
     let select = |label: Value| {
         let patch = json!({"spec": {"selector": {"of-no-pod": label}}}).to_string();
         lab.kubectl(&["patch", "service", "-n", served::NAMESPACE, "web", "--patch", &patch])
