@@ -54,8 +54,9 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         let seen = probe.stop()?;
         platform.lab.say(format_args!("drain of {owner}: {seen}"));
         let reset = cut_in_flight(&served, &seen)?;
-        report.sample("drain_reset_inflight", count(reset));
-        report.sample("drain_refused_connections", count(seen.failed() - reset + slow(&seen)));
+        // The bar is for each address that moves.
+        reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
+        report.sample("drain_refused_connections", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
         platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain-"])?;
         platform.rest(REST)?;
     }
@@ -65,8 +66,8 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
     Ok(())
 }
 
-/// How many connections were cut that were under way when their address passed from one node to the next.
-fn cut_in_flight(served: &Served<'_>, seen: &Reports) -> Result<usize> {
+/// For each address, how many connections were cut that were under way when it passed from one node to the next.
+fn cut_in_flight(served: &Served<'_>, seen: &Reports) -> Result<Vec<usize>> {
     let claims = served.claims(seen.started())?;
     let cut = seen.iter().map(|(address, seen)| {
         let moves = || claims.get(&address).into_iter().flatten().map(|(at, _)| *at);
@@ -77,7 +78,7 @@ fn cut_in_flight(served: &Served<'_>, seen: &Reports) -> Result<usize> {
         });
         cut.count()
     });
-    Ok(cut.sum())
+    Ok(cut.collect())
 }
 
 /// How many pages came, but later than a user waits.
