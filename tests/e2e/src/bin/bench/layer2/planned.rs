@@ -52,7 +52,7 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         served.wait_other_owner(&owner)?;
         sleep(AFTERWARDS);
         let seen = probe.stop()?;
-        platform.lab.say(format_args!("drain of {owner}: {seen}"));
+        platform.lab.say(format_args!("drain of {owner}: {seen}; claimed: {:?}", served.claims(seen.started())?));
         let reset = cut_in_flight(&served, &seen)?;
         // The bar is for each address that moves.
         reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
