@@ -1,5 +1,7 @@
 //! What happens to speakers while their nodes live: rest, rollouts, drains, crashes.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -52,8 +54,9 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         served.wait_other_owner(&owner)?;
         sleep(AFTERWARDS);
         let seen = probe.stop()?;
-        platform.lab.say(format_args!("drain of {owner}: {seen}; claimed: {:?}", served.claims(seen.started())?));
-        let reset = cut_in_flight(&served, &seen)?;
+        let claims = served.claims(seen.started())?;
+        platform.lab.say(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
+        let reset = cut_in_flight(&claims, &seen);
         // The bar is for each address that moves.
         reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
         report.sample("drain_refused_connections", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
@@ -67,8 +70,7 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
 }
 
 /// For each address, how many connections were cut that were under way when it passed from one node to the next.
-fn cut_in_flight(served: &Served<'_>, seen: &Reports) -> Result<Vec<usize>> {
-    let claims = served.claims(seen.started())?;
+fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>, seen: &Reports) -> Vec<usize> {
     let cut = seen.iter().map(|(address, seen)| {
         let moves = || claims.get(&address).into_iter().flatten().map(|(at, _)| *at);
         let cut = seen.attempts().iter().filter(|attempt| {
@@ -78,7 +80,7 @@ fn cut_in_flight(served: &Served<'_>, seen: &Reports) -> Result<Vec<usize>> {
         });
         cut.count()
     });
-    Ok(cut.collect())
+    cut.collect()
 }
 
 /// How many pages came, but later than a user waits.
