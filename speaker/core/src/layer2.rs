@@ -4,7 +4,8 @@
 //! IPv6; and the order of succession below, which is one for both.
 //!
 //! Invariants:
-//! - A question is answered as soon as it is read, whatever else is pending.
+//! - A question is answered as soon as it is read, whatever else is pending; but **the successor has the last word**: once its
+//!   announcement has arrived nothing more is said about the address, not even to who asked before ([`READ_AHEAD`]).
 //! - **Make before break.** An address that becomes another node's is answered on until that node is heard, or for
 //!   [`HAND_OVER_LIMIT`]; an address that nobody may announce any more falls silent at once. What was taken while no fellow
 //!   was heard is asked for then: its owner may have answered all along, on the other side of a partition.
@@ -65,6 +66,10 @@ pub const HAND_OVER_LIMIT: Duration = Duration::from_secs(1);
 /// How long a leaver goes on answering for an address whose successor it has not heard: the news of its leaving has to
 /// reach the successors first, through the API server in the worst case.
 pub const FAREWELL_LIMIT: Duration = Duration::from_secs(3);
+
+/// How many frames that wait a driver hands in after another one or a timeout, before it drains the outputs. Each costs the first answer a
+/// microsecond or two.
+pub const READ_AHEAD: usize = 32;
 
 /// A conflict is countered once in this time (RFC 5227 2.4 (c), DEFEND_INTERVAL); a claim in between is, when it is over.
 const DEFEND_INTERVAL: Duration = Duration::from_secs(10);

@@ -15,7 +15,7 @@
 //! | `handle_…(&mut self, input, now)` | something happened: a frame, a new wanted set | never fails; bad input becomes an output. A wanted set is given whole, idempotent |
 //! | `handle_timeout(&mut self, now)` | time has passed | may be called early, late, twice |
 //! | `poll_timeout(&self)` | wake me then | the minimum over the deadlines of the present state |
-//! | `poll_output(&mut self)` | do this next | drain to `None` after each call above |
+//! | `poll_output(&mut self)` | do this next | drain to `None` after each call above; [`layer2::READ_AHEAD`] is the exception |
 //!
 //! After draining, `poll_timeout` is later than `now`. Same inputs and seed give the same outputs. The queue of outputs
 //! is bounded.

@@ -36,6 +36,10 @@ impl FrameSocket for Clocked {
         }
     }
 
+    fn receive_now(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
+        self.socket.receive_now(buffer)
+    }
+
     fn send(&self, frame: &[u8]) -> io::Result<()> {
         self.socket.send(frame)
     }

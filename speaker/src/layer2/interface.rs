@@ -1,6 +1,6 @@
 //! The task of one interface: frames and wanted sets into its `Responder`, outputs out of it.
 //!
-//! Rules: wait for input or the responder's timeout, call one verb, drain the outputs. The socket is opened when there is
+//! Rules: wait for input or the responder's timeout, call one verb, read what else has arrived, drain the outputs. The socket is opened when there is
 //! first something to answer for, and opened again when it breaks; the responder outlives its sockets. When this loop has slept, as
 //! on a machine that was frozen, the responder is told before it sees anything that waited: others may have taken over.
 //! Not here: any decision about a frame.
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use speaker_core::Mac;
-use speaker_core::layer2::{FrameKind, Members, Output, Responder, Take, Wanted};
+use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Take, Wanted};
 use speaker_core::membership::detector::SLEEP;
 use speaker_core::view::InterfaceName;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -39,6 +39,8 @@ pub(super) trait FrameSocket {
         buffer: &mut [u8],
         until: Option<Instant>,
     ) -> impl Future<Output = io::Result<Option<usize>>> + Send;
+    /// The same without waiting: `None` when none has arrived.
+    fn receive_now(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>>;
     /// Sends a frame at once or not at all.
     fn send(&self, frame: &[u8]) -> io::Result<()>;
     /// Need not hear ARP questions that have nothing to do with these addresses.
@@ -174,10 +176,20 @@ impl Interface {
                         Some(length) => self.responder.handle_frame(buffer.get(..length).unwrap_or(&buffer), now()),
                         None => self.responder.handle_timeout(now()),
                     }
+                    self.read_ahead(socket, &mut buffer)?;
                     self.drain(socket, None)?;
                 }
             }
         }
+    }
+
+    /// Hands the responder what has arrived meanwhile: it may make wrong what was to be sent.
+    fn read_ahead<S: FrameSocket>(&mut self, socket: &mut S, buffer: &mut [u8]) -> io::Result<()> {
+        for _ in 0..READ_AHEAD {
+            let Some(length) = socket.receive_now(buffer)? else { break };
+            self.responder.handle_frame(buffer.get(..length).unwrap_or(buffer), now());
+        }
+        Ok(())
     }
 
     /// When the loop comes round although nothing happens; never, if nothing is ever due.

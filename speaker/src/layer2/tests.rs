@@ -14,6 +14,8 @@ use crate::net::packet_socket::FRAME_CAPACITY;
 use crate::net::packet_socket::PacketSocket;
 use crate::testing::{cable, in_own_network, netlink};
 
+mod succession;
+
 const LIMIT: Duration = Duration::from_secs(10);
 
 #[test]
@@ -69,19 +71,9 @@ fn the_kernel_of_a_client_believes_our_answer_and_finds_the_address_taken() {
         let (ours, theirs) = cable(&handle, "ours", "theirs").await;
         let world = World::start();
         world.want("ours", ours, &["2001:db8::100"]);
-        let address = |text: &str| text.parse::<IpAddr>().unwrap();
-        handle.address().add(theirs, address("2001:db8::c1"), 64).execute().await.unwrap();
-        settled(&handle, theirs, "2001:db8::c1").await;
-        // The datagram's neighbour has to be found before it can be sent.
-        let socket = std::net::UdpSocket::bind("[2001:db8::c1]:0").unwrap();
-        socket.send_to(b"hello", "[2001:db8::100]:9").unwrap();
-        let believed = async {
-            while neighbour(&handle, "2001:db8::100").await != Some(US.0.to_vec()) {
-                time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        time::timeout(LIMIT, believed).await.expect("the client's kernel takes our answer");
-        handle.address().add(theirs, address("2001:db8::100"), 64).execute().await.unwrap();
+        settle_client(&handle, theirs).await;
+        let_kernel_find_us(&handle).await;
+        handle.address().add(theirs, "2001:db8::100".parse().unwrap(), 64).execute().await.unwrap();
         assert!(settled(&handle, theirs, "2001:db8::100").await, "duplicate address detection finds ours");
     });
 }
@@ -168,6 +160,25 @@ async fn client(handle: &Handle, index: u32) -> PacketSocket {
 fn own(index: u32, addresses: &[&str]) -> InterfacePlan {
     let answer = addresses.iter().map(|address| (address.parse::<IpAddr>().unwrap(), Take::AtOnce)).collect();
     InterfacePlan { index, mac: US, carrier: true, verdicts: 0, wanted: Wanted { answer, hand_over: Arc::default() } }
+}
+
+/// Gives the other end its IPv6 address.
+async fn settle_client(handle: &Handle, index: u32) {
+    handle.address().add(index, "2001:db8::c1".parse().unwrap(), 64).execute().await.unwrap();
+    settled(handle, index, "2001:db8::c1").await;
+}
+
+/// Has the kernel of the other end ask for 2001:db8::100, and waits until it has our hardware address for it.
+async fn let_kernel_find_us(handle: &Handle) {
+    // The datagram's neighbour has to be found before it can be sent.
+    let socket = std::net::UdpSocket::bind("[2001:db8::c1]:0").unwrap();
+    socket.send_to(b"hello", "[2001:db8::100]:9").unwrap();
+    let believed = async {
+        while neighbour(handle, "2001:db8::100").await != Some(US.0.to_vec()) {
+            time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    time::timeout(LIMIT, believed).await.expect("the client's kernel takes our answer");
 }
 
 /// Waits until duplicate address detection is done; whether it failed.

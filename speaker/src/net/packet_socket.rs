@@ -15,9 +15,7 @@
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use socket2::Socket;
 use speaker_core::Mac;
-use tokio::io::unix::AsyncFdReadyGuard;
 
 use super::multicast_listener::MulticastListener;
 use tap::{Admission, Tap};
@@ -109,12 +107,20 @@ impl PacketSocket {
     /// When the socket is of no use any more.
     pub(crate) async fn receive(&self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            let mut ready = self.readable().await?;
-            match ready.try_io(|socket| tap::receive_into(socket.get_ref(), buffer)) {
-                Ok(Err(error)) if error.kind() == io::ErrorKind::NetworkDown => {}
-                Ok(result) => return result,
-                Err(_would_block) => {}
+            if let Some(length) = self.readable().await?.receive_now(buffer)? {
+                return Ok(length);
             }
+        }
+    }
+
+    /// The same without waiting: `None` when no frame is known to have arrived. Where the last one came from, the kernel is asked.
+    ///
+    /// # Errors
+    /// When the socket is of no use any more.
+    pub(crate) fn receive_now(&self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
+        match (self.arp.receive_now(buffer)?, &self.ndp) {
+            (None, Some(ndp)) => ndp.tap.receive_now(buffer),
+            (received, _) => Ok(received),
         }
     }
 
@@ -172,7 +178,8 @@ impl PacketSocket {
         let _gone = ndp.listener.leave(group);
     }
 
-    async fn readable(&self) -> io::Result<AsyncFdReadyGuard<'_, Socket>> {
+    /// A socket on which a frame may wait. Of two either, so that a flood of one protocol leaves the other its turns.
+    async fn readable(&self) -> io::Result<&Tap> {
         let Some(ndp) = &self.ndp else { return self.arp.readable().await };
         tokio::select! {
             ready = self.arp.readable() => ready,

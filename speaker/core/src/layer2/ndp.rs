@@ -77,16 +77,16 @@ pub(super) struct Advertisement {
     pub(super) overrides: bool,
 }
 
-/// How a probe is answered. Its sender has no address to which an answer could go, so RFC 4861 7.2.4 makes the answer one
+/// How a question is answered. The sender of a probe has no address to which an answer could go, so RFC 4861 7.2.4 makes that answer one
 /// to all, in the very form of an announcement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Manner {
     /// As RFC 4861 says.
     Owner,
-    /// Without the override flag: who lets go of an address tells others that it is taken, and no table, and no successor,
-    /// that it is here. Who probes heeds no flag (RFC 4862 5.4.4).
+    /// Without the override flag, as a proxy answers (RFC 4861 7.2.8): the successor's announcement may reach who asks before this does, and
+    /// is to stay in its table. Who knows no hardware address yet takes ours (7.2.5), and who probes heeds no flag (RFC 4862 5.4.4).
     Leaver,
-    /// In a frame to the one who asks (RFC 6085): a fellow asks, and the other fellows are not to take the answer for an
+    /// In a frame to the one who asks (RFC 6085): a fellow probes, and the other fellows are not to take the answer for an
     /// announcement.
     ToFellow,
 }
@@ -228,14 +228,13 @@ impl Solicitation {
         self.source.is_unspecified()
     }
 
-    /// The answer: "the target is at `mac`" (RFC 4861 7.2.4). `manner` is how a probe is answered.
+    /// The answer: "the target is at `mac`" (RFC 4861 7.2.4).
     pub(super) fn answer(&self, mac: Mac, manner: Manner) -> Frame {
-        let mut answer = Advertisement { target: self.target, target_mac: mac, solicited: true, overrides: true };
-        if !self.is_probe() {
+        let (solicited, overrides) = (!self.is_probe(), manner != Manner::Leaver);
+        let answer = Advertisement { target: self.target, target_mac: mac, solicited, overrides };
+        if solicited {
             return answer.emit(self.source, self.sender_mac);
         }
-        answer.solicited = false;
-        answer.overrides = manner != Manner::Leaver;
         let to = if manner == Manner::ToFellow { self.sender_mac } else { Mac::of_group(ALL_NODES) };
         answer.emit(ALL_NODES, to)
     }

@@ -146,13 +146,15 @@ pub enum DropReason {
     FellowsAnswer,
     /// An announcement of an address of ours by a fellow that is missed and will give way: it is announced again here.
     Outvoted,
+    /// A frame was not sent: before it was, a fellow's announcement of its address was read.
+    Overtaken,
     /// The outputs were not drained: the frame was not sent.
     OutputsFull,
 }
 
 impl DropReason {
     /// Every reason.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Truncated,
         Self::VlanTagged,
         Self::OtherProtocol,
@@ -168,6 +170,7 @@ impl DropReason {
         Self::UnrelatedReply,
         Self::FellowsAnswer,
         Self::Outvoted,
+        Self::Overtaken,
         Self::OutputsFull,
     ];
 
@@ -190,6 +193,7 @@ impl DropReason {
             Self::UnrelatedReply => "UnrelatedReply",
             Self::FellowsAnswer => "FellowsAnswer",
             Self::Outvoted => "Outvoted",
+            Self::Overtaken => "Overtaken",
             Self::OutputsFull => "OutputsFull",
         }
     }

@@ -1,6 +1,7 @@
 //! The bounded queue between a machine and its driver.
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
 
 use super::output::{DropReason, Output};
 
@@ -22,6 +23,15 @@ impl Outputs {
             self.queue.push_back(output);
         } else {
             self.lost = true;
+        }
+    }
+
+    /// What was to be sent about an address and still waits is not sent.
+    pub(super) fn retract(&mut self, about: IpAddr) {
+        for output in &mut self.queue {
+            if matches!(output, Output::Send { address, .. } if *address == about) {
+                *output = Output::Dropped(DropReason::Overtaken);
+            }
         }
     }
 

@@ -38,6 +38,9 @@ enum Question {
 
 impl Responder {
     /// A frame was received, from its Ethernet header on.
+    ///
+    /// Up to [`super::READ_AHEAD`] that have arrived already are to be handed in before the outputs are drained: a successor's announcement
+    /// among them takes back what was to be said about its address, which would lead clients here again.
     pub fn handle_frame(&mut self, frame: &[u8], now: Instant) {
         match self.admit(frame) {
             Ok(said) => self.handle_said(&said, now),
@@ -119,6 +122,7 @@ impl Responder {
             }
             Phase::HandingOver | Phase::GivingBack if gratuitous || (reply && held.taken_alone) => {
                 self.addresses.remove(address);
+                self.outputs.retract(address);
                 self.outputs.push(Output::HandedOver { address, to: Some(mac) });
                 self.complete_farewell();
             }
@@ -142,6 +146,7 @@ impl Responder {
         } else {
             let inquiry = Inquiry::yielded(self.mac, mac);
             self.addresses.enter(address, Phase::Asking(inquiry), now + inquiry.patience());
+            self.outputs.retract(address);
             self.outputs.push(Output::Yielded { address, to: mac });
         }
     }

@@ -8,7 +8,8 @@ use std::os::fd::AsRawFd;
 
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, SockFilter, Socket, Type};
 use speaker_core::Mac;
-use tokio::io::unix::{AsyncFd, AsyncFdReadyGuard};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 
 use crate::net::readable;
 
@@ -44,8 +45,16 @@ impl Tap {
     }
 
     /// Waits for a frame.
-    pub(super) async fn readable(&self) -> io::Result<AsyncFdReadyGuard<'_, Socket>> {
-        self.socket.readable().await
+    pub(super) async fn readable(&self) -> io::Result<&Self> {
+        self.socket.readable().await.map(|_stays_ready| self)
+    }
+
+    /// Reads the frame that waits, if one does. An interface that is down has none (packet(7)).
+    pub(super) fn receive_now(&self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
+        match self.socket.try_io(Interest::READABLE, |mut socket| socket.read(buffer)) {
+            Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::NetworkDown) => Ok(None),
+            read => read.map(Some),
+        }
     }
 
     /// Sends a frame, whatever its EtherType.
@@ -93,11 +102,6 @@ impl Tap {
 /// A socket without a protocol: it hears nothing until it is bound.
 pub(super) fn open_unbound() -> io::Result<Socket> {
     Socket::new(Domain::PACKET, Type::RAW.nonblocking().cloexec(), Some(Protocol::from(0)))
-}
-
-/// Reads the frame that waits.
-pub(super) fn receive_into(mut socket: &Socket, buffer: &mut [u8]) -> io::Result<usize> {
-    socket.read(buffer)
 }
 
 /// The address that binds a packet socket to one EtherType on one interface.

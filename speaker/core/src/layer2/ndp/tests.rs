@@ -1,5 +1,5 @@
 use super::*;
-use crate::testing::{advertisement, icmpv6, probes, solicitation, solicited_advertisement};
+use crate::testing::{advertisement, icmpv6, probes, solicitation};
 use proptest::prelude::*;
 
 const OURS: Mac = Mac([0x02, 0, 0, 0, 0, 0x0a]);
@@ -71,10 +71,10 @@ fn a_probe_is_answered_to_all_or_to_a_fellow_alone() {
 }
 
 #[test]
-fn a_host_with_an_address_is_answered_alike_in_every_manner() {
+fn a_host_with_an_address_is_answered_alone_and_by_a_leaver_without_override() {
     let Ok(Message::Solicitation(question)) = parse(&QUESTION) else { panic!() };
-    for manner in [Manner::Owner, Manner::Leaver, Manner::ToFellow] {
-        let expected = solicited_advertisement(OURS, TARGET, (HOST, CLIENT));
+    for (manner, flags) in [(Manner::Owner, OVERRIDE), (Manner::Leaver, 0), (Manner::ToFellow, OVERRIDE)] {
+        let expected = advertisement(OURS, TARGET, SOLICITED | flags, (HOST, CLIENT));
         assert_eq!(question.answer(OURS, manner).as_bytes(), expected, "{manner:?}");
     }
 }

@@ -18,6 +18,35 @@ fn an_address_handed_over_is_answered_until_the_successor_announces_it() {
 }
 
 #[test]
+fn a_question_that_waited_before_the_successors_announcement_is_not_answered_and_one_for_another_address_is() {
+    for [one, two] in FAMILIES {
+        // The successor may know of the change before this node does.
+        for wanted in [want(&[two], &[one]), want(&[one, two], &[])] {
+            let (mut responder, now) = holding(&[one, two]);
+            responder.handle_wanted(&wanted, now);
+            for frame in [asks(HOST, one), asks(HOST, two), announces(LOW, one)] {
+                responder.handle_frame(&frame, now);
+            }
+            let outputs = drain(&mut responder);
+            assert_eq!(outputs[0], Output::Dropped(DropReason::Overtaken));
+            assert_eq!(outputs.iter().filter_map(sent_for).collect::<Vec<_>>(), [two]);
+        }
+    }
+}
+
+#[test]
+fn an_announcement_that_fell_due_while_the_successors_waited_is_not_made() {
+    for [one, _] in FAMILIES {
+        let (mut responder, _) = holding(&[one]);
+        let due = responder.poll_timeout().unwrap();
+        responder.handle_timeout(due);
+        responder.handle_frame(&announces(LOW, one), due);
+        let outputs = drain(&mut responder);
+        assert_eq!((outputs[0], kinds(&outputs)), (Output::Dropped(DropReason::Overtaken), vec![]));
+    }
+}
+
+#[test]
 fn an_address_handed_over_to_nobody_heard_falls_silent_after_a_second() {
     for [one, _] in FAMILIES {
         let (mut responder, now) = holding(&[one]);

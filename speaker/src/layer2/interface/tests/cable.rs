@@ -16,13 +16,14 @@ impl FrameSocket for Arc<Cable> {
     async fn receive(&mut self, buffer: &mut [u8], until: Option<Instant>) -> io::Result<Option<usize>> {
         let mut incoming = self.incoming.lock().await;
         tokio::select! {
-            frame = incoming.recv() => {
-                let frame = frame.unwrap()?;
-                buffer[..frame.len()].copy_from_slice(&frame);
-                Ok(Some(frame.len()))
-            }
+            frame = incoming.recv() => Ok(Some(copy(&frame.unwrap()?, buffer))),
             () = runtime::deadline::sleep_until(until) => Ok(None),
         }
+    }
+
+    fn receive_now(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
+        let frame = self.incoming.try_lock().unwrap().try_recv().ok().transpose()?;
+        Ok(frame.map(|frame| copy(&frame, buffer)))
     }
 
     fn send(&self, frame: &[u8]) -> io::Result<()> {
@@ -52,4 +53,9 @@ impl FrameSocket for Arc<Cable> {
     fn leave(&mut self, group: Ipv6Addr) {
         assert!(self.groups.lock().unwrap().remove(&group), "only what was joined is left");
     }
+}
+
+fn copy(frame: &[u8], buffer: &mut [u8]) -> usize {
+    buffer[..frame.len()].copy_from_slice(frame);
+    frame.len()
 }
