@@ -165,6 +165,8 @@ impl Interface {
                 changed = plans.changed() => {
                     if changed.is_err() { return Ok(Stopped) }
                     self.notice_sleep(began, timeout);
+                    // What the last owner announced before we take an address would silence us if it were read after.
+                    self.read_ahead(socket, &mut buffer)?;
                     let plan = Arc::clone(&plans.borrow_and_update());
                     self.apply(socket, &plan)?;
                     applied.take().map(|applied| applied.send(()));
@@ -177,19 +179,18 @@ impl Interface {
                         None => self.responder.handle_timeout(now()),
                     }
                     self.read_ahead(socket, &mut buffer)?;
-                    self.drain(socket, None)?;
                 }
             }
         }
     }
 
-    /// Hands the responder what has arrived meanwhile: it may make wrong what was to be sent.
+    /// Hands the responder what has arrived meanwhile, which may make wrong what was to be sent, and only then drains it.
     fn read_ahead<S: FrameSocket>(&mut self, socket: &mut S, buffer: &mut [u8]) -> io::Result<()> {
         for _ in 0..READ_AHEAD {
             let Some(length) = socket.receive_now(buffer)? else { break };
             self.responder.handle_frame(buffer.get(..length).unwrap_or(buffer), now());
         }
-        Ok(())
+        self.drain(socket, None)
     }
 
     /// When the loop comes round although nothing happens; never, if nothing is ever due.

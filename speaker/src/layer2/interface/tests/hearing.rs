@@ -1,4 +1,4 @@
-//! What the socket is to hear: IPv6 by its groups, ARP by its addresses.
+//! What the socket is to hear: IPv6 by its groups, ARP by its addresses; and when it is read.
 
 use speaker_core::testing::{announces, asks};
 
@@ -66,6 +66,22 @@ async fn the_socket_is_told_which_addresses_are_answered_asked_for_or_handed_ove
     world.break_socket();
     time::sleep(REOPEN * 2).await;
     assert_eq!(concerned(&world), ["192.0.2.7", "192.0.2.100"], "a new socket is told, too");
+}
+
+/// The loop chooses by chance between a frame and a plan that both wait.
+#[tokio::test(start_paused = true)]
+async fn what_the_last_owner_announced_before_an_address_is_taken_does_not_take_it_away() {
+    for _ in 0..32 {
+        let mut world = World::start();
+        world.want(&["192.0.2.7"]);
+        world.settle().await;
+        world.hear(announcement(FELLOW, "192.0.2.100"));
+        world.want(&["192.0.2.7", "192.0.2.100"]);
+        world.settle().await;
+        assert_eq!(world.events.try_recv().ok(), None);
+        world.hear(question("192.0.2.100"));
+        world.answered().await;
+    }
 }
 
 impl World {
