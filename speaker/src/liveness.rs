@@ -5,7 +5,7 @@
 //! happened to them: after an outage of its own (heartbeats could not arrive, so Nodes look lost until each has sent one),
 //! and when it calls this very speaker unready, which knows better. Then who lived goes on living for [`SETTLE`].
 //! Invariant: a speaker that was never seen ready is never held alive.
-//! Not here: gossip and heartbeats between speakers, which will feed the same input of the core.
+//! Not here: gossip and heartbeats between speakers, whose word counts more (`observe::fellowship`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

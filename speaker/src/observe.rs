@@ -89,7 +89,9 @@ fn members(
         })
         .collect();
     if let Some(picture) = here.picture {
-        fellowship::overrule(&mut members, (here.node, restricted(Arc::clone(&picture.own), here.links)), picture);
+        let terminates = |name: &NodeName| standings.get(name).is_some_and(|standing| standing.leaving);
+        let own = (here.node, restricted(Arc::clone(&picture.own), here.links));
+        fellowship::overrule(&mut members, terminates, own, picture);
     }
     members
 }

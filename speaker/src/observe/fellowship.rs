@@ -106,18 +106,20 @@ fn holds_all(holding: Option<&BTreeSet<SegmentId>>) -> bool {
     holding.is_some_and(BTreeSet::is_empty)
 }
 
-/// Puts in what membership knows. `own`: this node and its record as the others have it.
+/// Puts in what membership knows. `terminates`: whether a node's pod does. `own`: this node and its record as the others have it.
 pub(crate) fn overrule(
     members: &mut BTreeMap<NodeName, Member>,
+    terminates: impl Fn(&NodeName) -> bool,
     own: (&NodeName, Arc<MemberRecord>),
     picture: &Picture,
 ) {
     for (name, fellow) in &picture.fellows {
         let known = members.entry(name.clone()).or_insert(Member { liveness: Liveness::Dead, record: None });
-        let leaving = known.record.as_ref().is_some_and(|record| record.draining);
+        // Not what it has published: that may say for long that it drains, when it has taken its addresses back.
+        let mut leaving = terminates(name);
         match &fellow.liveness {
             // The API server is the judge.
-            Life::Unheard => {}
+            Life::Unheard => leaving |= known.record.as_ref().is_some_and(|record| record.draining),
             Life::Alive { .. } => known.liveness = Liveness::Alive,
             Life::Lost | Life::Dead => known.liveness = Liveness::Dead,
         }

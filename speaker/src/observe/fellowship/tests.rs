@@ -1,7 +1,7 @@
 use speaker_core::membership::message;
 
 use super::*;
-use crate::testing::{document_with, link};
+use crate::testing::{document_with, link, snapshot};
 
 fn facts_of(octet: u8) -> MemberRecord {
     let facts = OwnFacts {
@@ -24,10 +24,15 @@ fn fellow(liveness: Life) -> Fellow {
 
 /// What is held of node `b`, which the API server calls alive, when membership says this.
 fn judged(fellow: Fellow) -> Member {
-    let published = Member { liveness: Liveness::Alive, record: Some(Arc::new(MemberRecord::default())) };
+    judged_beside(MemberRecord::default(), fellow)
+}
+
+/// The same when it has published this.
+fn judged_beside(published: MemberRecord, fellow: Fellow) -> Member {
+    let published = Member { liveness: Liveness::Alive, record: Some(Arc::new(published)) };
     let mut members = [(NodeName::from("b"), published)].into();
     let picture = Picture { fellows: [("b".into(), fellow)].into(), ..Picture::default() };
-    overrule(&mut members, (&"a".into(), Arc::new(facts_of(1))), &picture);
+    overrule(&mut members, |_| false, (&"a".into(), Arc::new(facts_of(1))), &picture);
     members.remove(&NodeName::from("b")).unwrap()
 }
 
@@ -102,6 +107,23 @@ fn a_fellow_is_what_membership_holds_it_for() {
 }
 
 #[test]
+fn a_fellow_drains_no_more_when_it_says_so_whatever_it_has_published_unless_it_was_never_heard() {
+    for (liveness, draining) in [(Life::Alive { cut: [].into() }, false), (Life::Unheard, true)] {
+        let member = judged_beside(MemberRecord { draining: true, ..facts_of(2) }, fellow(liveness.clone()));
+        assert_eq!(member.record.unwrap().draining, draining, "{liveness:?}");
+    }
+}
+
+#[test]
+fn a_fellow_whose_pod_terminates_drains_whatever_it_says() {
+    let standing = crate::liveness::Standing { liveness: Liveness::Alive, leaving: true };
+    let fellows = [("b".into(), fellow(Life::Alive { cut: [].into() }))].into();
+    let here = Here { node: &"a".into(), links: &[], picture: Some(&Picture { fellows, ..Picture::default() }) };
+    let view = crate::observe::view(&snapshot(&["a", "b"]), &[("b".into(), standing)].into(), &here);
+    assert!(view.members[&NodeName::from("b")].record.as_ref().unwrap().draining);
+}
+
+#[test]
 fn where_a_fellow_was_condemned_it_has_no_carrier() {
     let member = judged(fellow(Life::Alive { cut: [the_segment()].into() }));
     assert_eq!(member.liveness, Liveness::Alive);
@@ -114,7 +136,7 @@ fn who_holds_down_comes_after_others() {
     assert!(held.record.unwrap().draining);
     let mut members = BTreeMap::new();
     let picture = Picture { holding: Some([].into()), ..Picture::default() };
-    overrule(&mut members, (&"a".into(), Arc::new(facts_of(1))), &picture);
+    overrule(&mut members, |_| false, (&"a".into(), Arc::new(facts_of(1))), &picture);
     let own = &members[&NodeName::from("a")];
     assert_eq!((own.liveness, own.record.as_ref().unwrap().draining), (Liveness::Alive, true));
 }
@@ -124,7 +146,7 @@ fn who_is_gone_is_dead_although_the_api_server_calls_it_alive_and_nothing_was_re
     let published = Member { liveness: Liveness::Alive, record: Some(Arc::new(facts_of(2))) };
     let mut members = [("b".into(), published.clone()), ("c".into(), published)].into();
     let picture = Picture { gone: [NodeId::of(&"b".into())].into(), ..Picture::default() };
-    overrule(&mut members, (&"a".into(), Arc::new(facts_of(1))), &picture);
+    overrule(&mut members, |_| false, (&"a".into(), Arc::new(facts_of(1))), &picture);
     let held = |name: &str| members[&NodeName::from(name)].liveness;
     assert_eq!((held("b"), held("c")), (Liveness::Dead, Liveness::Alive));
 }
