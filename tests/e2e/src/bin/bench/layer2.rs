@@ -10,6 +10,7 @@ mod cut_off;
 mod faults;
 mod keepalived;
 mod load;
+mod moves;
 mod planned;
 mod power;
 mod target;
@@ -27,6 +28,7 @@ pub(crate) const PARTS: &[Part] = &[
     },
     Part { name: "rollouts", what: "speakers rolled out in place", measure: planned::rollouts },
     Part { name: "drains", what: "the node that answers is drained", measure: planned::drains },
+    Part { name: "moves", what: "drains back and forth while a client asks", measure: moves::back_and_forth },
     Part {
         name: "faults",
         what: "what befalls the node that answers while it lives: cable, switch, datagrams, a speaker that stops",
@@ -64,6 +66,9 @@ pub(crate) const BARS: &[(&str, Bar, &str)] = &[
     ("cut_off_new_addresses_answered_s", AtMost(360.0), ""),
     ("drain_refused_connections", AtMost(0.0), "1"),
     ("drain_reset_inflight", AtMost(1.0), "17 to 24"),
+    ("moves_client_led_back", AtMost(0.0), ""),
+    ("moves_failed_otherwise", AtMost(0.0), ""),
+    ("moves_reset_inflight_max", AtMost(1.0), ""),
     ("rollout_failed_requests", AtMost(0.0), ""),
     ("arp_lost", AtMost(0.0), ""),
     ("arp_p50_vs_kernel_ratio", AtMost(3.0), ""),

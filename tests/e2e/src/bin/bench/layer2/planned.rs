@@ -70,7 +70,7 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
 }
 
 /// For each address, how many connections were cut that were under way when it passed from one node to the next.
-fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>, seen: &Reports) -> Vec<usize> {
+pub(super) fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>, seen: &Reports) -> Vec<usize> {
     let cut = seen.iter().map(|(address, seen)| {
         let moves = || claims.get(&address).into_iter().flatten().map(|(at, _)| *at);
         let cut = seen.attempts().iter().filter(|attempt| {
@@ -122,6 +122,6 @@ pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Repo
     Ok(())
 }
 
-fn count(number: usize) -> f64 {
+pub(super) fn count(number: usize) -> f64 {
     u32::try_from(number).map_or(f64::MAX, f64::from)
 }
