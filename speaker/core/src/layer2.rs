@@ -67,8 +67,8 @@ pub const HAND_OVER_LIMIT: Duration = Duration::from_secs(1);
 /// reach the successors first, through the API server in the worst case.
 pub const FAREWELL_LIMIT: Duration = Duration::from_secs(3);
 
-/// How many frames that wait a driver hands in after another one or a timeout, before it drains the outputs. Each costs the first answer a
-/// microsecond or two.
+/// How many frames that wait a driver hands in before it drains the outputs of a frame or a timeout, and before it gives a wanted set. Bounded,
+/// because the first answer waits for them all.
 pub const READ_AHEAD: usize = 32;
 
 /// A conflict is countered once in this time (RFC 5227 2.4 (c), DEFEND_INTERVAL); a claim in between is, when it is over.
