@@ -126,11 +126,9 @@ impl Members {
         deadline: Instant,
     ) -> Vec<(NodeId, State)> {
         let mut before = std::mem::take(&mut self.all).into_iter().peekable();
-        let (mut new, mut gone) = (Vec::new(), 0);
+        let (mut new, mut gone) = (Vec::new(), Vec::new());
         for (node, listed, admission) in listed {
-            while before.next_if(|member| member.node < node).is_some() {
-                gone += 1;
-            }
+            gone.extend(std::iter::from_fn(|| before.next_if(|member| member.node < node)));
             let known = before.next_if(|member| member.node == node);
             self.all.push(known.unwrap_or_else(|| {
                 let state = match admission {
@@ -141,9 +139,16 @@ impl Members {
                 Member::new(node, listed.incarnation, state, rank(node, self.own), deadline)
             }));
         }
-        if gone > 0 || !new.is_empty() || before.next().is_some() {
-            self.count_all(deadline);
+        gone.extend(before);
+        if gone.is_empty() && new.is_empty() {
+            return new;
         }
+        // Each change costs one pass over the members. Counting all ranks again would be quadratic.
+        gone.iter().filter(|member| member.state.is_present()).for_each(|member| self.count(member.node, false));
+        new.iter().for_each(|(node, _)| self.count(*node, true));
+        new.iter().for_each(|(node, _)| self.count_ahead(*node));
+        self.choose_monitors();
+        self.choose_monitored(deadline);
         new
     }
 
@@ -157,16 +162,12 @@ impl Members {
         self.present = if present { self.present + 1 } else { self.present.saturating_sub(1) };
     }
 
-    fn count_all(&mut self, deadline: Instant) {
-        let present: Vec<NodeId> =
-            self.all.iter().filter(|member| member.state.is_present()).map(|member| member.node).collect();
-        for member in &mut self.all {
-            let (subject, own) = (member.node, member.own_rank);
-            member.ahead = present.iter().filter(|node| **node != subject && rank(subject, **node) > own).count();
-        }
-        self.present = present.len();
-        self.choose_monitors();
-        self.choose_monitored(deadline);
+    /// Counts the present members that outrank this node as a new member's monitor.
+    fn count_ahead(&mut self, subject: NodeId) {
+        let Some(index) = self.find(subject) else { return };
+        let others = self.all.iter().filter(|member| member.node != subject && member.state.is_present());
+        let own = self.all[index].own_rank;
+        self.all[index].ahead = others.filter(|member| rank(subject, member.node) > own).count();
     }
 
     fn choose_monitors(&mut self) {
@@ -313,3 +314,6 @@ fn highest(subject: NodeId, among: impl Iterator<Item = NodeId>) -> Vec<NodeId> 
     }
     best.into_iter().map(|(_, node)| node).collect()
 }
+
+#[cfg(test)]
+mod tests;
