@@ -1,16 +1,17 @@
-//! Whole speakers on a virtual network, as a table: `make sim`, or `cargo run --release -p speaker-core --example sim [MINUTES]`.
+//! Simulates complete speakers on a virtual network and prints a table: `make sim`, or
+//! `cargo run --release -p speaker-core --example sim [MINUTES]`.
 //!
-//! One row for each thing that may happen. MINUTES, 2 unless given, is how long 500 nodes bear a network that loses a fifth. A row that
-//! misses a bar of `docs/performance.md` is named with its seed at the end, and the program fails: such a seed becomes a test in
+//! Each row is one scenario. `MINUTES` (default 2) is how long 500 nodes run at 20 % packet loss. If a row misses a
+//! target of `docs/performance.md`, the program prints its seed and fails. Add such a seed to
 //! `tests/membership/speakers.rs`.
 //!
-//! `sim intervals` prints instead what the interval of heartbeats was chosen from: the failure detector alone, with other intervals and counts.
+//! `sim intervals` instead compares heartbeat intervals and miss counts, using the failure detector alone.
 
 #[path = "../tests/membership/answers.rs"]
-#[expect(dead_code, reason = "the tests ask more")]
+#[expect(dead_code, reason = "the tests use the rest")]
 mod answers;
 #[path = "../tests/membership/cluster/world.rs"]
-#[expect(dead_code, reason = "the bench has a story of its own")]
+#[expect(dead_code, reason = "the benchmark uses the rest")]
 mod cluster;
 #[path = "sim/intervals.rs"]
 mod intervals;
@@ -25,7 +26,7 @@ mod report;
 #[path = "../tests/membership/traffic.rs"]
 mod traffic;
 #[path = "../tests/membership/world.rs"]
-#[expect(dead_code, reason = "the stories of the tests use what is not used here")]
+#[expect(dead_code, reason = "the tests use the rest")]
 mod world;
 
 use std::process::ExitCode;
@@ -33,8 +34,8 @@ use std::sync::Mutex;
 
 use cluster::{Outcome, Setup, Story};
 
-/// No address may have two who answer, or wait for a successor, for longer: milliseconds.
-const BAR: f64 = 1000.0;
+/// The longest allowed failover, and the longest time that an address may have two owners.
+const LIMIT_MS: f64 = 1000.0;
 const MINUTES: u64 = 2;
 
 /// One line of the table.
@@ -43,7 +44,7 @@ struct Row {
     network: &'static str,
     setup: Setup,
     story: Story,
-    /// Runs with as many seeds, from that of the setup on.
+    /// The number of runs. They use consecutive seeds, starting with the setup's.
     runs: u64,
 }
 
@@ -55,14 +56,14 @@ fn main() -> ExitCode {
     }
     let minutes = argument.and_then(|minutes| minutes.parse().ok()).unwrap_or(MINUTES);
     println!(
-        "what happens            nodes  network            | taken over: median  longest ms | moved  two answer ms | packets/s   bytes/s | seeds"
+        "scenario                nodes  network            |   failover: median  longest ms | moved  two owners ms | packets/s   bytes/s | seeds"
     );
     let missed = run(&rows(minutes));
     missed.iter().for_each(|missed| println!("missed: {missed}"));
     if missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// What may happen, the longest last.
+/// The scenarios, with the slowest ones last.
 fn rows(minutes: u64) -> Vec<Row> {
     let row = |what, network, setup: Setup, story| Row {
         what,
@@ -86,7 +87,7 @@ fn rows(minutes: u64) -> Vec<Row> {
     rows.push(row("nodes die", "10 % 100 ms late", late, Story::Deaths { after: 60 }));
     for nodes in [3, 100] {
         rows.push(row("two die at once", "1 % lost", on(nodes, 1), Story::TwoDeaths));
-        rows.push(row("one is not heard", "1 % lost", on(nodes, 1), Story::Mute));
+        rows.push(row("one cannot send", "1 % lost", on(nodes, 1), Story::Mute));
         let parted = Story::Parted { apart: nodes / 3, millis: 10_000 };
         rows.push(row("healed partition", "1 % lost", on(nodes, 1), parted));
     }
@@ -103,15 +104,15 @@ fn rows(minutes: u64) -> Vec<Row> {
     rows
 }
 
-/// Two at a time, one from each end; each is printed when all before it are done. Returns what missed a bar.
+/// Runs two rows at a time, one from each end, and prints them in order. Returns the runs that missed a target.
 fn run(rows: &[Row]) -> Vec<String> {
     let waiting = Mutex::new((0, rows.len()));
     let done = Mutex::new((rows.iter().map(|_| None).collect::<Vec<Option<String>>>(), 0));
     let missed = Mutex::new(Vec::new());
     let work = |from_the_end: bool| {
         while let Some(place) = next(&waiting, from_the_end) {
-            let (line, mut faults) = rows[place].run();
-            missed.lock().expect("no run panics").append(&mut faults);
+            let (line, mut misses) = rows[place].run();
+            missed.lock().expect("no run panics").append(&mut misses);
             let mut done = done.lock().expect("no run panics");
             let (lines, printed) = &mut *done;
             lines[place] = Some(line);
@@ -140,12 +141,12 @@ fn next(waiting: &Mutex<(usize, usize)>, from_the_end: bool) -> Option<usize> {
 }
 
 impl Row {
-    /// The line of the table, and which seeds missed a bar.
+    /// Returns the line of the table, and the runs that missed a target.
     fn run(&self) -> (String, Vec<String>) {
         let (mut all, mut missed) = (Outcome::default(), Vec::new());
         for seed in self.setup.seed..self.setup.seed + self.runs {
             let mut one = self.story.tell(Setup { seed, ..self.setup });
-            if one.moved + one.astray > 0 || one.longest_ms() > BAR {
+            if one.moved + one.astray > 0 || one.longest_ms() > LIMIT_MS {
                 let Self { what, network, setup, .. } = self;
                 missed.push(format!("{what}, {} nodes, {network}, seed {seed}: {one:?}", setup.nodes));
             }
@@ -175,7 +176,7 @@ impl Row {
 }
 
 impl Outcome {
-    /// The longest time for which an address had two who answered, or waited for a successor.
+    /// The longest time for which an address had two owners or none.
     fn longest_ms(&self) -> f64 {
         self.taken_over.iter().chain([&self.doubled]).max().map_or(0.0, |longest| *longest as f64 / 1e6)
     }
