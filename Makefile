@@ -110,9 +110,11 @@ e2e: ## Run the lab tests except those marked long, in two labs side by side (ne
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
 	@.ci/lanes target/lanes $(LANES) -- --skip ::long::
 
+# The `busy` test saturates every CPU, so it runs alone.
 e2e-all: ## Run all lab tests against the release image (needs `make tools debug-image image`)
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
-	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LANES) --
+	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
+	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LANES) -- --skip busy::
 
 debug-image: ## Build target/image/debug.tar, the unoptimized image that the demo and the lab tests run
 	@$(BUILD) --bin lbstack

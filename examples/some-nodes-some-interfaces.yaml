@@ -25,4 +25,4 @@ spec:
     # Interfaces that never answer, besides those of containers and virtual machines.
     excludeInterfaces: ["^wg"]
     resources:
-      requests: {cpu: 20m, memory: 20Mi}
+      requests: {cpu: 500m, memory: 20Mi}

@@ -28,6 +28,7 @@ use crate::site::{Site, write};
 use crate::system;
 use crate::wait::GENEROUS;
 
+pub use config::set_pod_weight;
 pub use options::{NodeOptions, Taint};
 
 /// A node, on or off.

@@ -184,9 +184,9 @@ fn kubelet_flags(host: &Host, directory: &Path, kubeconfig: &Path) -> Vec<String
     ]
 }
 
-/// How many threads the pods of a lab weigh as when processors are short. By default a cgroup weighs as one, against each single thread
-/// of the control plane and of the nodes' own programs; in a real cluster pods have their nodes' processors.
-const WEIGHT: u32 = 8;
+/// The CPU weight of a lab's pods, in threads. By default their cgroup would weigh as much as a single thread of the
+/// control plane, while in a real cluster pods have their nodes' CPUs to themselves.
+const POD_WEIGHT: u32 = 8;
 
 /// Makes the cgroups that the node's pods will be in: in every hierarchy on version 1, one directory on version 2.
 pub(super) fn make_cgroups(site: &Site, node: &str) -> Result<()> {
@@ -196,24 +196,28 @@ pub(super) fn make_cgroups(site: &Site, node: &str) -> Result<()> {
         let path = root.join(&name);
         fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
         hand_down(root)?;
-        weigh(&root.join(site.cgroup()), "cpu.weight", 100);
-        return hand_down(&root.join(site.cgroup()));
+        hand_down(&root.join(site.cgroup()))?;
+    } else {
+        for hierarchy in hierarchies(root)? {
+            let path = hierarchy.join(&name);
+            fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
+            copy_cpuset(&hierarchy, &name)?;
+        }
     }
-    for hierarchy in hierarchies(root)? {
-        let path = hierarchy.join(&name);
-        fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
-        copy_cpuset(&hierarchy, &name)?;
-        weigh(&hierarchy.join(site.cgroup()), "cpu.shares", 1_024);
-    }
+    // The lab also works on a kernel without CPU weights.
+    let _ = set_pod_weight(site, POD_WEIGHT);
     Ok(())
 }
 
-/// Gives a cgroup the weight of [`WEIGHT`] threads, if it has that setting: not every kernel weighs processors.
-fn weigh(cgroup: &Path, setting: &str, one: u32) {
-    let setting = cgroup.join(setting);
-    if setting.exists() {
-        let _ = fs::write(setting, (WEIGHT * one).to_string());
-    }
+/// Gives all pods of a lab together the CPU weight of this many threads.
+///
+/// # Errors
+/// The kernel has no CPU weights, or refuses the value.
+pub fn set_pod_weight(site: &Site, threads: u32) -> Result<()> {
+    let cgroups = cgroup_directories(&site.cgroup());
+    let mut settings = cgroups.iter().flat_map(|it| [(it.join("cpu.weight"), 100), (it.join("cpu.shares"), 1_024)]);
+    let (path, one) = settings.find(|(path, _)| path.exists()).context("the kernel has no CPU weights")?;
+    fs::write(&path, (threads * one).to_string()).with_context(|| format!("write {}", path.display()))
 }
 
 /// Version 2: a cgroup has the controllers that its parent hands down, and the kubelet wants all that there are. One

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
+use serde_json::Value;
 
 use super::{GENEROUS, Platform, TOLERATED, workload};
 use crate::probe::Probe;
@@ -34,9 +35,17 @@ impl<'p> Bystander<'p> {
     /// # Errors
     /// It has no address, or does not answer.
     pub fn start(platform: &'p Platform<'p>, namespace: &str) -> Result<Self> {
+        Self::start_with(platform, namespace, workload::deployment(namespace, "web", 2))
+    }
+
+    /// Like [`Bystander::start`], with this Deployment called `web`.
+    ///
+    /// # Errors
+    /// As [`Bystander::start`].
+    pub fn start_with(platform: &'p Platform<'p>, namespace: &str, deployment: Value) -> Result<Self> {
         platform.lab.apply(&workload::manifest(&[
             workload::namespace(namespace),
-            workload::deployment(namespace, "web", 2),
+            deployment,
             workload::service(namespace, "web"),
         ]))?;
         let address = platform.wait_address(namespace, "web", GENEROUS)?;

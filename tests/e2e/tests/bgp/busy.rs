@@ -1,12 +1,13 @@
 //! Speakers with their default resources, on nodes whose CPUs other pods saturate.
+//!
+//! The test takes every CPU of the machine, so `make test-all` runs it before the other lab tests.
 
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::node;
 use e2e::platform::bystander::Bystander;
 use e2e::platform::spec::usual;
 use e2e::platform::workload;
@@ -21,6 +22,7 @@ pub(crate) const TESTS: &[(&str, Test)] =
 
 const DURATION: Duration = Duration::from_mins(5);
 const NAMESPACE: &str = "busy";
+const WEB_NAMESPACE: &str = "beside-busy";
 
 fn saturated_nodes(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
@@ -28,11 +30,13 @@ fn saturated_nodes(lab: &Lab) -> Result<()> {
     // The pool has no advertisement, so both protocols announce it. BFD runs at its default, 300 ms times 3.
     let bgp = json!({"bgpPeers": [peer("frr", 2, json!({"bfdProfile": "bfd"}))], "bfdProfiles": [{"name": "bfd"}]});
     cluster.platform.replace_spec_and_wait(&merged(usual(), bgp))?;
-    let bystander = Bystander::start(&cluster.platform, "beside-busy")?;
+    let bystander = Bystander::start_with(&cluster.platform, WEB_NAMESPACE, web_pods())?;
     router.wait_route(bystander.address(), NODES)?;
     cluster.wait_bfd(NODES, "frr")?;
 
-    reset_weight_of_pods(lab)?;
+    // The lab favours its pods, so pods that never idle would starve the control plane. Inside each node, the speaker
+    // still competes with the busy pod.
+    node::set_pod_weight(lab.site(), 1)?;
     let (since, resets_before) = (Timestamp::now(), resets(&router.daemon)?);
     lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), saturating_pods()?]))?;
     lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/stress", "--timeout=300s"])?;
@@ -45,15 +49,12 @@ fn saturated_nodes(lab: &Lab) -> Result<()> {
     bystander.noticed_nothing()
 }
 
-/// The lab favours its pods over the host's processes, so pods that never idle would starve the control plane and any
-/// other lab. This restores the default weight. Inside each node, the speaker still competes with the busy pod.
-fn reset_weight_of_pods(lab: &Lab) -> Result<()> {
-    let (root, cgroup) = (Path::new("/sys/fs/cgroup"), lab.site().cgroup());
-    let version_1 = (root.join("cpu").join(&cgroup).join("cpu.shares"), "1024");
-    let version_2 = (root.join(&cgroup).join("cpu.weight"), "100");
-    let (path, default) =
-        [version_1, version_2].into_iter().find(|(path, _)| path.exists()).context("the kernel has no CPU weights")?;
-    fs::write(&path, default).with_context(|| format!("write {}", path.display()))
+/// The Service's pods. Without a CPU request they would starve and fail their readiness probes, and the speakers would
+/// rightly withdraw a Service without endpoints.
+fn web_pods() -> Value {
+    let mut deployment = workload::deployment(WEB_NAMESPACE, "web", 2);
+    deployment["spec"]["template"]["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "250m"}});
+    deployment
 }
 
 /// One pod on each node that spins on every CPU and requests half of them, which gives it a high cgroup weight.

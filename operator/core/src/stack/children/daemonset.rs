@@ -167,10 +167,10 @@ fn probe(check: &str, period_seconds: u32, failures: u32) -> Value {
 }
 
 /// The CPU request is the speaker's weight against other pods on a saturated node, where heartbeats and BFD packets must
-/// still leave on time. Requests below 28m share the lowest cgroup v2 weight with best-effort pods. There is no CPU
-/// limit, because throttling would stall the speaker for up to 100 ms.
+/// still leave on time. With 100m, a speaker can wait for a CPU until the others suspect it (`docs/performance.md`).
+/// There is no CPU limit, because throttling would stall the speaker for up to 100 ms.
 fn default_resources() -> Value {
-    json!({"requests": {"cpu": "100m", "memory": "32Mi"}, "limits": {"memory": "256Mi"}})
+    json!({"requests": {"cpu": "250m", "memory": "32Mi"}, "limits": {"memory": "256Mi"}})
 }
 
 fn pull_secrets(spec: &SpeakersSpec, own: &OwnPod) -> Vec<Value> {
