@@ -25,10 +25,10 @@ const METALLB_KINDS: [&str; 2] = ["IPAddressPool", "L2Advertisement"];
 
 /// Not the addresses that lbstack would choose: it starts at the lowest, and never picks from the pool `named`.
 const HOLDERS: [(&str, &str); 4] = [
-    ("web", "192.168.33.213"),
-    ("dns-tcp", "192.168.33.211"),
-    ("dns-udp", "192.168.33.211"),
-    ("named", "192.168.33.226"),
+    ("web", "192.168.33.173"),
+    ("dns-tcp", "192.168.33.171"),
+    ("dns-udp", "192.168.33.171"),
+    ("named", "192.168.33.186"),
 ];
 
 fn convert(lab: &Lab) -> Command {
@@ -94,7 +94,7 @@ fn takeover_keeps_addresses(lab: &Lab) -> Result<()> {
     platform.wait_owner(HOLDERS[0].1, GENEROUS)?;
     lab.apply(&workload::service(NAMESPACE, "new").to_string())?;
     let address = platform.wait_address(NAMESPACE, "new", GENEROUS)?;
-    ensure!(address == "192.168.33.210", "a new Service got {address}, not the lowest free address");
+    ensure!(address == "192.168.33.170", "a new Service got {address}, not the lowest free address");
 
     lab.kubectl(&["delete", "service,deployment", "-n", NAMESPACE, "--all"])?;
     for kind in METALLB_KINDS {
@@ -115,9 +115,10 @@ fn leave_what_metallb_leaves(lab: &Lab) -> Result<()> {
         let metadata = json!({"name": name, "namespace": NAMESPACE});
         json!({"apiVersion": "metallb.io/v1beta1", "kind": kind, "metadata": metadata, "spec": spec})
     };
+    // No other test uses these ranges. An address that is retained for an earlier Service would not be handed out first.
     lab.apply(&workload::manifest(&[
-        object("IPAddressPool", "lan", json!({"addresses": ["192.168.33.210-192.168.33.219"]})),
-        object("IPAddressPool", "named", json!({"addresses": ["192.168.33.224/30"], "autoAssign": false})),
+        object("IPAddressPool", "lan", json!({"addresses": ["192.168.33.170-192.168.33.179"]})),
+        object("IPAddressPool", "named", json!({"addresses": ["192.168.33.184/30"], "autoAssign": false})),
         object("L2Advertisement", "all", json!({})),
     ]))?;
     HOLDERS.iter().try_for_each(|(name, address)| add_holder(lab, name, address))
