@@ -24,5 +24,6 @@ spec:
     controlPlane: false
     # Interfaces that never answer, besides those of containers and virtual machines.
     excludeInterfaces: ["^wg"]
+    # The CPU request is the speaker's weight on a saturated node. The default is 250m.
     resources:
       requests: {cpu: 500m, memory: 20Mi}
