@@ -7,11 +7,18 @@ stack: {}
 
 # The operator and the speakers run this image.
 image:
+  registry: "" # Replaces the registry in the repository's name. global.imageRegistry overrides it.
   repository: "" # Default: the image that was released with this chart.
   tag: "" # Default: the chart's appVersion.
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+
+# Installs the CRDs of pools, advertisements and peers with the chart, so that a parent chart can contain such objects.
+allCRDs: false
+
+# Default: the namespace of the release.
+namespaceOverride: ""
 
 # Labels for every object of the chart.
 commonLabels: {}
@@ -33,6 +40,9 @@ operator:
     runAsUser: 65532
     runAsGroup: 65532
   env: []
+  podDisruptionBudget:
+    enabled: true
+    maxUnavailable: 100% # With 1, the drain of a cluster's only node never ends.
 
 monitoring:
   podMonitors: false

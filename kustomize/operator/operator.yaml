@@ -82,7 +82,8 @@ metadata:
   name: lbstack-operator
   namespace: lbstack-system
 spec:
-  maxUnavailable: 1
+  # With 1, the drain of a cluster's only node never ends. Speakers keep announcing while no operator runs.
+  maxUnavailable: 100%
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {lbstack.dev/component: operator}

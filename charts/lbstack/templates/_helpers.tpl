@@ -4,15 +4,60 @@
 {{ merge (dict "app.kubernetes.io/name" "lbstack") (.Values.commonLabels | default dict) | toYaml }}
 {{- end }}
 
+{{- define "lbstack.namespace" -}}
+{{ .Values.namespaceOverride | default .Release.Namespace }}
+{{- end }}
+
+{{/* As in a container runtime, the first part of a name is a registry if it has a dot or a port, or is localhost. */}}
 {{- define "lbstack.image" -}}
 {{- $image := .Values.image | default dict -}}
 {{- $repository := $image.repository | default (index .Chart.Annotations "lbstack.dev/image") -}}
+{{- with (.Values.global).imageRegistry | default $image.registry -}}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
+{{- end -}}
 {{ $repository }}:{{ $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{/* The global and the chart's own pull secrets, as a JSON list. Charts write them as names or as references. */}}
+{{- define "lbstack.pullSecrets" -}}
+{{- $secrets := list -}}
+{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) -}}
+{{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) -}}
+{{- end -}}
+{{ uniq $secrets | toJson }}
+{{- end }}
+
+{{/*
+The value `operator` as YAML, without null keys. If it has only comments under it, Helm drops its defaults, and a template
+cannot read values.yaml. So the defaults stand here again; .ci/installers compares the two.
+*/}}
+{{- define "lbstack.operator" -}}
+{{- with deepCopy (.Values.operator | default dict) -}}
+{{ include "lbstack.dropNulls" . }}{{ toJson . }}
+{{- else -}}
+resources: {requests: {cpu: 20m, memory: 40Mi}, limits: {memory: 256Mi}}
+tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}]
+priorityClassName: system-cluster-critical
+podSecurityContext: {runAsUser: 65532, runAsGroup: 65532}
+{{- end -}}
+{{- end }}
+
+{{/*
+A digest of the settings that the speakers inherit from the operator's pod. That pod and the stack both carry it. While they
+differ, the old operator keeps the stack Reconciling, so Helm's wait lasts until the new one has rolled out the speakers.
+*/}}
+{{- define "lbstack.revision" -}}
+{{- $inherited := list (include "lbstack.image" .) (include "lbstack.pullPolicy" .) (include "lbstack.pullSecrets" .) -}}
+lbstack.dev/operator-revision: {{ append $inherited ((.Values.operator).env | default list) | toJson | sha256sum | trunc 16 | quote }}
+{{- end }}
+
+{{- define "lbstack.pullPolicy" -}}
+{{ (.Values.image).pullPolicy | default "IfNotPresent" }}
 {{- end }}
 
 {{/* The pod settings that the operator and the CRD upgrade hook share. */}}
 {{- define "lbstack.podSettings" -}}
-{{- $operator := .Values.operator | default dict -}}
+{{- $operator := include "lbstack.operator" . | fromYaml -}}
 {{- $security := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
 enableServiceLinks: false
 nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") ($operator.nodeSelector | default dict) | toJson }}
@@ -23,15 +68,15 @@ priorityClassName: {{ quote . }}
 {{- with $operator.tolerations }}
 tolerations: {{ toJson . }}
 {{- end }}
-{{- with .Values.imagePullSecrets }}
+{{- with include "lbstack.pullSecrets" . | fromJsonArray }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
 {{- end }}
 
 {{- define "lbstack.containerSettings" -}}
 image: {{ include "lbstack.image" . | quote }}
-imagePullPolicy: {{ (.Values.image).pullPolicy | default "IfNotPresent" }}
-{{- with (.Values.operator).resources }}
+imagePullPolicy: {{ include "lbstack.pullPolicy" . }}
+{{- with (include "lbstack.operator" . | fromYaml).resources }}
 resources: {{ toJson . }}
 {{- end }}
 securityContext:
@@ -40,10 +85,10 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Renders the objects of a text from manifests/ in the release's namespace. Arguments: root, text, labels. */}}
+{{/* Renders the objects of a text from manifests/ in lbstack's namespace. Arguments: root, text, labels. */}}
 {{- define "lbstack.objects" -}}
 {{- $labels := include "lbstack.labels" .root | fromYaml -}}
-{{- $namespace := printf "namespace: %q" .root.Release.Namespace -}}
+{{- $namespace := printf "namespace: %q" (include "lbstack.namespace" .root) -}}
 {{- range .text | replace "namespace: lbstack-system" $namespace | splitList "\n---\n" }}
 {{- $object := fromYaml . }}
 {{- $_ := merge $object.metadata (dict "labels" (merge dict $labels ($.labels | default dict))) }}

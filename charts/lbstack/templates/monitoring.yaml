@@ -14,7 +14,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: lbstack-dashboard
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "lbstack.namespace" . | quote }}
   labels: {{ merge (include "lbstack.labels" . | fromYaml) ($monitoring.labels | default dict) (dict "grafana_dashboard" "1") | toJson }}
 data:
   lbstack.json: {{ .Files.Get "manifests/dashboard.json" | quote }}

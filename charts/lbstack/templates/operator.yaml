@@ -1,14 +1,15 @@
-{{- include "lbstack.dropNulls" .Values.operator }}
-{{- $operator := .Values.operator | default dict }}
+{{- $operator := include "lbstack.operator" . | fromYaml }}
 {{- $labels := include "lbstack.labels" . | fromYaml }}
 {{- $component := dict "app.kubernetes.io/component" "operator" }}
 {{- $selector := dict "lbstack.dev/component" "operator" }}
-{{- $annotations := dict "kubectl.kubernetes.io/default-container" "operator" "prometheus.io/scrape" "true" "prometheus.io/port" "8080" -}}
+{{- $annotations := dict "kubectl.kubernetes.io/default-container" "operator" "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
+{{- if include "lbstack.stackSpec" . }}{{ $_ := merge $annotations (include "lbstack.revision" . | fromYaml) }}{{ end }}
+{{- $budget := $operator.podDisruptionBudget | default dict -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: lbstack-operator
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "lbstack.namespace" . | quote }}
   labels: {{ merge dict $component $labels | toJson }}
 spec:
   replicas: {{ $operator.replicas | default 2 }}
@@ -62,15 +63,17 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
+{{- if dig "enabled" true $budget }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: lbstack-operator
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "lbstack.namespace" . | quote }}
   labels: {{ toJson $labels }}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: {{ dig "maxUnavailable" "100%" $budget | toJson }}
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{ toJson $selector }}
+{{- end }}

@@ -8,7 +8,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: lbstack-speaker
-  namespace: {{ quote .Release.Namespace }}
+  namespace: {{ include "lbstack.namespace" . | quote }}
   annotations:
     helm.sh/hook: post-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed

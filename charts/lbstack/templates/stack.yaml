@@ -3,7 +3,8 @@ apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
   name: lbstack
-  namespace: {{ quote $.Release.Namespace }}
+  namespace: {{ include "lbstack.namespace" $ | quote }}
   labels: {{- include "lbstack.labels" $ | nindent 4 }}
+  annotations: {{- include "lbstack.revision" $ | nindent 4 }}
 spec: {{- nindent 2 . }}
 {{- end }}

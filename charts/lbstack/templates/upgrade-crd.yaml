@@ -1,15 +1,14 @@
 {{- /*
-Helm creates the CRD in crds/ but never upgrades it. In templates/ it would come too late for the stack of a first install.
+`helm upgrade` leaves the CRD in crds/ as it is. In templates/ it would come too late for the stack of a first install.
 So this hook applies the new CRD before the stack that may need its fields, whenever the cluster has an older one.
 */}}
 {{- $key := "lbstack.dev/crd-number" }}
 {{- $wanted := get (.Files.Get "crds/loadbalancerstacks.lbstack.dev.yaml" | fromYaml).metadata.annotations $key | int }}
 {{- $installed := include "lbstack.installedCRD" . }}
 {{- if and $installed (lt ($installed | default "{}" | fromJson | dig "annotations" $key "0" | int) $wanted) }}
-{{- include "lbstack.dropNulls" .Values.operator }}
 {{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $cluster := dict "name" "lbstack-upgrade-crd" "labels" (include "lbstack.labels" . | fromYaml) "annotations" $hook }}
-{{- $namespaced := merge (dict "namespace" .Release.Namespace) $cluster }}
+{{- $namespaced := merge (dict "namespace" (include "lbstack.namespace" .)) $cluster }}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{ toJson $namespaced }}
@@ -28,7 +27,7 @@ kind: ClusterRoleBinding
 metadata: {{ toJson $cluster }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lbstack-upgrade-crd}
 subjects:
-  - {kind: ServiceAccount, name: lbstack-upgrade-crd, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: lbstack-upgrade-crd, namespace: {{ include "lbstack.namespace" . | quote }}}
 ---
 apiVersion: batch/v1
 kind: Job

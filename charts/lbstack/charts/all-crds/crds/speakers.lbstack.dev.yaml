@@ -1,0 +1,396 @@
+---
+# Generated from the types in crds/src by `make crds`; a test fails when this file is stale. Change the types instead.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    lbstack.dev/managed-by: lbstack-operator
+  annotations:
+    lbstack.dev/crd-number: "4"
+  name: speakers.lbstack.dev
+spec:
+  group: lbstack.dev
+  names:
+    categories:
+    - lbstack
+    kind: Speaker
+    plural: speakers
+    shortNames:
+    - lbspeaker
+    singular: speaker
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.announcingCount
+      name: Announcing
+      type: integer
+    - jsonPath: .status.withheldCount
+      name: Withheld
+      type: integer
+    - jsonPath: .status.sessions
+      name: Sessions
+      type: string
+    - jsonPath: .status.bgp.announcingCount
+      name: Routed
+      type: integer
+    - jsonPath: .status.configuration
+      name: Configuration
+      priority: 1
+      type: integer
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Status
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          The addresses that the speaker of one node announces or withholds. The operator
+          creates it, and the speaker writes its status.
+        properties:
+          spec:
+            default: {}
+            description: Identifies the node of a speaker.
+            properties:
+              nodeName:
+                description: The name of the Node that this speaker runs on.
+                maxLength: 253
+                type: string
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: The state of a speaker, as the speaker reports it.
+            properties:
+              addressGroups:
+                description: >-
+                  All BGP addresses, and the layer-2 addresses that do not fit into `announcing`
+                  and `withheld`, as compact ranges.
+                items:
+                  description: >-
+                    Addresses that one protocol announces from this node, or withholds for one
+                    reason.
+                  properties:
+                    addresses:
+                      description: "The addresses and ranges, ascending and separated by commas: `192.0.2.1-192.0.2.9,192.0.2.20`."
+                      type: string
+                    message:
+                      description: A human-readable explanation of the reason.
+                      type: string
+                    protocol:
+                      description: The protocol that announces or withholds the addresses.
+                      enum:
+                      - layer2
+                      - bgp
+                      type: string
+                    reason:
+                      description: >-
+                        The reason why the addresses are withheld, as one CamelCase word. It is absent
+                        if they are announced.
+                      type: string
+                  required:
+                  - addresses
+                  - protocol
+                  type: object
+                type: array
+              announcing:
+                description: The first 200 addresses that this node announces in layer 2, in ascending order.
+                items:
+                  description: An address that a speaker announces in layer 2.
+                  properties:
+                    address:
+                      description: The announced address.
+                      type: string
+                    claimedBy:
+                      description: The MAC address of a host outside the cluster that also claims the address.
+                      type: string
+                    interfaces:
+                      description: The interfaces on which the speaker answers for the address.
+                      items:
+                        type: string
+                      type: array
+                    note:
+                      description: A remark about the announcement, such as `OffSubnet`.
+                      type: string
+                    services:
+                      description: The Services that hold the address, as `namespace/name`.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - address
+                  type: object
+                type: array
+              announcingCount:
+                description: The number of addresses that this node announces in layer 2.
+                format: int64
+                type: integer
+              bgp:
+                description: >-
+                  The BGP sessions and announcements of this node. It is absent if the node has
+                  no peers. The fields `announcing` and `withheld` describe layer 2 only.
+                properties:
+                  announcingCount:
+                    default: 0
+                    description: >-
+                      The number of addresses that this node announces over an established session.
+                      `addressGroups` lists them.
+                    format: int64
+                    type: integer
+                  sessions:
+                    description: One entry for each peer that selects this node.
+                    items:
+                      description: One BGP session.
+                      properties:
+                        address:
+                          description: >-
+                            The address of the peer. It is absent while a default gateway or an unnumbered
+                            neighbor is unknown.
+                          type: string
+                        bfd:
+                          description: State of a BFD session (RFC 5880).
+                          enum:
+                          - AdminDown
+                          - Down
+                          - Init
+                          - Up
+                          type: string
+                        lastError:
+                          description: The reason why the session last failed, or the problem that currently limits it.
+                          type: string
+                        peer:
+                          description: The name of the peer.
+                          type: string
+                        prefixesSent:
+                          default: 0
+                          description: >-
+                            The number of prefixes sent. BGP does not tell the speaker whether the router
+                            accepted them.
+                          format: int64
+                          type: integer
+                        since:
+                          description: The time when the session last entered or left the state Established.
+                          format: date-time
+                          type: string
+                        state:
+                          description: The state of the session, as defined in RFC 4271.
+                          enum:
+                          - Idle
+                          - Connect
+                          - OpenSent
+                          - OpenConfirm
+                          - Established
+                          type: string
+                      required:
+                      - peer
+                      - state
+                      type: object
+                    type: array
+                type: object
+              conditions:
+                description: The conditions of the speaker. They follow the kstatus conventions.
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed. If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              configuration:
+                description: The number of the accepted configuration that the speaker is using.
+                format: int64
+                minimum: 0.0
+                type: integer
+              member:
+                description: The facts about this node that all speakers use in elections.
+                properties:
+                  draining:
+                    default: false
+                    description: >-
+                      Whether the node is being drained. It keeps answering until other nodes have
+                      taken over its addresses.
+                    type: boolean
+                  interfaces:
+                    description: The interfaces on which the node could answer ARP and NDP.
+                    items:
+                      description: An interface on which a node could answer ARP and NDP.
+                      properties:
+                        carrier:
+                          description: Whether the interface has carrier.
+                          type: boolean
+                        defaultRoute:
+                          default: false
+                          description: Whether the default route uses the interface.
+                          type: boolean
+                        mac:
+                          description: The MAC address of the interface, such as `02:00:00:00:00:01`.
+                          type: string
+                        name:
+                          description: The name of the interface.
+                          type: string
+                        subnets:
+                          description: The on-link subnets of the interface, as CIDRs.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - carrier
+                      - mac
+                      - name
+                      type: object
+                    type: array
+                  kubeProxy:
+                    default: Unknown
+                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy."
+                    enum:
+                    - Unknown
+                    - Healthy
+                    - Sick
+                    type: string
+                  rule:
+                    description: >-
+                      The highest version of the election rule that this speaker supports. All
+                      speakers use the lowest version that any of them publishes.
+                    format: int64
+                    minimum: 0.0
+                    type: integer
+                required:
+                - rule
+                type: object
+              nodeAddresses:
+                description: >-
+                  The node's own addresses and its gateways. lbstack neither allocates nor
+                  announces them.
+                items:
+                  description: An address that belongs to a node or to its network.
+                  properties:
+                    address:
+                      description: The IPv4 or IPv6 address.
+                      type: string
+                    interface:
+                      description: The interface that has the address, or that leads to the gateway.
+                      type: string
+                    role:
+                      description: "What the node uses the address for: `Interface` if it is bound to the interface, `Gateway` if it is the next hop of a default route."
+                      enum:
+                      - Interface
+                      - Gateway
+                      type: string
+                  required:
+                  - address
+                  - interface
+                  - role
+                  type: object
+                type: array
+              observedGeneration:
+                description: >-
+                  The generation of the spec that this status describes, or -1 before the
+                  speaker's first report.
+                format: int64
+                type: integer
+              sessions:
+                description: >-
+                  The number of BGP sessions, as `established/desired`. It is absent if the node
+                  has no peers.
+                type: string
+              withheld:
+                description: >-
+                  The first 200 addresses that this node withholds although no other node
+                  announces them, in ascending order.
+                items:
+                  description: An address that a speaker does not announce.
+                  properties:
+                    address:
+                      description: The withheld address.
+                      type: string
+                    message:
+                      description: A human-readable explanation of the reason.
+                      type: string
+                    reason:
+                      description: The reason why the address is withheld, as one CamelCase word.
+                      type: string
+                    services:
+                      description: The Services that hold the address, as `namespace/name`.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - address
+                  - reason
+                  type: object
+                type: array
+              withheldCount:
+                description: The number of addresses that this node withholds in layer 2.
+                format: int64
+                type: integer
+              withheldReasons:
+                description: The number of withheld addresses for each reason.
+                items:
+                  description: The number of addresses that are withheld for one reason.
+                  properties:
+                    count:
+                      description: The number of addresses.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: The reason, as one CamelCase word.
+                      type: string
+                  required:
+                  - count
+                  - reason
+                  type: object
+                type: array
+            type: object
+        title: Speaker
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
