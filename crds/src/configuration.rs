@@ -13,7 +13,7 @@ use crate::bgp_peer::BGPPeerSpec;
 use crate::community::CommunityAlias;
 use crate::ip_address_pool::IPAddressPoolSpec;
 use crate::l2_advertisement::L2AdvertisementSpec;
-use crate::stack::{DrainOn, OnDeletion, OnRemoval};
+use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -71,6 +71,10 @@ pub struct Content {
     /// The settings of the speakers.
     #[serde(default)]
     pub speakers: SpeakerSettings,
+    /// The switches of `fastFailover`. The field is omitted while both are off, so the digest of an older configuration
+    /// stays the same.
+    #[serde(default, skip_serializing_if = "FastFailoverSettings::is_off")]
+    pub fast_failover: FastFailoverSettings,
 }
 
 impl Content {
@@ -182,6 +186,33 @@ pub struct SpeakerSettings {
     /// The Node states that start a drain, in addition to the drain annotation and label.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_on: Option<DrainOn>,
+}
+
+/// The stack's `fastFailover` section, with defaults applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct FastFailoverSettings {
+    /// The operator marks the pods of a dead node as not ready.
+    #[serde(default)]
+    pub pods: bool,
+    /// The surviving speakers lower their MED after a death.
+    #[serde(default)]
+    pub routes: bool,
+}
+
+impl FastFailoverSettings {
+    /// Whether both switches are off.
+    #[must_use]
+    pub const fn is_off(&self) -> bool {
+        !self.pods && !self.routes
+    }
+}
+
+impl From<FastFailover> for FastFailoverSettings {
+    fn from(spec: FastFailover) -> Self {
+        Self { pods: spec.pods.unwrap_or_default(), routes: spec.routes.unwrap_or_default() }
+    }
 }
 
 #[cfg(test)]

@@ -87,6 +87,25 @@ pub struct LoadBalancerStackSpec {
     /// precedence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values_from: Vec<ValuesReference>,
+    /// Shortens the outage after a node dies. Either switch makes the speakers run the membership protocol, also in a
+    /// stack with BGP alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fast_failover: Option<FastFailover>,
+}
+
+/// What lbstack does when the speakers detect the death of a node, in addition to moving its layer-2 addresses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct FastFailover {
+    /// Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the
+    /// permission to patch `pods/status`. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pods: Option<bool>,
+    /// Makes the surviving speakers lower their MED, so that a router without BFD stops using a dead node's routes.
+    /// Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routes: Option<bool>,
 }
 
 macro_rules! named {

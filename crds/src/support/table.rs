@@ -209,6 +209,7 @@ const STACK: &[Row] = &[
         Proven("operator-core: a_stack_with_a_class_serves_that_class_and_ours_but_no_services_without"),
     ),
     ("communities[].*", ALIASES),
+    ("fastFailover.*", Proven("operator-core: fast_failover_reaches_the_configuration_only_when_switched_on")),
     ("speakers.image", IMAGE),
     ("speakers.imagePullSecrets[].*", IMAGE),
     ("speakers.nodeSelector.*", POD),

@@ -170,6 +170,7 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
             exclude_interfaces: speakers.exclude_interfaces,
             drain_on: speakers.drain_on,
         },
+        fast_failover: spec.fast_failover.unwrap_or_default().into(),
         ..Content::default()
     }
 }

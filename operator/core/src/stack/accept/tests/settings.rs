@@ -77,3 +77,11 @@ fn a_direct_pool_with_a_quota_of_zero_is_rejected() {
     let error = accepted.direct[0].error.as_ref().unwrap();
     assert_eq!((error.object.as_str(), error.field.as_str()), ("IPAddressPool d", "spec.serviceAllocation.quota"));
 }
+
+#[test]
+fn fast_failover_reaches_the_configuration_only_when_switched_on() {
+    let stored = |spec: Value| serde_json::to_value(World::stack(spec).accept().content).unwrap();
+    assert_eq!(stored(json!({"fastFailover": {"pods": true}}))["fastFailover"], json!({"pods": true, "routes": false}));
+    assert_eq!(stored(json!({"fastFailover": {"routes": true}}))["fastFailover"]["routes"], true);
+    assert_eq!(stored(json!({"fastFailover": {"pods": false}})), stored(json!({})));
+}
