@@ -125,6 +125,8 @@ string_enum! {
         HoldersRemain = "HoldersRemain",
         /// No advertisement selects an `IPAddressPool` object.
         NotAdvertised = "NotAdvertised",
+        /// `requireApproval` holds back a change, or the removal of a deleted stack's speakers.
+        ApprovalRequired = "ApprovalRequired",
     }
 }
 

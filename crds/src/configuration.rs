@@ -75,6 +75,9 @@ pub struct Content {
     /// stays the same.
     #[serde(default, skip_serializing_if = "FastFailoverSettings::is_off")]
     pub fast_failover: FastFailoverSettings,
+    /// A change that takes something away from this configuration needs an approval.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub require_approval: bool,
 }
 
 impl Content {

@@ -91,6 +91,15 @@ pub struct LoadBalancerStackSpec {
     /// stack with BGP alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fast_failover: Option<FastFailover>,
+    /// Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this
+    /// guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running.
+    /// Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub require_approval: Option<bool>,
+    /// The ID of the one change that `requireApproval` lets through. `lbstack plan` prints it, and so does the
+    /// condition `Stalled`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved: Option<String>,
 }
 
 /// What lbstack does when the speakers detect the death of a node, in addition to moving its layer-2 addresses.

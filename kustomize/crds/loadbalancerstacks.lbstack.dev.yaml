@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "4"
+    lbstack.dev/crd-number: "5"
   name: loadbalancerstacks.lbstack.dev
 spec:
   group: lbstack.dev
@@ -48,6 +48,11 @@ spec:
           spec:
             description: The desired state of a cluster's load balancer.
             properties:
+              approved:
+                description: >-
+                  The ID of the one change that `requireApproval` lets through. `lbstack plan`
+                  prints it, and so does the condition `Stalled`.
+                type: string
               bfdProfiles:
                 description: The BFD profiles, with the fields of a BFDProfile.
                 items:
@@ -666,6 +671,18 @@ spec:
                 - message: must be more than 0s and at most 24h, such as 5m
                   reason: FieldValueInvalid
                   rule: "!self.matches('^(0|([0-9]{1,9}([.][0-9]{1,9})?(ms|s|m|h))+)$') || (duration(self) > duration('0s') && duration(self) <= duration('24h'))"
+              fastFailover:
+                description: >-
+                  Shortens the outage after a node dies. Either switch makes the speakers run the
+                  membership protocol, also in a stack with BGP alone.
+                properties:
+                  pods:
+                    description: "Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the permission to patch `pods/status`. Default: false."
+                    type: boolean
+                  routes:
+                    description: "Makes the surviving speakers lower their MED, so that a router without BFD stops using a dead node's routes. Default: false."
+                    type: boolean
+                type: object
               interval:
                 description: "How often the operator reconciles all objects even if nothing has changed, as a duration. Default: `10m`."
                 maxLength: 32
@@ -1247,6 +1264,9 @@ spec:
                 - Lenient
                 - Strict
                 type: string
+              requireApproval:
+                description: "Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running. Default: false."
+                type: boolean
               speakers:
                 description: The settings of the speakers and their DaemonSet.
                 properties:

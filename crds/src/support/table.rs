@@ -209,6 +209,8 @@ const STACK: &[Row] = &[
         Proven("operator-core: a_stack_with_a_class_serves_that_class_and_ours_but_no_services_without"),
     ),
     ("communities[].*", ALIASES),
+    ("requireApproval", Proven("operator-core: a_guarded_removal_is_held_until_its_id_is_approved")),
+    ("approved", Proven("operator-core: a_guarded_removal_is_held_until_its_id_is_approved")),
     ("fastFailover.*", Proven("operator-core: fast_failover_reaches_the_configuration_only_when_switched_on")),
     ("speakers.image", IMAGE),
     ("speakers.imagePullSecrets[].*", IMAGE),

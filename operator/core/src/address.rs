@@ -35,7 +35,7 @@ pub use blocked::Blocker;
 pub use facts::{Family, FamilyPolicy, Protocol, ServiceFacts, ServicePort, StatusFacts};
 pub use holdings::{Holdings, PoolCounters, Unannounced};
 pub use ledger::Ledger;
-pub(crate) use pool::is_buggy;
+pub(crate) use pool::{difference, is_buggy, offered_ranges};
 pub use range::{AddressRange, RangeError};
 pub use service_key::ServiceKey;
 

@@ -53,6 +53,8 @@ pub struct Commit {
     pub services: Vec<ServiceFacts>,
     /// The Services that the commit deletes.
     pub deleted: Vec<ServiceKey>,
+    /// The commit takes effect even if `requireApproval` would hold it back.
+    pub assumes_approval: bool,
 }
 
 /// The state after a commit.
@@ -115,8 +117,9 @@ impl Simulation {
 
     /// Applies the configuration of a commit, then its Services.
     pub fn apply(&mut self, commit: Commit) -> Decision {
-        let Commit { stack, manifests, namespaces, services, deleted } = commit;
-        self.reconcile(stack.as_ref(), &manifests);
+        let Commit { stack, manifests, namespaces, services, deleted, assumes_approval } = commit;
+        let settings = Settings { assumes_approval, ..Settings::default() };
+        let approval = self.reconcile(stack.as_ref(), &manifests, settings).approval;
         for (name, labels) in namespaces {
             self.allocator.namespace(&name, Some(labels));
         }
@@ -132,7 +135,7 @@ impl Simulation {
         self.now += HORIZON;
         self.allocator.expire(self.now);
         self.settle(self.now);
-        let evaluation = self.reconcile(stack.as_ref(), &manifests);
+        let evaluation = Evaluation { approval, ..self.reconcile(stack.as_ref(), &manifests, settings) };
         Decision { evaluation, ..self.state() }
     }
 
@@ -152,18 +155,20 @@ impl Simulation {
         self.allocator.facts(key)
     }
 
-    /// Evaluates the manifests and allocates, until the configuration no longer changes.
-    fn reconcile(&mut self, stack: Option<&Stack>, manifests: &[Value]) -> Evaluation {
+    /// Evaluates the manifests and allocates, until the configuration no longer changes. The approval in the result is
+    /// that of the first round, which makes the change.
+    fn reconcile(&mut self, stack: Option<&Stack>, manifests: &[Value], settings: Settings<'_>) -> Evaluation {
         let presence = stack.map_or(StackPresence::Gone, StackPresence::Here);
         // A suspended stack freezes the configuration. Without one to freeze, the best guess is the stack's own.
         let is_frozen = stack.is_some_and(|stack| stack.is_suspended) && self.configuration.is_some();
-        let mut round = 1;
+        let (mut round, mut approval) = (1, None);
         loop {
             let (active, holdings) = (self.configuration.as_ref(), self.allocator.holdings());
-            let evaluation = evaluate(manifests, Settings::default(), presence, active, Some(&holdings));
+            let evaluation = evaluate(manifests, settings, presence, active, Some(&holdings));
+            approval = approval.or_else(|| evaluation.approval.clone());
             let wanted = evaluation.content.clone().map(|content| next(active, 0, content));
             if is_frozen || wanted.as_ref() == active || round == MAX_ROUNDS {
-                return evaluation;
+                return Evaluation { approval, ..evaluation };
             }
             self.allocator.configure(wanted.as_ref().unwrap_or(&empty_configuration(active, "")));
             self.configuration = wanted;

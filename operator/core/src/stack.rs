@@ -2,6 +2,7 @@
 
 pub mod accept;
 pub mod active;
+pub mod approval;
 pub mod children;
 pub mod conclude;
 pub mod debounce;

@@ -61,6 +61,8 @@ pub(crate) struct Controller {
     removals: BTreeMap<Pass, (String, Instant)>,
     last_good: Option<(String, LoadBalancerStackSpec)>,
     failures: u32,
+    /// The event about the deletion of a guarded stack was emitted. Events expire, so each resync emits it again.
+    has_reported_deletion: bool,
 }
 
 impl Controller {
@@ -83,6 +85,7 @@ impl Controller {
             removals: BTreeMap::new(),
             last_good: None,
             failures: 0,
+            has_reported_deletion: false,
         }
     }
 
@@ -97,6 +100,7 @@ impl Controller {
         self.settled = Settled::default();
         self.secret_good_until = None;
         self.own = None;
+        self.has_reported_deletion = false;
     }
 
     /// The interval of the full resync, from the active stack.
@@ -217,11 +221,18 @@ impl Controller {
         active
     }
 
-    fn presence<'a>(&self, stack: Option<&'a Stack>, now: Instant, wake: &mut Wake) -> StackPresence<'a> {
+    fn presence<'a>(&mut self, stack: Option<&'a Stack>, now: Instant, wake: &mut Wake) -> StackPresence<'a> {
+        self.has_reported_deletion &= stack.is_none();
         match (stack, self.gone_since) {
             (Some(stack), _) => StackPresence::Here(stack),
             (None, Some(since)) if since + self.context.adoption > now && self.has_traces_of_stack() => {
                 wake.at(since + self.context.adoption);
+                StackPresence::Grace
+            }
+            (None, _) if self.active.as_ref().is_some_and(|active| active.content.require_approval) => {
+                if !std::mem::replace(&mut self.has_reported_deletion, true) {
+                    self.reporter.guarded_deletion();
+                }
                 StackPresence::Grace
             }
             (None, _) => StackPresence::Gone,

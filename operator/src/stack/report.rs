@@ -21,6 +21,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
 use operator_core::stack::accept::DirectResult;
+use operator_core::stack::approval;
 use operator_core::stack::children::daemonset::{GOSSIP_PORT, gossip_port};
 use operator_core::stack::conclude::{self, ApplyResults, ObservedState};
 use operator_core::stack::debounce::{CROSS_OBJECT_DEBOUNCE, Cause, Debouncer, Ready, StackState};
@@ -110,6 +111,25 @@ impl Reporter {
         report.inventory = Inventory::read(stack.status.inventory.as_ref());
         let (wanted, _) = status::status(&stack.status, &report, &mut Debouncer::default(), now);
         self.write(cache, stack, &wanted).await
+    }
+
+    /// Reports that the speakers of a deleted stack keep running. The event is on their DaemonSet, as the stack is gone.
+    pub(crate) fn guarded_deletion(&self) {
+        let message = approval::after_deletion();
+        tracing::warn!("{message}");
+        let speakers = ObjectReference {
+            api_version: Some("apps/v1".to_owned()),
+            kind: Some(Kind::DaemonSet.as_str().to_owned()),
+            name: Some(SPEAKER.to_owned()),
+            namespace: Some(self.context.namespace.clone()),
+            ..ObjectReference::default()
+        };
+        self.context.recorder.publish(
+            speakers,
+            EventType::Warning,
+            (Reason::ApprovalRequired.as_str(), "Delete"),
+            message,
+        );
     }
 
     /// Reports on the active stack.

@@ -8,6 +8,8 @@ use e2e::platform::installed::installed;
 
 #[path = "shared/accounts.rs"]
 mod accounts;
+#[path = "changes/approval.rs"]
+mod approval;
 #[path = "changes/draining.rs"]
 mod draining;
 #[path = "changes/dual_stack.rs"]
@@ -38,6 +40,7 @@ const TESTS: &[(&str, Test)] = &[
     ("addresses_stand_in_the_order_of_families_and_a_second_one_comes_and_goes_alone", dual_stack::ordered_and_changed),
     ("holders_of_a_removed_range_are_counted_and_the_stack_stays_ready", draining::counted),
     ("every_kind_of_commit_does_what_plan_said", planned::as_planned),
+    ("long::a_guarded_change_is_held_until_a_commit_approves_it", approval::held_until_approved),
     ("long::two_hundred_changes_under_an_operator_that_is_killed_end_as_the_model_says", killed::as_the_model_says),
 ];
 

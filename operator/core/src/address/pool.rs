@@ -151,6 +151,27 @@ impl Pool {
     }
 }
 
+/// The ranges that a pool offers: its `addresses` without those that `exclude` and `avoidBuggyIPs` leave out.
+pub(crate) fn offered_ranges(accepted: &AcceptedPool) -> Vec<AddressRange> {
+    let pool = Pool::read(accepted);
+    pool.offered(Family::V4).chain(pool.offered(Family::V6)).map(AddressRange::spanning).collect()
+}
+
+/// The addresses of `ranges` that `others` lack, in ascending order.
+pub(crate) fn difference(ranges: &[AddressRange], others: &[AddressRange]) -> Vec<AddressRange> {
+    let mut left = Vec::new();
+    for family in [Family::V4, Family::V6] {
+        let of_family = |range: &&AddressRange| Family::of(range.first()) == family;
+        let mut set = IntervalSet::default();
+        ranges.iter().filter(of_family).for_each(|range| set.insert(bits(range.first()), bits(range.last())));
+        others.iter().filter(of_family).for_each(|range| set.remove(bits(range.first()), bits(range.last())));
+        left.extend(
+            set.iter().map(|(first, last)| AddressRange::spanning(address(family, first)..=address(family, last))),
+        );
+    }
+    left
+}
+
 /// A quota alone does not pin a pool, because it does not restrict which Services may use it.
 fn is_pinning(allocation: &ServiceAllocation) -> bool {
     let ServiceAllocation { priority, namespaces, namespace_selectors, service_selectors, quota: _ } = allocation;

@@ -6,6 +6,7 @@ use crds::range::ParseError;
 use ipnet::IpNet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 /// An inclusive, non-empty range of addresses of one family.
@@ -41,6 +42,11 @@ impl AddressRange {
     pub fn parse_any(text: &str) -> Result<Self, RangeError> {
         let (first, last) = crds::range::parse(text)?.into_inner();
         Ok(Self { first, last })
+    }
+
+    /// The range of a non-empty span of one family.
+    pub(crate) const fn spanning(span: RangeInclusive<IpAddr>) -> Self {
+        Self { first: *span.start(), last: *span.end() }
     }
 
     /// The lowest address.

@@ -29,6 +29,8 @@ mod draining;
 mod inline;
 mod pools;
 
+pub(super) use advertisements::reaches;
+
 /// The stack's contribution to the configuration.
 #[derive(Clone, Copy, Debug)]
 pub enum StackPart<'a> {
@@ -202,6 +204,19 @@ pub fn digest_of_offered(content: &Content) -> String {
     offered.pools.retain(|pool| !pool.spec.addresses.is_empty());
     offered.pools.iter_mut().for_each(|pool| pool.draining.clear());
     digest_of(&serde_json::to_value(offered).unwrap_or_default())
+}
+
+/// The configuration that the same manifests give in a cluster without Services: it has no draining ranges and no
+/// advertisements that are kept for them.
+pub(super) fn without_holders(content: &Content) -> Content {
+    let mut content = content.clone();
+    content.pools.retain(|pool| !pool.spec.addresses.is_empty());
+    content.pools.iter_mut().for_each(|pool| pool.draining.clear());
+    content.l2_advertisements.retain(|adv| adv.implicit.is_none());
+    content.bgp_advertisements.retain(|adv| adv.implicit.is_none());
+    advertisements::add_implicit(&mut content);
+    sort(&mut content);
+    content
 }
 
 fn sort(content: &mut Content) {

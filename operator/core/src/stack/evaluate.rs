@@ -1,6 +1,7 @@
-//! Turns what users wrote into the configuration that is to be active: merge, then accept.
+//! Turns what users wrote into the configuration that is to be active: merge, accept, then check the approval.
 
 use super::accept::{AcceptInput, DirectResult, StackPart, accept};
+use super::approval::Approval;
 use super::manifests::{Manifests, Stack, direct_objects, documents};
 use super::merge::merge;
 use super::object::Kind;
@@ -18,6 +19,8 @@ pub struct Settings<'a> {
     pub load_balancer_class: &'a str,
     /// The operator runs outside a pod, so the stack must name the speakers' image.
     pub needs_image: bool,
+    /// A change that `requireApproval` would hold back is let through, so that `lbstack plan` can show its effect.
+    pub assumes_approval: bool,
 }
 
 /// Whether there is a stack.
@@ -25,7 +28,7 @@ pub struct Settings<'a> {
 pub enum StackPresence<'a> {
     /// This stack is active.
     Here(&'a Stack),
-    /// The stack was deleted a moment ago. Nothing changes during the grace period.
+    /// The stack was deleted a moment ago, or while it had `requireApproval`. Its part of the configuration stays.
     Grace,
     /// There is no stack.
     Gone,
@@ -44,6 +47,20 @@ pub struct Evaluation {
     pub direct: Vec<DirectResult>,
     /// The passwords of the peers that were accepted as written.
     pub passwords: Passwords,
+    /// The approval that the change needs, if it needs one.
+    pub approval: Option<Approval>,
+}
+
+impl Evaluation {
+    /// Keeps the whole active configuration, passwords included. A valid direct object gets no result, because its
+    /// latest version may be part of the change.
+    fn hold(&mut self, active: &Content, error: ValidationError) {
+        self.spec = None;
+        self.content = Some(active.clone());
+        self.errors.push(error);
+        self.direct.retain(|result| result.error.is_some());
+        self.passwords.clear();
+    }
 }
 
 /// Evaluates everything that users wrote. `holdings` are needed only once a configuration is active.
@@ -88,13 +105,16 @@ pub fn evaluate(
         StackPresence::Grace => active.is_some() || !direct.is_empty(),
         StackPresence::Gone => !direct.is_empty(),
     };
-    Evaluation {
-        spec,
-        content: is_wanted.then_some(accepted.content),
-        errors,
-        direct: accepted.direct,
-        passwords: accepted.passwords,
+    let approval =
+        Approval::needed(present, &accepted.content, spec.as_ref().and_then(|spec| spec.approved.as_deref()));
+    let refusal = approval.as_ref().filter(|_| !settings.assumes_approval).and_then(|needed| needed.refusal(&title));
+    let content = is_wanted.then_some(accepted.content);
+    let mut evaluation =
+        Evaluation { spec, content, errors, direct: accepted.direct, passwords: accepted.passwords, approval };
+    if let Some(error) = refusal {
+        evaluation.hold(present, error);
     }
+    evaluation
 }
 
 /// Whether the stack has an object of this kind and name.

@@ -88,7 +88,7 @@ impl Controller {
     /// Evaluates everything that users wrote, with this operator's settings.
     fn evaluate(&self, presence: StackPresence<'_>, holdings: Option<&Holdings>) -> Evaluation {
         let Context { load_balancer_class, pod_name, .. } = &self.context;
-        let settings = Settings { load_balancer_class, needs_image: pod_name.is_none() };
+        let settings = Settings { load_balancer_class, needs_image: pod_name.is_none(), assumes_approval: false };
         evaluate(&self.cache, settings, presence, self.active.as_ref(), holdings)
     }
 
@@ -144,8 +144,8 @@ impl Controller {
         Configured { evaluation: Some(evaluation), planned: is_whole.then(|| plan.ids()), has_written }
     }
 
-    /// Whether the active configuration must not change yet. Either the holdings are unknown, or Services would lose
-    /// addresses that the next object of the same commit may offer again.
+    /// Whether the active configuration must not change yet. Either the holdings are unknown, or the rest of the commit
+    /// matters: its next object may offer removed addresses again, and an approval is for the commit as a whole.
     fn must_wait(
         &mut self,
         pass: Pass,
@@ -159,12 +159,13 @@ impl Controller {
             return false;
         };
         let Some(holdings) = holdings else { return true };
-        if !takes_from_holders(&present.content, &wanted.content, &holdings.by_address) {
+        let offered = digest_of_offered(&wanted.content);
+        let is_guarded = present.content.require_approval && offered != digest_of_offered(&present.content);
+        if !is_guarded && !takes_from_holders(&present.content, &wanted.content, &holdings.by_address) {
             self.removals.remove(&pass);
             return false;
         }
         let now = Instant::now();
-        let offered = digest_of_offered(&wanted.content);
         let waiting = self.removals.entry(pass).or_insert_with(|| (offered.clone(), now));
         if waiting.0 != offered {
             *waiting = (offered, now);

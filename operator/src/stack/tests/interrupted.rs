@@ -109,7 +109,7 @@ async fn a_name_conflict_blocks_neither_direct_objects_nor_the_previous_stack() 
 }
 
 /// The number of events with this reason.
-fn event_count(api: &Api, reason: &str) -> usize {
+pub(super) fn event_count(api: &Api, reason: &str) -> usize {
     let events = api.contents().into_iter().filter(|(path, _)| path.contains("/events/"));
     events.filter(|(_, event)| event["reason"] == reason).count()
 }

@@ -171,6 +171,7 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
             drain_on: speakers.drain_on,
         },
         fast_failover: spec.fast_failover.unwrap_or_default().into(),
+        require_approval: spec.require_approval.unwrap_or_default(),
         ..Content::default()
     }
 }

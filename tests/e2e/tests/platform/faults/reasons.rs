@@ -13,6 +13,7 @@ const TRUTH: &str = include_str!("../truth.rs");
 const GAPS: &str = include_str!("../gaps.rs");
 const MEMBERSHIP: &str = include_str!("../../wire/membership.rs");
 const SPEAKERS: &str = include_str!("../../wire/speakers.rs");
+const APPROVAL: &str = include_str!("../../changes/approval.rs");
 const DRAINING: &str = include_str!("../../changes/draining.rs");
 
 /// The text of the file and the name of the function that produce a reason from real objects.
@@ -39,6 +40,7 @@ fn row(reason: Reason) -> (&'static str, &'static str) {
         Reason::NotYetSupported => (FAULTS, "what_is_not_built_yet_is_named"),
         Reason::NotAdvertised => (FAULTS, "direct_objects_say_what_is_wrong"),
         Reason::HoldersRemain => (DRAINING, "says_draining"),
+        Reason::ApprovalRequired => (APPROVAL, "expect_held"),
         Reason::PoolExhausted => (FAULTS, "an_exhausted_pool_counts"),
         Reason::SpeakersNotReady => (TRUTH, "a_speaker_that_crashes"),
         Reason::SpeakersUnreachable => (MEMBERSHIP, "a_blocked_port"),

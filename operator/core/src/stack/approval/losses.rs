@@ -1,0 +1,169 @@
+//! Finds what a change of the configuration can take away, without knowing the Services or the Nodes.
+//!
+//! The comparison errs on the side of a loss: an edited selector counts as a narrower one.
+
+use crate::address::{AddressRange, difference, offered_ranges};
+use crate::stack::accept::reaches;
+use crate::stack::status::listed;
+use crds::BGPPeerSpec;
+use crds::configuration::{AcceptedPool, Content};
+use crds::ip_address_pool::Advertise;
+use crds::stack::OnRemoval;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use std::fmt;
+
+/// One thing that a change can take away.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// No pool offers these addresses any more.
+    Addresses {
+        /// The pool that offered them.
+        pool: String,
+        /// The addresses.
+        ranges: Vec<AddressRange>,
+    },
+    /// `onRemoval` releases removed addresses sooner.
+    SoonerRelease(OnRemoval),
+    /// Other Services are served.
+    Class,
+    /// Some addresses of a pool may no longer be announced as before.
+    Announcement {
+        /// The pool's name before the change.
+        pool: String,
+        /// The BGP peer, or `None` for layer 2.
+        peer: Option<String>,
+    },
+    /// Fewer nodes or interfaces may announce any address.
+    Speakers,
+    /// A peer is removed, names another router or selects other nodes.
+    Peer(String),
+    /// `requireApproval` is turned off.
+    Guard,
+}
+
+impl fmt::Display for Loss {
+    /// Writes a phrase that follows the subject "it".
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Addresses { pool, ranges } => {
+                let ranges: Vec<_> = ranges.iter().map(ToString::to_string).collect();
+                write!(f, "removes {} from pool {pool}", listed(&ranges))
+            }
+            Self::SoonerRelease(policy) => write!(f, "sets onRemoval to {policy:?}"),
+            Self::Class => f.write_str("changes loadBalancerClass"),
+            Self::Announcement { pool, peer: None } => write!(f, "can stop announcing pool {pool} on layer 2"),
+            Self::Announcement { pool, peer: Some(peer) } => {
+                write!(f, "can stop announcing pool {pool} to peer {peer}")
+            }
+            Self::Speakers => f.write_str("lets fewer nodes or interfaces announce"),
+            Self::Peer(peer) => write!(f, "ends sessions with peer {peer}"),
+            Self::Guard => f.write_str("turns requireApproval off"),
+        }
+    }
+}
+
+/// The losses of replacing `old` by `new`.
+pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
+    let mut losses = Vec::new();
+    let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
+    let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
+    for pool in &old.pools {
+        let before = offered_ranges(pool);
+        let ranges = difference(&before, &all_offered);
+        losses.extend((!ranges.is_empty()).then(|| Loss::Addresses { pool: pool.name.clone(), ranges }));
+        // A renamed or split pool keeps its Services, so its announcements are compared by address.
+        let overlaps = |ranges: &[AddressRange]| ranges.iter().any(|a| before.iter().any(|b| a.overlaps(b)));
+        let successors: Vec<_> = offered.iter().filter(|(_, ranges)| overlaps(ranges)).map(|(pool, _)| *pool).collect();
+        losses.extend(announcements((old, pool), (new, &successors)));
+    }
+    for peer in &old.bgp_peers {
+        let stays = new.bgp_peers.iter().any(|now| now.name == peer.name && keeps_sessions(&peer.spec, &now.spec));
+        losses.extend((!stays).then(|| Loss::Peer(peer.name.clone())));
+    }
+    let (speakers, now) = (&old.speakers, &new.speakers);
+    let has_fewer_speakers = (speakers.ignore_exclude_label && !now.ignore_exclude_label)
+        || now.exclude_interfaces.iter().any(|pattern| !speakers.exclude_interfaces.contains(pattern));
+    let settings = [
+        (urgency(new.on_removal) > urgency(old.on_removal), Loss::SoonerRelease(new.on_removal)),
+        (new.load_balancer_class != old.load_balancer_class, Loss::Class),
+        (has_fewer_speakers, Loss::Speakers),
+        (!new.require_approval, Loss::Guard),
+    ];
+    losses.extend(settings.into_iter().filter_map(|(applies, loss)| applies.then_some(loss)));
+    losses
+}
+
+/// Orders the policies by how soon a Service loses a removed address.
+const fn urgency(policy: OnRemoval) -> u8 {
+    match policy {
+        OnRemoval::Drain => 0,
+        OnRemoval::Renumber => 1,
+        OnRemoval::Release => 2,
+    }
+}
+
+/// Whether the same nodes, or more, still peer with the same router.
+fn keeps_sessions(old: &BGPPeerSpec, new: &BGPPeerSpec) -> bool {
+    (&old.peer_address, &old.interface, old.default_gateway, &old.vrf)
+        == (&new.peer_address, &new.interface, new.default_gateway, &new.vrf)
+        && includes(&new.node_selectors, &old.node_selectors)
+}
+
+/// The announcements of `pool` that one of its successors lacks. A removed peer is a loss of its own.
+fn announcements((old, pool): (&Content, &AcceptedPool), (new, successors): (&Content, &[&AcceptedPool])) -> Vec<Loss> {
+    let peers = new.bgp_peers.iter().map(|peer| peer.name.as_str());
+    let staying = peers.filter(|name| old.bgp_peers.iter().any(|peer| peer.name == *name));
+    let is_lost = |peer: &Option<&str>| {
+        let before = scopes(old, pool, *peer);
+        successors.iter().any(|successor| {
+            let after = scopes(new, successor, *peer);
+            before.iter().any(|scope| !after.iter().any(|now| now.includes(scope)))
+        })
+    };
+    let lost = std::iter::once(None).chain(staying.map(Some)).filter(is_lost);
+    lost.map(|peer| Loss::Announcement { pool: pool.name.clone(), peer: peer.map(str::to_owned) }).collect()
+}
+
+/// The limits of one advertisement. An empty list is no limit.
+struct Scope<'a> {
+    nodes: &'a [LabelSelector],
+    services: &'a [LabelSelector],
+    interfaces: &'a [String],
+}
+
+impl Scope<'_> {
+    fn includes(&self, other: &Self) -> bool {
+        includes(self.nodes, other.nodes)
+            && includes(self.services, other.services)
+            && includes(self.interfaces, other.interfaces)
+    }
+}
+
+/// The scopes of the advertisements that announce a pool to a peer, or on layer 2.
+fn scopes<'a>(content: &'a Content, pool: &AcceptedPool, peer: Option<&str>) -> Vec<Scope<'a>> {
+    let selects = |pools: &[String]| pool.spec.advertise != Some(Advertise::None) && pools.contains(&pool.name);
+    match peer {
+        None => (content.l2_advertisements.iter())
+            .filter(|adv| selects(&adv.pools))
+            .map(|adv| &adv.spec)
+            .map(|spec| Scope {
+                nodes: &spec.node_selectors,
+                services: &spec.service_selectors,
+                interfaces: &spec.interfaces,
+            })
+            .collect(),
+        Some(peer) => (content.bgp_advertisements.iter())
+            .filter(|adv| selects(&adv.pools) && reaches(&adv.spec, peer))
+            .map(|adv| Scope {
+                nodes: &adv.spec.node_selectors,
+                services: &adv.spec.service_selectors,
+                interfaces: &[],
+            })
+            .collect(),
+    }
+}
+
+/// Whether a list of alternatives selects all that another does. An empty list selects everything.
+fn includes<T: PartialEq>(wider: &[T], narrower: &[T]) -> bool {
+    wider.is_empty() || (!narrower.is_empty() && narrower.iter().all(|item| wider.contains(item)))
+}
