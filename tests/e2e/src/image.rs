@@ -63,7 +63,7 @@ pub fn write(site: &Site, file: &str, name: &str, entrypoint: &str, contents: &[
     let out = site.directory.join("images").join(format!("{file}.tar"));
     let mut script = site.command(&scripts().join("image").display().to_string());
     let workdir = if entrypoint.starts_with("./") { "/home/app" } else { "/" };
-    script.env("IMAGE_WORKDIR", workdir).arg(&out).args([name, entrypoint]).args(contents);
+    script.env("IMAGE_WORKDIR", workdir).env("IMAGE_USER", "0:0").arg(&out).args([name, entrypoint]).args(contents);
     command::output(&mut script).with_context(|| format!("write the image {name}"))?;
     Ok(out)
 }

@@ -87,6 +87,7 @@ fn image_is_described(lab: &Lab) -> Result<()> {
     let index = inspect("--raw")?;
     ensure!(index["manifests"][0]["platform"] == json!({"architecture": ARCH, "os": "linux"}), "{index}");
     let configuration = inspect("--config")?;
+    ensure!(configuration["config"]["User"] == "65532:65532", "{configuration}");
     let labels = &configuration["config"]["Labels"];
     ensure!(labels["org.opencontainers.image.version"] == VERSION, "{labels}");
     ensure!(labels["org.opencontainers.image.revision"].as_str().is_some_and(|hash| hash.len() == 40), "{labels}");
