@@ -1,64 +1,77 @@
-//! Which pool has an address, and which advertisements and peers cover it.
+//! Which pool has an address, and which advertisements and peers cover it, by the speaker's own rules.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crds::BGPPeerSpec;
-use crds::bgp_peer::GatewayFamily;
 use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedL2Advertisement, AcceptedPool, Content};
-use crds::ip_address_pool::Advertise;
-use crds::selector::any_matches;
+use crds::{BGPPeerSpec, resolve};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use operator_core::address::AddressRange;
+use resolved::{Family, PeerConfig, Pool, PoolIndex, PoolName, Selector};
 
 use crate::desired::Labels;
 
-/// The place of an address in a pool.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Location<'a> {
-    pub(crate) pool: &'a AcceptedPool,
-    /// The index in the pool's `addresses`; `None` if the address is draining.
-    pub(crate) entry: Option<usize>,
-}
-
-/// A configuration, indexed by address.
+/// A configuration, indexed by address. It leaves out what this release cannot resolve.
 pub(crate) struct Coverage<'a> {
     pub(crate) content: &'a Content,
-    /// Ranges and their locations by first address. Draining addresses come first, since they may lie in an excluded
-    /// part of a range.
-    ranges: [BTreeMap<IpAddr, (AddressRange, Location<'a>)>; 2],
+    /// In the order of `pools`.
+    accepted_pools: Vec<&'a AcceptedPool>,
+    pools: Vec<Pool>,
+    index: PoolIndex,
+    layer2: Vec<Advertisement<'a, AcceptedL2Advertisement>>,
+    bgp: Vec<Advertisement<'a, AcceptedBGPAdvertisement>>,
+    peers: Vec<(&'a Accepted<BGPPeerSpec>, PeerConfig)>,
+}
+
+/// An advertisement of either protocol, with what it selects.
+struct Advertisement<'a, T> {
+    accepted: &'a T,
+    pools: Vec<PoolName>,
+    services: Vec<Selector>,
+}
+
+impl<'a, T> Advertisement<'a, T> {
+    fn new(accepted: &'a T, pools: &[String], services: &[LabelSelector]) -> Option<Self> {
+        let services = services.iter().map(|selector| resolve::selector(selector).ok()).collect::<Option<_>>()?;
+        Some(Self { accepted, pools: pools.iter().map(|name| name.as_str().into()).collect(), services })
+    }
 }
 
 impl<'a> Coverage<'a> {
     pub(crate) fn new(content: &'a Content) -> Self {
-        let index = |text: &String, location| {
-            AddressRange::parse_any(text).ok().map(|range| (range.first(), (range, location)))
-        };
-        let (mut draining, mut offered) = (BTreeMap::new(), BTreeMap::new());
-        for pool in &content.pools {
-            draining.extend(pool.draining.iter().filter_map(|text| index(text, Location { pool, entry: None })));
-            let entries = pool.spec.addresses.iter().enumerate();
-            offered.extend(entries.filter_map(|(entry, text)| index(text, Location { pool, entry: Some(entry) })));
+        let (accepted_pools, pools): (_, Vec<_>) =
+            content.pools.iter().filter_map(|pool| Some((pool, resolve::pool(pool).ok()?))).unzip();
+        let (layer2, bgp) = (content.l2_advertisements.iter(), content.bgp_advertisements.iter());
+        let peers = content.bgp_peers.iter();
+        Self {
+            content,
+            accepted_pools,
+            index: PoolIndex::new(&pools),
+            pools,
+            layer2: layer2.filter_map(|it| Advertisement::new(it, &it.pools, &it.spec.service_selectors)).collect(),
+            bgp: bgp.filter_map(|it| Advertisement::new(it, &it.pools, &it.spec.service_selectors)).collect(),
+            peers: peers.filter_map(|peer| Some((peer, resolve::session(&peer.name, &peer.spec).ok()?))).collect(),
         }
-        Self { content, ranges: [draining, offered] }
     }
 
-    pub(crate) fn locate(&self, address: IpAddr) -> Option<Location<'a>> {
-        self.ranges.iter().find_map(|ranges| {
-            let (_, (range, location)) = ranges.range(..=address).next_back()?;
-            range.contains(address).then_some(*location)
-        })
+    pub(crate) fn pool(&self, address: IpAddr) -> Option<&'a AcceptedPool> {
+        self.index.position(address).map(|position| self.accepted_pools[position])
     }
 
-    /// The layer-2 advertisements of an address of `pool` that a Service with these labels holds.
-    pub(crate) fn layer2(&self, pool: &AcceptedPool, service: &Labels) -> Vec<&'a AcceptedL2Advertisement> {
-        let all = self.content.l2_advertisements.iter();
-        all.filter(|found| covers(pool, &found.pools) && any_matches(&found.spec.service_selectors, service)).collect()
+    /// The layer-2 advertisements of an address that a Service with these labels holds.
+    pub(crate) fn layer2(&self, address: IpAddr, service: &Labels) -> Vec<&'a AcceptedL2Advertisement> {
+        self.covering(&self.layer2, address, service)
     }
 
     /// The same for BGP.
-    pub(crate) fn bgp(&self, pool: &AcceptedPool, service: &Labels) -> Vec<&'a AcceptedBGPAdvertisement> {
-        let all = self.content.bgp_advertisements.iter();
-        all.filter(|found| covers(pool, &found.pools) && any_matches(&found.spec.service_selectors, service)).collect()
+    pub(crate) fn bgp(&self, address: IpAddr, service: &Labels) -> Vec<&'a AcceptedBGPAdvertisement> {
+        self.covering(&self.bgp, address, service)
+    }
+
+    fn covering<T>(&self, all: &[Advertisement<'a, T>], address: IpAddr, service: &Labels) -> Vec<&'a T> {
+        let Some(pool) = self.index.position(address).map(|position| &self.pools[position]) else { return Vec::new() };
+        let labels = service.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        let covering = all.iter().filter(|it| resolved::covers((&it.pools, &it.services), pool, [&labels]));
+        covering.map(|it| it.accepted).collect()
     }
 
     /// The peers to which an advertisement sends an address.
@@ -67,19 +80,14 @@ impl<'a> Coverage<'a> {
         advertisement: &AcceptedBGPAdvertisement,
         address: IpAddr,
     ) -> Vec<&'a Accepted<BGPPeerSpec>> {
-        let named = &advertisement.spec.peers;
-        let all = self.content.bgp_peers.iter();
-        all.filter(|peer| (named.is_empty() || named.contains(&peer.name)) && carries(&peer.spec, address)).collect()
+        let named = self.peers.iter().filter(|(peer, _)| resolved::reaches(&advertisement.spec.peers, &peer.name));
+        named.filter(|(_, session)| session.offers(Family::of(address))).map(|(peer, _)| *peer).collect()
     }
 }
 
-fn covers(pool: &AcceptedPool, names: &[String]) -> bool {
-    pool.spec.advertise != Some(Advertise::None) && names.contains(&pool.name)
-}
-
-/// A session carries the family of the peer's address, and both if it is dual-stack or unnumbered.
-fn carries(peer: &BGPPeerSpec, address: IpAddr) -> bool {
-    let by_address = peer.peer_address.as_ref().map(|text| !text.contains(':'));
-    let is_ipv4 = by_address.or(peer.default_gateway.map(|family| family == GatewayFamily::IPv4));
-    peer.dual_stack_address_family == Some(true) || is_ipv4.is_none_or(|is_ipv4| is_ipv4 == address.is_ipv4())
+/// The index of the entry in the pool's `addresses` that offers an address; `None` if the address is draining.
+pub(crate) fn entry(pool: &AcceptedPool, address: IpAddr) -> Option<usize> {
+    let contains = |text: &String| AddressRange::parse_any(text).is_ok_and(|range| range.contains(address));
+    // A draining address may lie in an excluded part of an entry.
+    pool.spec.addresses.iter().position(contains).filter(|_| !pool.draining.iter().any(contains))
 }

@@ -77,6 +77,13 @@ pub struct BGPPeerSpec {
     /// The name of a BFD profile. Default: the session does not use BFD.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bfd_profile: Option<String>,
+    /// The BFD mode, which must be the router's: true is multihop (UDP port 4784), false is single hop (3784). Default:
+    /// multihop with `ebgpMultiHop`, with `ttlSecurity` above 1, or for an internal router in no subnet of the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bfd_multi_hop: Option<bool>,
+    /// Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bfd_strict_mode: Option<bool>,
     /// Asks the router to keep the routes while a speaker restarts (RFC 4724). Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enable_graceful_restart: Option<bool>,

@@ -16,6 +16,7 @@ pub mod ip_address_pool;
 pub mod l2_advertisement;
 pub mod names;
 pub mod range;
+pub mod resolve;
 pub mod schema;
 pub mod selector;
 pub mod speaker;

@@ -375,10 +375,16 @@ spec:
                 items:
                   description: A BGPPeer that is defined in the stack.
                   properties:
+                    bfdMultiHop:
+                      description: "The BFD mode, which must be the router's: true is multihop (UDP port 4784), false is single hop (3784). Default: multihop with `ebgpMultiHop`, with `ttlSecurity` above 1, or for an internal router in no subnet of the node."
+                      type: boolean
                     bfdProfile:
                       description: "The name of a BFD profile. Default: the session does not use BFD."
                       maxLength: 253
                       type: string
+                    bfdStrictMode:
+                      description: "Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false."
+                      type: boolean
                     connectTime:
                       description: The time between connection attempts, in whole seconds from `1s` to `65535s`.
                       maxLength: 32

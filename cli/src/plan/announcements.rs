@@ -130,12 +130,11 @@ fn ways<'a>(
     let mut fitting = BTreeMap::new();
     for outcome in decision.services.values().filter(|outcome| is_served(outcome)) {
         for address in outcome.addresses.iter().copied() {
-            let Some(pool) = coverage.locate(address).map(|location| location.pool) else { continue };
-            let layer2 = coverage.layer2(pool, &outcome.labels).into_iter();
+            let layer2 = coverage.layer2(address, &outcome.labels).into_iter();
             let layer2 = layer2.map(|found| {
                 (&found.name, Way::Layer2, [&found.spec.node_selectors[..], &[]], &found.spec.interfaces[..])
             });
-            let bgp = coverage.bgp(pool, &outcome.labels).into_iter().flat_map(|found| {
+            let bgp = coverage.bgp(address, &outcome.labels).into_iter().flat_map(|found| {
                 let peers = coverage.peers(found, address).into_iter();
                 peers.map(move |peer| {
                     (
@@ -158,14 +157,15 @@ fn ways<'a>(
 }
 
 fn reason(address: IpAddr, outcome: &Outcome, coverage: &Coverage<'_>, speakers: &Speakers<'_>) -> String {
-    let pool = coverage.locate(address).map(|location| location.pool);
+    let pool = coverage.pool(address);
     match pool {
         _ if !speakers.are_running => "there are no speakers without a stack".to_owned(),
         None => "it is in no pool".to_owned(),
         Some(_) if !is_served(outcome) => "lbstack no longer serves the Service's class".to_owned(),
         Some(pool) if pool.spec.advertise == Some(Advertise::None) => format!("pool {} has advertise: None", pool.name),
         Some(pool)
-            if coverage.layer2(pool, &outcome.labels).is_empty() && coverage.bgp(pool, &outcome.labels).is_empty() =>
+            if coverage.layer2(address, &outcome.labels).is_empty()
+                && coverage.bgp(address, &outcome.labels).is_empty() =>
         {
             format!("no advertisement selects pool {} and this Service", pool.name)
         }

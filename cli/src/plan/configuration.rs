@@ -63,7 +63,7 @@ pub(super) fn compare(before: &Decision, after: &Decision) -> Vec<Edit> {
 }
 
 /// The fields in which two maps differ.
-pub(super) fn fields(before: &Value, after: &Value) -> Vec<FieldEdit> {
+fn fields(before: &Value, after: &Value) -> Vec<FieldEdit> {
     let names: BTreeSet<_> =
         [before, after].into_iter().filter_map(Value::as_object).flat_map(|map| map.keys()).collect();
     let edit =

@@ -12,7 +12,7 @@ use operator_core::address::view::ServiceView;
 
 use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, Kind, L2_ADVERTISEMENT, Link, POOL, Rule, State};
 use super::{fixes, nodes};
-use crate::coverage::{Coverage, Location};
+use crate::coverage::{self, Coverage};
 use crate::output::list;
 
 pub(super) fn service(facts: &Facts<'_>, service: &ServiceView) -> Chain {
@@ -83,15 +83,14 @@ fn allocation(facts: &Facts<'_>, view: &ServiceView, links: &mut Vec<Link>) -> V
 /// Adds the links from the pool of an address to the network. Returns whether some node announces the address.
 fn announcement(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], links: &mut Vec<Link>) -> bool {
     let coverage = Coverage::new(facts.content);
-    let Some(location) = coverage.locate(address) else {
+    let Some(pool) = coverage.pool(address) else {
         links.push(no_pool(address));
         return false;
     };
-    let pool = location.pool;
-    links.push(pool_link(location, address));
+    links.push(pool_link(pool, address));
     let labels: Vec<_> = holders.iter().map(|holder| holder.metadata.labels.clone().unwrap_or_default()).collect();
-    let mut layer2: Vec<_> = labels.iter().flat_map(|labels| coverage.layer2(pool, labels)).collect();
-    let mut bgp: Vec<_> = labels.iter().flat_map(|labels| coverage.bgp(pool, labels)).collect();
+    let mut layer2: Vec<_> = labels.iter().flat_map(|labels| coverage.layer2(address, labels)).collect();
+    let mut bgp: Vec<_> = labels.iter().flat_map(|labels| coverage.bgp(address, labels)).collect();
     layer2.sort_by_key(|found| &found.name);
     layer2.dedup();
     bgp.sort_by_key(|found| &found.name);
@@ -129,9 +128,9 @@ fn advertisement_link(
     }
 }
 
-fn pool_link(Location { pool, entry }: Location<'_>, address: IpAddr) -> Link {
+fn pool_link(pool: &AcceptedPool, address: IpAddr) -> Link {
     let name = &pool.name;
-    match entry {
+    match coverage::entry(pool, address) {
         Some(index) => Link::new("Pool", State::Ok, format!("{name} has {address} in {}", pool.spec.addresses[index]))
             .by(Rule::object(POOL, name, pool.origin, &format!(".addresses[{index}]"))),
         None => Link::new(
@@ -157,8 +156,9 @@ fn no_advertisement(pool: &AcceptedPool) -> Link {
 
 /// The links of an address that no Service holds.
 fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
-    let Some(location) = Coverage::new(facts.content).locate(address) else { return vec![no_pool(address)] };
-    let pool = location.pool;
+    // An excluded address is announced from no pool, but the pool that lists it explains it.
+    let listing = || facts.content.pools.iter().find(|pool| coverage::entry(pool, address).is_some());
+    let Some(pool) = Coverage::new(facts.content).pool(address).or_else(listing) else { return vec![no_pool(address)] };
     let contains = |text: &String| AddressRange::parse_any(text).is_ok_and(|range| range.contains(address));
     let rule = |field: String| Rule::object(POOL, &pool.name, pool.origin, &field);
     let info = |message: String| Link::new("Address", State::Info, message);
@@ -182,5 +182,5 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
     } else {
         info("no Service holds it".to_owned())
     };
-    vec![pool_link(location, address), link]
+    vec![pool_link(pool, address), link]
 }

@@ -107,6 +107,32 @@ fn only_settings_that_are_fixed_for_a_connection_reset_it() {
 }
 
 #[test]
+fn hold_time_of_zero_beside_a_keepalive_time_of_zero_resets_the_session() {
+    let clone = running(&peer("keepaliveTime: 0s"));
+    clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), peer("keepaliveTime: 0s, holdTime: 0s"))));
+    assert_eq!(clone.plan(""), "3: reset tor");
+    clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), peer("holdTime: 90s"))));
+    assert_eq!(clone.plan(""), "0: ");
+}
+
+#[test]
+fn change_that_stops_bfd_is_reported_as_a_reset() {
+    let bgp = |fields| format!("bfdProfiles: [{{name: fast}}, {{name: slow, detectMultiplier: 9}}], {}", peer(fields));
+    let clone = running(&bgp("bfdProfile: fast"));
+    for (fields, expected) in [
+        ("bfdProfile: slow, bfdMultiHop: false, bfdStrictMode: true", "0: "),
+        ("bfdProfile: fast, bfdMultiHop: true", "3: reset tor"),
+        ("", "3: reset tor"),
+    ] {
+        clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), bgp(fields))));
+        assert_eq!(clone.plan(""), expected, "{fields}");
+    }
+    clone.run("plan").expect(3, &["bfdProfile is removed", "remove BFD from the router first"]);
+    clone.commit().write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), bgp("bfdProfile: fast"))));
+    assert_eq!(clone.plan(""), "0: ", "adding BFD resets nothing");
+}
+
+#[test]
 fn invalid_head_is_an_error_and_invalid_base_is_skipped() {
     let clone = running("");
     clone.write("stack.yaml", &stack(&pool(9, 1)));

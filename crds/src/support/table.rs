@@ -127,10 +127,10 @@ const L2_ADVERTISEMENT: &[Row] = &[
 ];
 
 const ACCEPTED: Support = Proven("operator-core: bgp_fields_reach_the_configuration_as_written");
-const PEER: Support = Proven("speaker: every_field_of_a_peer_and_its_bfd_profile_reaches_the_session");
-const TARGET: Support = Proven("speaker: a_peer_is_found_by_address_interface_or_default_gateway");
-const TIMERS: Support = Proven("speaker: the_hold_time_defaults_to_three_keepalives_and_may_be_zero");
-const ATTRIBUTES: Support = Proven("speaker: every_field_of_an_advertisement_is_read_and_aliases_are_resolved");
+const PEER: Support = Proven("crds: every_field_of_a_peer_and_its_bfd_profile_reaches_the_session");
+const TARGET: Support = Proven("crds: a_peer_is_found_by_address_interface_or_default_gateway");
+const TIMERS: Support = Proven("crds: the_hold_time_defaults_to_three_keepalives_and_may_be_zero");
+const ATTRIBUTES: Support = Proven("crds: every_field_of_an_advertisement_is_read_and_aliases_are_resolved");
 const SELECTS: Support = Proven("speaker-core: an_advertisement_selects_pools_services_nodes_and_peers");
 const PASSWORDS: Support = Proven("operator: passwords_reach_only_the_collected_secret_and_follow_their_source");
 const ALIASES: Support = Proven("operator-core: aliases_of_the_stack_and_of_objects_are_replaced_by_their_values");
@@ -152,6 +152,8 @@ const BGP_PEER: &[Row] = &[
     ("routerID", PEER),
     ("nodeSelectors[].*", Proven("speaker-core: a_node_has_only_the_peers_that_select_it")),
     ("bfdProfile", PEER),
+    ("bfdMultiHop", PEER),
+    ("bfdStrictMode", PEER),
     ("enableGracefulRestart", PEER),
     ("ebgpMultiHop", PEER),
     ("ttlSecurity", PEER),

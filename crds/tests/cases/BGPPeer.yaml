@@ -16,6 +16,8 @@
     nodeSelectors: [{matchLabels: {rack: r1}}]
     passwordSecret: {name: tor, namespace: lbstack-system}
     bfdProfile: fast
+    bfdMultiHop: true
+    bfdStrictMode: true
     enableGracefulRestart: true
     ebgpMultiHop: true
     vrf: red

@@ -3,11 +3,10 @@
 //! The Control Plane Independent bit is always clear: BFD runs in the same process as BGP.
 
 mod packet;
-mod profile;
 mod session;
 #[cfg(test)]
 mod tests;
 
 pub use packet::{Diagnostic, Packet, State};
-pub use profile::Profile;
+pub use resolved::BfdProfile as Profile;
 pub use session::{Counters, Output, Session, Snapshot};

@@ -6,7 +6,6 @@
 mod config;
 mod connection;
 mod error;
-mod family;
 mod message;
 mod next_hop;
 mod open;
@@ -22,8 +21,8 @@ mod validate;
 pub use config::{Password, Peer, PeerAsn, PeerConfig, Target};
 pub use connection::{Counters, Snapshot};
 pub use error::{ConnectFailure, Error, Limitation};
-pub use family::Family;
 pub use message::Notification;
 pub use next_hop::LocalAddresses;
+pub use resolved::Family;
 pub use session::{Output, Session, Shutdown, State};
 pub use table::{Attributes, RouteTable};

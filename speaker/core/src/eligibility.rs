@@ -6,9 +6,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use resolved::PoolIndex;
+
 use crate::view::{
-    AddressRange, Configuration, EXCLUDE_LABEL, Few, Node, NodeName, Pool, PoolName, Selector, Service, ServiceName,
-    Settings, any_matches,
+    Configuration, EXCLUDE_LABEL, Few, Node, NodeName, Pool, PoolName, Selector, Service, ServiceName, Settings,
 };
 
 mod withheld;
@@ -87,11 +88,11 @@ impl<'a> Holding<'a> {
 
 /// Whether an advertisement with these pools and Service selectors covers the pool and one of the Services.
 pub(crate) fn covers<'s>(
-    (pools, selectors): (&[PoolName], &[Selector]),
+    advertisement: (&[PoolName], &[Selector]),
     pool: &Pool,
-    mut services: impl Iterator<Item = &'s Service>,
+    services: impl Iterator<Item = &'s Service>,
 ) -> bool {
-    pools.contains(&pool.name) && services.any(|service| any_matches(selectors, &service.labels))
+    resolved::covers(advertisement, pool, services.map(|service| &service.labels))
 }
 
 /// Whether the exclude label (KEP-1143) keeps the node from announcing.
@@ -102,23 +103,18 @@ pub(crate) fn is_excluded(node: &Node, settings: &Settings) -> bool {
 /// Finds the pool of an address.
 #[derive(Debug)]
 pub(crate) struct Pools<'a> {
-    // Sorted by first address; no address is in two ranges.
-    ranges: Vec<(AddressRange, &'a Pool)>,
+    pools: &'a [Pool],
+    index: PoolIndex,
 }
 
 impl<'a> Pools<'a> {
     pub(crate) fn new(configuration: &'a Configuration) -> Self {
-        let mut ranges: Vec<_> =
-            configuration.pools.iter().flat_map(|pool| pool.ranges.iter().map(move |range| (*range, pool))).collect();
-        ranges.sort_by_key(|&(range, pool)| (range, &pool.name));
-        Self { ranges }
+        Self { pools: &configuration.pools, index: PoolIndex::new(&configuration.pools) }
     }
 
     /// The pool of the address, or why no protocol may announce it.
     pub(crate) fn announcing(&self, address: IpAddr) -> Result<&'a Pool, Withheld> {
-        let after = self.ranges.partition_point(|(range, _)| range.first() <= address);
-        let found = after.checked_sub(1).and_then(|index| self.ranges.get(index));
-        let (_, pool) = found.filter(|(range, _)| range.contains(address)).ok_or(Withheld::NotInAnyPool)?;
+        let pool = &self.pools[self.index.position(address).ok_or(Withheld::NotInAnyPool)?];
         if pool.advertise { Ok(pool) } else { Err(Withheld::PoolSilenced) }
     }
 }

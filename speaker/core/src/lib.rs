@@ -8,7 +8,7 @@
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
 //!
-//! The crate has no async code, sockets, clock or locks, and depends on no other crate of the project.
+//! The crate has no async code, sockets, clock or locks, and depends on no crate of the project but `resolved`.
 //!
 //! # The interface of every machine
 //!

@@ -4,29 +4,29 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-mod address_range;
 mod availability;
 mod endpoints;
 mod few;
 mod interface_filter;
 mod member;
 mod names;
-mod selector;
 mod speakers;
 
-pub use address_range::{AddressRange, AddressRangeError};
 pub(crate) use availability::HoldDownScope;
 pub use availability::{Availability, Return};
 pub use endpoints::{EndpointConditions, Endpoints};
 pub use few::Few;
 pub use interface_filter::{InterfaceFilter, InterfacePatternError};
 pub use member::{Interface, KubeProxy, Liveness, Member, MemberRecord};
-pub use names::{InterfaceName, NodeName, PoolName, SegmentId, ServiceName};
-pub use selector::{Labels, Operator, Requirement, Selector, any_matches};
+pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
+pub use resolved::{
+    AddressRange, AddressRangeError, BgpAdvertisement, Labels, Operator, Pool, PoolName, Requirement, Selector,
+    any_matches,
+};
 pub use speakers::{Failures, SAME_OUTAGE, SpeakerEndpoint, Speakers};
 
 use crate::mac::Mac;
@@ -81,17 +81,6 @@ pub struct Configuration {
     pub settings: Settings,
 }
 
-/// A pool of addresses.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pool {
-    /// Its name.
-    pub name: PoolName,
-    /// Its addresses, without the excluded ones.
-    pub ranges: Vec<AddressRange>,
-    /// False for `advertise: None`: none of its addresses is announced.
-    pub advertise: bool,
-}
-
 /// A layer-2 advertisement: which pools are announced, for which Services, by which nodes, on which interfaces.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct L2Advertisement {
@@ -109,44 +98,6 @@ pub struct L2Advertisement {
     pub preferred_nodes: Vec<PreferredNodes>,
     /// Whether the operator added it because nothing else announced the pool.
     pub implicit: bool,
-}
-
-/// A BGP advertisement: which pools are announced, for which Services, from which nodes, to which peers, and with which
-/// attributes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BgpAdvertisement {
-    /// The pools that it covers, names and selectors resolved.
-    pub pools: Vec<PoolName>,
-    /// A node announces if it matches one of these selectors. If empty, every node does.
-    pub node_selectors: Vec<Selector>,
-    /// A Service is covered if it matches one of these selectors. If empty, every Service is.
-    pub service_selectors: Vec<Selector>,
-    /// The peers that get the routes, by name; empty: all.
-    pub peers: Vec<String>,
-    /// Prefix length of IPv4 routes; `None`: host routes.
-    pub aggregation_length: Option<u8>,
-    /// Prefix length of IPv6 routes; `None`: host routes.
-    pub aggregation_length_v6: Option<u8>,
-    /// LOCAL_PREF.
-    pub local_pref: Option<u32>,
-    /// MULTI_EXIT_DISC.
-    pub med: Option<u32>,
-    /// Additional copies of our AS number in AS_PATH.
-    pub as_path_prepend: u8,
-    /// Communities (RFC 1997).
-    pub communities: BTreeSet<u32>,
-    /// Large communities (RFC 8092).
-    pub large_communities: BTreeSet<[u32; 3]>,
-    /// Weights the route of a `Local` Service by the number of its endpoints on this node.
-    pub weight_by_endpoints: bool,
-}
-
-impl BgpAdvertisement {
-    /// Whether the peer of this name gets its routes.
-    #[must_use]
-    pub fn is_for(&self, peer: &str) -> bool {
-        self.peers.is_empty() || self.peers.iter().any(|name| name == peer)
-    }
 }
 
 /// Nodes that come first among candidates. The weights of all that match a node are summed.

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+use super::Profile;
 use super::packet::{Diagnostic, Packet, State};
-use super::profile::Profile;
 use crate::jitter::Jitter;
 
 /// The shortest transmit interval of a session that is not up (§6.8.3).

@@ -12,9 +12,9 @@ use ipnet::IpNet;
 use netgauze_bgp_pkt::BgpMessage;
 use serde::{Deserialize, Serialize};
 
-use super::config::{PeerAsn, PeerConfig};
+use super::Family;
+use super::config::{PeerAsn, PeerConfig, fingerprint};
 use super::error::{Error, Limitation};
-use super::family::Family;
 use super::message::{self, Message, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::{Offer, RouterOpen, offered_hold_time};
@@ -133,7 +133,7 @@ impl Connection {
     pub(super) fn snapshot(&self, config: &PeerConfig) -> Option<Snapshot> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         Some(Snapshot {
-            fingerprint: config.fingerprint(),
+            fingerprint: fingerprint(config),
             offer: self.offer,
             local: self.local,
             router: router.clone(),

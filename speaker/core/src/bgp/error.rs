@@ -3,8 +3,8 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use super::Family;
 use super::config::{PeerAsn, PeerConfig};
-use super::family::Family;
 use super::message::{self, Notification};
 
 /// Why a session is down.

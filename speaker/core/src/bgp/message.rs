@@ -6,7 +6,7 @@ use std::fmt;
 use netgauze_bgp_pkt::BgpMessage;
 use netgauze_parse_utils::WritablePdu;
 
-use super::family::Family;
+use super::Family;
 
 pub(super) const HEADER_LENGTH: usize = 19;
 pub(super) const MAX_LENGTH: usize = 4096;

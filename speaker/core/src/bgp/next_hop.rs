@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
-use super::family::Family;
+use super::Family;
 use crate::hash;
 
 /// The addresses that a connection may use for itself.

@@ -15,8 +15,8 @@ use netgauze_parse_utils::reader::SliceReader;
 use netgauze_parse_utils::traits::ParseFrom;
 use serde::{Deserialize, Serialize};
 
+use super::Family;
 use super::config::PeerConfig;
-use super::family::Family;
 use super::message::{self, Notification};
 
 /// Stands for an AS number that does not fit into two bytes (RFC 6793 §9).

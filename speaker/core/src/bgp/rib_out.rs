@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use netgauze_bgp_pkt::BgpMessage;
 
-use super::family::Family;
+use super::Family;
 use super::table::{Attributes, RouteTable};
 use super::update::Encoder;
 

@@ -8,30 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::config::PeerConfig;
-use super::family::Family;
+use super::Family;
 use super::table::RouteTable;
 use crate::eligibility::{Holding, Needs, Pools, Withheld, covers, holdings, is_excluded};
-use crate::view::{
-    Configuration, Few, Node, NodeAddresses, NodeName, Pool, Selector, Service, ServiceName, any_matches,
-};
+use crate::view::{Configuration, Few, Node, NodeAddresses, NodeName, Pool, Service, ServiceName, any_matches};
 
 mod drain;
 mod tables;
 
 pub use drain::{DRAIN_WAIT, Drain, Phase};
+pub use resolved::ConfiguredPeer;
 use tables::{Route, Tables};
-
-/// A peer as the configuration describes it for all nodes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfiguredPeer {
-    /// The session's settings, without the password.
-    pub config: PeerConfig,
-    /// The nodes that connect to it, by one of these selectors; empty: all.
-    pub node_selectors: Vec<Selector>,
-    /// Whether the session must use TCP MD5.
-    pub needs_password: bool,
-}
 
 /// Everything that the routes depend on.
 #[derive(Debug, Clone, Copy)]

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
-use super::config::{Peer, PeerConfig};
+use super::Family;
+use super::config::{Peer, PeerConfig, fingerprint};
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
-use super::family::Family;
 use super::message::{self, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::Offer;
@@ -98,7 +98,7 @@ impl Session {
     /// Continues the established connection of another process. If the settings have changed, it resets that connection.
     pub fn resume(peer: Peer, snapshot: Snapshot, seed: u64, now: Instant) -> Self {
         let mut session = Self::new(peer, seed, now);
-        let unchanged = snapshot.fingerprint == session.config.fingerprint();
+        let unchanged = snapshot.fingerprint == fingerprint(&session.config);
         let mut context = Context { config: &session.config, counters: &mut session.counters, now };
         session.link = Link::Open { connection: Box::new(Connection::resume(snapshot, &mut context)), since: now };
         session.was_established = true;
@@ -115,7 +115,7 @@ impl Session {
 
     /// Takes new settings and routes. Only settings that are fixed for a connection reset it.
     pub fn handle_peer(&mut self, peer: Peer, now: Instant) {
-        let must_reset = peer.config.fingerprint() != self.config.fingerprint();
+        let must_reset = !self.config.resetting_changes(&peer.config).is_empty();
         (self.config, self.routes) = (peer.config, peer.routes);
         if must_reset && !matches!(self.link, Link::Stopped) {
             self.reset_for_new_settings(now);

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
-use super::family::Family;
+use super::Family;
 
 /// The path attributes that an advertisement controls. The session adds ORIGIN, AS_PATH and the next hop.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Attributes {
-    /// LOCAL_PREF; `None` is 100. External peers never get it.
-    pub local_pref: Option<u32>,
+    /// LOCAL_PREF. External peers never get it.
+    pub local_pref: u32,
     /// MULTI_EXIT_DISC.
     pub med: Option<u32>,
     /// Additional copies of our AS number in AS_PATH. Internal peers never get them.
@@ -24,6 +24,20 @@ pub struct Attributes {
     pub link_bandwidth: Option<u32>,
     /// Adds the GRACEFUL_SHUTDOWN community, and LOCAL_PREF 0 for internal peers (RFC 8326).
     pub graceful_shutdown: bool,
+}
+
+impl Default for Attributes {
+    fn default() -> Self {
+        Self {
+            local_pref: resolved::DEFAULT_LOCAL_PREF,
+            med: None,
+            prepend: 0,
+            communities: BTreeSet::new(),
+            large_communities: BTreeSet::new(),
+            link_bandwidth: None,
+            graceful_shutdown: false,
+        }
+    }
 }
 
 /// An immutable set of routes, sorted by prefix. A clone shares the memory, so peers with equal routes need one table.

@@ -190,7 +190,7 @@ fn open_offers_the_family_route_refresh_and_four_byte_as() {
 
 #[test]
 fn external_peer_gets_origin_igp_and_no_local_pref() {
-    let attributes = Attributes { local_pref: Some(200), ..Attributes::default() };
+    let attributes = Attributes { local_pref: 200, ..Attributes::default() };
     let mut rig = Rig::new(config(), table(&prefixes(&["198.51.100.7/32"]), attributes));
     let sent = rig.establish(local("192.0.2.10"), &[IPV4, AS_64500]);
     let path = [0x40, 1, 1, 0, 0x40, 2, 6, 2, 1, 0, 0, 0xfc, 0, 0x40, 3, 4, 192, 0, 2, 10];
@@ -439,7 +439,7 @@ fn only_settings_of_the_connection_reset_it() {
 #[test]
 fn fingerprint_is_the_same_in_every_release() {
     let text = b"64512 64500 192.0.2.1 179   90 false false   false ";
-    assert_eq!(config().fingerprint(), crate::hash::fnv1a(text));
+    assert_eq!(config::fingerprint(&config()), crate::hash::fnv1a(text));
 }
 
 #[test]
@@ -481,6 +481,8 @@ fn multihop_and_ttl_security_each_work_alone() {
     assert_eq!(ttls(PeerConfig { multihop: true, ..config() }), (255, None, true));
     assert_eq!(ttls(PeerConfig { ttl_security: Some(1), ..config() }), (255, Some(255), false));
     assert_eq!(ttls(PeerConfig { ttl_security: Some(3), ..config() }), (255, Some(253), true));
+    assert_eq!(ttls(PeerConfig { bfd_multihop: Some(true), ..config() }), (1, None, true));
+    assert_eq!(ttls(PeerConfig { multihop: true, bfd_multihop: Some(false), ..config() }), (255, None, false));
 }
 
 #[test]

@@ -16,14 +16,13 @@ use netgauze_bgp_pkt::path_attribute::{
 use netgauze_bgp_pkt::update::BgpUpdateMessage;
 use netgauze_parse_utils::WritablePdu;
 
-use super::family::Family;
+use super::Family;
 use super::message::MAX_LENGTH;
 use super::open::two_byte_asn;
 use super::table::Attributes;
 
 /// RFC 8326 §5.
 const GRACEFUL_SHUTDOWN: u32 = 0xffff_0000;
-const DEFAULT_LOCAL_PREF: u32 = 100;
 const BYTES_PER_MEGABIT: f32 = 125_000.0;
 
 /// The parameters that a session has negotiated for the routes of one family.
@@ -92,8 +91,7 @@ impl Encoder {
     fn path_attributes(&self, attributes: &Attributes) -> Vec<PathAttribute> {
         let (as_path, as4_path) = self.as_paths(attributes.prepend);
         let next_hop = if let IpAddr::V4(address) = self.next_hop { Some(NextHop::new(address)) } else { None };
-        let local_pref =
-            if attributes.graceful_shutdown { 0 } else { attributes.local_pref.unwrap_or(DEFAULT_LOCAL_PREF) };
+        let local_pref = if attributes.graceful_shutdown { 0 } else { attributes.local_pref };
         let values = [
             Some(Value::Origin(Origin::IGP)),
             Some(Value::AsPath(as_path)),

@@ -68,10 +68,6 @@ name! {
     /// The name of an interface on a node, as in `ip link`.
     InterfaceName
 }
-name! {
-    /// The name of an address pool.
-    PoolName
-}
 
 /// Namespace and name of a Service.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

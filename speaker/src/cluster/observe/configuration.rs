@@ -6,22 +6,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crds::configuration::{AcceptedL2Advertisement, AcceptedPool};
-use crds::ip_address_pool::Advertise;
+use crds::configuration::AcceptedL2Advertisement;
+use crds::resolve;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use speaker_core::view::{
-    Configuration, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, Pool, PoolName,
-    PreferredNodes, Settings,
+    Configuration, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, PoolName, PreferredNodes,
+    Settings,
 };
 
 use crate::cluster::snapshot::Accepted;
-
-mod bgp;
-mod ranges;
-mod selector;
-
-pub(crate) use ranges::RangeError;
-use selector::selector;
 
 /// The reason why a document is rejected.
 #[derive(Debug, thiserror::Error)]
@@ -29,20 +22,15 @@ pub(crate) enum ConfigurationError {
     #[error("the document does not match the schema of this release: {0}")]
     Malformed(#[from] serde_json::Error),
     /// An invalid address entry of a pool.
-    #[error("pool {pool}: {field}: {source}")]
-    Range {
-        pool: String,
-        /// `addresses`, `exclude` or `draining`.
-        field: &'static str,
-        source: RangeError,
-    },
+    #[error(transparent)]
+    Range(#[from] resolve::PoolError),
     #[error(
         "L2Advertisement {advertisement}: {operator:?} is not a selector operator; use In, NotIn, Exists or DoesNotExist"
     )]
     Operator { advertisement: String, operator: String },
     /// A field of a peer, BFD profile or BGP advertisement.
     #[error(transparent)]
-    Bgp(#[from] bgp::FieldError),
+    Bgp(#[from] resolve::FieldError),
     /// An entry of `speakers.excludeInterfaces`.
     #[error("speakers: {0}")]
     Interfaces(#[from] InterfacePatternError),
@@ -54,20 +42,20 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
     let l2_advertisements: Vec<_> = content.l2_advertisements.iter().map(l2_advertisement).collect::<Result<_, _>>()?;
     let facts = Configuration {
         number,
-        pools: content.pools.iter().map(pool).collect::<Result<_, _>>()?,
+        pools: content.pools.iter().map(resolve::pool).collect::<Result<_, _>>()?,
         settings: Settings {
             ignore_exclude_label: content.speakers.ignore_exclude_label,
             addresses_stay: content.speakers.addresses_stay,
             interface_filter: InterfaceFilter::new(&content.speakers.exclude_interfaces)?,
         },
         l2_advertisements,
-        bgp_advertisements: bgp::advertisements(&content)?,
+        bgp_advertisements: resolve::advertisements(&content)?,
     };
     Ok(Accepted {
         document: document.into(),
         label_keys: label_keys(&facts),
         facts: Arc::new(facts),
-        peers: bgp::peers(&content)?,
+        peers: resolve::peers(&content)?,
         load_balancer_class: content.load_balancer_class,
         drain_on: content.speakers.drain_on.unwrap_or_default(),
     })
@@ -82,36 +70,9 @@ fn label_keys(configuration: &Configuration) -> Box<[String]> {
     keys.into_iter().collect()
 }
 
-/// A pool's addresses are its listed ranges minus the excluded ones, plus its draining ranges.
-fn pool(accepted: &AcceptedPool) -> Result<Pool, ConfigurationError> {
-    let read = |field: &'static str, entries: &[String]| {
-        let parsed = entries.iter().map(|entry| {
-            ranges::parse(entry).map_err(|source| ConfigurationError::Range {
-                pool: accepted.name.clone(),
-                field,
-                source,
-            })
-        });
-        parsed.collect::<Result<Vec<_>, _>>()
-    };
-    let mut ranges = read("addresses", &accepted.spec.addresses)?;
-    for excluded in read("exclude", &accepted.spec.exclude)? {
-        ranges = ranges.into_iter().flat_map(|range| ranges::without(range, excluded)).collect();
-    }
-    ranges.extend(read("draining", &accepted.draining)?);
-    Ok(Pool {
-        name: PoolName::from(accepted.name.as_str()),
-        ranges,
-        advertise: match accepted.spec.advertise.unwrap_or_default() {
-            Advertise::Auto => true,
-            Advertise::None => false,
-        },
-    })
-}
-
 fn l2_advertisement(accepted: &AcceptedL2Advertisement) -> Result<L2Advertisement, ConfigurationError> {
     let read = |selector: &LabelSelector| {
-        self::selector(selector)
+        resolve::selector(selector)
             .map_err(|operator| ConfigurationError::Operator { advertisement: accepted.name.clone(), operator })
     };
     let spec = &accepted.spec;

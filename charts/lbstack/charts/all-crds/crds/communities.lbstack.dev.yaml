@@ -6,7 +6,7 @@ metadata:
   labels:
     lbstack.dev/managed-by: lbstack-operator
   annotations:
-    lbstack.dev/crd-number: "4"
+    lbstack.dev/crd-number: "5"
   name: communities.lbstack.dev
 spec:
   group: lbstack.dev

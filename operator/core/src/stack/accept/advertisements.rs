@@ -91,5 +91,5 @@ pub(super) fn covering<'a>(content: &'a Content, pool: &'a str) -> impl Iterator
 
 /// Whether the advertisement is sent to the peer.
 pub(in crate::stack) fn reaches(spec: &BGPAdvertisementSpec, peer: &str) -> bool {
-    spec.peers.is_empty() || spec.peers.iter().any(|name| name == peer)
+    resolved::reaches(&spec.peers, peer)
 }

@@ -101,7 +101,7 @@ impl<'a> Tables<'a> {
 
 fn aggregate(advertisement: &BgpAdvertisement, address: IpAddr) -> Option<IpNet> {
     let length = if address.is_ipv4() { advertisement.aggregation_length } else { advertisement.aggregation_length_v6 };
-    IpNet::new(address, length?).ok().map(|prefix| prefix.trunc())
+    IpNet::new(address, length).ok().map(|prefix| prefix.trunc())
 }
 
 /// The attributes of a prefix that two advertisements announce. The result does not depend on their order.

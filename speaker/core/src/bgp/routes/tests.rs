@@ -1,9 +1,9 @@
 use ipnet::IpNet;
 
 use super::*;
-use crate::bgp::{Attributes, PeerAsn, Target};
+use crate::bgp::{Attributes, PeerAsn, PeerConfig, Target};
 use crate::testing::epoch;
-use crate::view::{BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, TrafficPolicy};
+use crate::view::{BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, Selector, TrafficPolicy};
 
 const HOST: &str = "192.0.2.1/32";
 
@@ -108,7 +108,7 @@ fn peers_with_equal_routes_share_one_table_of_host_routes() {
 fn an_advertisement_sets_the_attributes_of_its_routes() {
     let mut world = World::new();
     *world.advertisement() = BgpAdvertisement {
-        local_pref: Some(200),
+        local_pref: 200,
         med: Some(5),
         as_path_prepend: 2,
         communities: [7].into(),
@@ -116,7 +116,7 @@ fn an_advertisement_sets_the_attributes_of_its_routes() {
         ..advertisement()
     };
     let expected = Attributes {
-        local_pref: Some(200),
+        local_pref: 200,
         med: Some(5),
         prepend: 2,
         communities: [7].into(),
@@ -130,11 +130,11 @@ fn an_advertisement_sets_the_attributes_of_its_routes() {
 fn two_advertisements_of_one_prefix_merge_in_either_order() {
     let mut world = World::new();
     world.configuration.bgp_advertisements = vec![
-        BgpAdvertisement { communities: [1].into(), med: Some(9), local_pref: Some(50), ..advertisement() },
+        BgpAdvertisement { communities: [1].into(), med: Some(9), local_pref: 50, ..advertisement() },
         BgpAdvertisement { communities: [2].into(), med: Some(3), as_path_prepend: 1, ..advertisement() },
     ];
     let merged = world.attributes(HOST);
-    assert_eq!((merged.med, merged.local_pref, merged.prepend), (Some(3), Some(50), 1));
+    assert_eq!((merged.med, merged.local_pref, merged.prepend), (Some(3), 100, 1), "the default localPref beats 50");
     assert_eq!(merged.communities, [1, 2].into());
     world.configuration.bgp_advertisements.reverse();
     assert_eq!(world.attributes(HOST), merged);
@@ -143,8 +143,8 @@ fn two_advertisements_of_one_prefix_merge_in_either_order() {
 #[test]
 fn an_aggregate_replaces_host_routes_except_those_of_local_services() {
     let mut world = World::new();
-    world.advertisement().aggregation_length = Some(24);
-    world.advertisement().aggregation_length_v6 = Some(64);
+    world.advertisement().aggregation_length = 24;
+    world.advertisement().aggregation_length_v6 = 64;
     world.services.extend([
         service("six", "2001:db8::1", TrafficPolicy::Cluster, &["b"]),
         service("here", "192.0.2.2", TrafficPolicy::Local, &["a"]),

@@ -9,13 +9,12 @@ use crds::BGPAdvertisementSpec;
 use crds::community::CommunityAlias;
 use crds::condition::Reason;
 use crds::configuration::{AcceptedBGPAdvertisement, AcceptedPool, Content};
+use crds::resolve::{aggregation_length, local_pref};
 use crds::selector::certainly_overlap;
 use ipnet::{Ipv4Subnets, Ipv6Subnets};
+use resolved::Family;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-
-/// The LOCAL_PREF of an advertisement that sets none.
-const DEFAULT_LOCAL_PREF: u32 = 100;
 
 /// The objects that an advertisement may name or conflict with.
 pub(super) struct Known<'a> {
@@ -93,7 +92,6 @@ fn check_attributes(
     scope: &mut Scope<'_, '_>,
 ) {
     let theirs = &other.spec;
-    let local_pref = |spec: &BGPAdvertisementSpec| spec.local_pref.unwrap_or(DEFAULT_LOCAL_PREF);
     let attributes = [
         ("localPref", Some((local_pref(spec), local_pref(theirs)))),
         ("med", spec.med.zip(theirs.med)),
@@ -132,7 +130,7 @@ fn ranges(pool: &AcceptedPool) -> impl Iterator<Item = AddressRange> {
 }
 
 fn aggregation(spec: &BGPAdvertisementSpec, is_ipv4: bool) -> i32 {
-    if is_ipv4 { spec.aggregation_length.unwrap_or(32) } else { spec.aggregation_length_v6.unwrap_or(128) }
+    aggregation_length(spec, if is_ipv4 { Family::V4 } else { Family::V6 })
 }
 
 /// The prefix length of the largest CIDR block within the range.

@@ -42,10 +42,5 @@ pub(super) fn resolve(written: &[String], aliases: &[CommunityAlias], scope: &mu
 }
 
 fn is_community(text: &str) -> bool {
-    let (numbers, count, greatest) = match text.strip_prefix("large:") {
-        Some(numbers) => (numbers, 3, u32::MAX),
-        None => (text, 2, u16::MAX.into()),
-    };
-    let is_number = |part: &str| !part.starts_with('+') && part.parse::<u32>().is_ok_and(|number| number <= greatest);
-    numbers.split(':').count() == count && numbers.split(':').all(is_number)
+    crds::resolve::community(text).is_some()
 }

@@ -2,13 +2,13 @@
 
 use super::scope::Scope;
 use crate::stack::children::passwords;
-use crate::stack::duration;
 use crate::stack::password::{MAX_LENGTH, Password, Passwords, SECRET_KEY, SECRET_TYPE};
 use crate::stack::validation::one_of;
 use crds::BGPPeerSpec;
 use crds::bgp_peer::GatewayFamily;
 use crds::condition::Reason;
 use crds::configuration::Accepted;
+use crds::resolve;
 use crds::selector::certainly_overlap;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -45,7 +45,7 @@ pub(super) fn parse(
     if let Some(profile) = spec.bfd_profile.as_deref().filter(|name| !known.profiles.contains(name)) {
         scope.conflict("bfdProfile", profile, Reason::ReferenceNotFound, one_of("BFD profiles", known.profiles));
     }
-    if let Some(other) = known.peers.iter().find(|other| is_same_session(&spec, &other.spec)) {
+    if let Some(other) = duplicate(&spec, known.peers) {
         let why = format!(
             "peer {} connects the same nodes to the same router, which allows only one session; remove one of the two, \
              or give them different nodeSelectors or sourceAddresses",
@@ -155,8 +155,7 @@ fn address(field: &str, text: Option<&str>, scope: &mut Scope<'_, '_>) -> Option
 fn check_timers(spec: &BGPPeerSpec, scope: &mut Scope<'_, '_>) {
     let mut timer = |field: &str, text: &Option<String>, is_valid: &dyn Fn(Duration) -> bool, expected: &str| {
         let text = text.as_deref()?;
-        let time = if text == "0" { Some(Duration::ZERO) } else { duration::parse(text) };
-        let time = time.filter(|time| *time <= MAX_TIME && is_valid(*time));
+        let time = resolve::timer(text).filter(|time| *time <= MAX_TIME && is_valid(*time));
         if time.is_none() {
             scope.invalid(field, text, format!("must be {expected}"));
         }
@@ -173,13 +172,11 @@ fn check_timers(spec: &BGPPeerSpec, scope: &mut Scope<'_, '_>) {
     timer("connectTime", &spec.connect_time, &is_whole_seconds, "whole seconds from 1s to 65535s");
 }
 
-/// Whether some node would open both sessions between the same two endpoints.
-fn is_same_session(a: &BGPPeerSpec, b: &BGPPeerSpec) -> bool {
-    let endpoints = |spec: &BGPPeerSpec| {
-        let ip = |text: &Option<String>| text.as_deref().and_then(|text| text.parse::<IpAddr>().ok());
-        (ip(&spec.peer_address), ip(&spec.source_address), spec.default_gateway, spec.peer_port.unwrap_or(179))
-    };
-    endpoints(a) == endpoints(b)
-        && (&a.interface, &a.vrf) == (&b.interface, &b.vrf)
-        && certainly_overlap(&a.node_selectors, &b.node_selectors)
+/// Finds a peer for which some node would open a session between the same two endpoints.
+fn duplicate<'a>(spec: &BGPPeerSpec, others: &'a [Accepted<BGPPeerSpec>]) -> Option<&'a Accepted<BGPPeerSpec>> {
+    let session = resolve::session("", spec).ok()?;
+    others.iter().find(|other| {
+        certainly_overlap(&spec.node_selectors, &other.spec.node_selectors)
+            && resolve::session("", &other.spec).is_ok_and(|other| other.has_same_endpoints(&session))
+    })
 }

@@ -220,6 +220,7 @@ fn advertisements_of_the_same_route_must_agree_on_its_attributes() {
     assert!(errors(json!({"localPref": 200}))[0].why.contains("advertisement first"));
     assert_eq!(errors(json!({"med": 2}))[0].field, "spec.bgpAdvertisements[second].med");
     assert_eq!(errors(json!({"localPref": 100})), []);
+    assert_eq!(errors(json!({"localPref": 0})), [], "0 means the default");
     assert_eq!(errors(json!({"localPref": 200, "aggregationLength": 28})), []);
     assert_eq!(errors(json!({"localPref": 200, "serviceSelectors": [{}]})), []);
 }

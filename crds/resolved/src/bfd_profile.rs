@@ -1,12 +1,12 @@
-//! The settings of a session.
+//! The settings of a BFD session.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// The timers of a session, with defaults resolved.
+/// The timers of a BFD session, with defaults resolved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Profile {
+pub struct BfdProfile {
     /// Shortest interval between packets that we can receive.
     pub receive_interval: Duration,
     /// Shortest interval between packets that we want to send.
@@ -19,7 +19,7 @@ pub struct Profile {
     pub minimum_ttl: u8,
 }
 
-impl Default for Profile {
+impl Default for BfdProfile {
     fn default() -> Self {
         Self {
             receive_interval: Duration::from_millis(300),

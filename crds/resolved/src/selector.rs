@@ -1,6 +1,6 @@
 //! Labels and label selectors, with the semantics of Kubernetes' `LabelSelector` (apimachinery `labels.Selector`).
 //!
-//! The core has its own types because it depends on no Kubernetes crate. `In` without values, which Kubernetes rejects,
+//! These types exist because the crate depends on no Kubernetes crate. `In` without values, which Kubernetes rejects,
 //! matches nothing here.
 
 use std::collections::BTreeSet;

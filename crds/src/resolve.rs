@@ -1,10 +1,23 @@
-//! Converts Kubernetes label selectors into the core's.
+//! Resolves defaults and references. This is the only place that does so for pools, peers and BGP advertisements.
+//!
+//! The results are types of the crate [`resolved`], which is internal to lbstack and may change in any release.
 
+mod bgp;
+mod pool;
+
+pub use bgp::{
+    CommunityValue, FieldError, advertisement, advertisements, aggregation_length, community, local_pref, peer, peers,
+    session, timer,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use speaker_core::view::{Operator, Requirement, Selector};
+pub use pool::{PoolError, pool};
+use resolved::{Operator, Requirement, Selector};
 
-/// Translates a label selector. The error is the unknown operator.
-pub(super) fn selector(written: &LabelSelector) -> Result<Selector, String> {
+/// Translates a label selector.
+///
+/// # Errors
+/// The operator of an expression, if it is unknown.
+pub fn selector(written: &LabelSelector) -> Result<Selector, String> {
     let labels = written.match_labels.iter().flatten();
     let mut selector = Selector::match_labels(labels.map(|(key, value)| (key.as_str(), value.as_str())));
     for expression in written.match_expressions.iter().flatten() {

@@ -26,9 +26,10 @@ fn every_field_of_a_peer_and_its_bfd_profile_reaches_the_session() {
         "sourceAddress": "192.0.2.9", "routerID": "10.0.0.1", "holdTime": "9s", "keepaliveTime": "2s", "connectTime": "1m",
         "passwordSecret": {"name": "lbstack-bgp-passwords"}, "bfdProfile": "fast", "enableGracefulRestart": true,
         "ebgpMultiHop": true, "ttlSecurity": 2, "vrf": "red", "dualStackAddressFamily": true,
+        "bfdMultiHop": false, "bfdStrictMode": true,
         "nodeSelectors": [{"matchLabels": {"rack": "7"}}],
     }));
-    let bfd = Profile {
+    let bfd = BfdProfile {
         receive_interval: Duration::from_millis(50),
         transmit_interval: Duration::from_millis(60),
         detect_multiplier: 4,
@@ -43,6 +44,8 @@ fn every_field_of_a_peer_and_its_bfd_profile_reaches_the_session() {
         keepalive_time: Some(Duration::from_secs(2)),
         connect_time: Some(Duration::from_secs(60)),
         bfd: Some(bfd),
+        bfd_multihop: Some(false),
+        bfd_strict: true,
         graceful_restart: true,
         multihop: true,
         ttl_security: Some(2),
@@ -89,9 +92,9 @@ fn every_field_of_an_advertisement_is_read_and_aliases_are_resolved() {
         node_selectors: vec![Selector::match_labels([("rack", "7")])],
         service_selectors: vec![Selector::match_labels([("tier", "edge")])],
         peers: vec!["tor".to_owned()],
-        aggregation_length: Some(24),
-        aggregation_length_v6: Some(64),
-        local_pref: Some(200),
+        aggregation_length: 24,
+        aggregation_length_v6: 64,
+        local_pref: 200,
         med: Some(0),
         as_path_prepend: 3,
         communities: [0xffff_ff01, 0x0001_0002].into(),

@@ -1,0 +1,23 @@
+//! Pools, advertisements and peers with their defaults resolved, and the rules that read them.
+//!
+//! The operator's validation, the speaker, `plan` and `why` all call these rules, so they cannot disagree.
+//! `crds::resolve` builds the values. This crate knows neither Kubernetes nor an operating system, so the speaker's core
+//! can use it and the commands still build on macOS.
+
+mod address_range;
+mod advertisement;
+mod bfd_profile;
+mod family;
+mod password;
+mod peer;
+mod pool;
+mod selector;
+
+pub use address_range::{AddressRange, AddressRangeError};
+pub use advertisement::{BgpAdvertisement, DEFAULT_LOCAL_PREF, covers, reaches};
+pub use bfd_profile::BfdProfile;
+pub use family::Family;
+pub use password::Password;
+pub use peer::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
+pub use pool::{Pool, PoolIndex, PoolName};
+pub use selector::{Labels, Operator, Requirement, Selector, any_matches};
