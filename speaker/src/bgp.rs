@@ -4,6 +4,7 @@
 //! never listens on port 179.
 
 pub(crate) mod advertiser;
+mod claims;
 mod metrics;
 mod path;
 mod report;
@@ -112,7 +113,8 @@ impl Driver {
         let Settings { node, namespace, host_ip, metrics } = settings;
         let (statuses, sessions) = watch::channel(Vec::new());
         let (stop, stop_receiver) = watch::channel(None);
-        let shared = session::Shared { node, host_ip, bfd: bfd::Handle::start()?, reports: metrics.0 };
+        let (bfd, claims) = (bfd::Handle::start()?, claims::Claims::default());
+        let shared = session::Shared { node, host_ip, bfd, reports: metrics.0, claims };
         let supervisor = Supervisor::new(&namespace, shared, desired, stop_receiver, statuses);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::Builder::new().name("bgp".to_owned()).spawn(move || runtime.block_on(supervisor.run()))?;

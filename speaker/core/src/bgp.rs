@@ -6,6 +6,7 @@
 mod config;
 mod connection;
 mod error;
+mod fingerprint;
 mod message;
 mod next_hop;
 mod open;

@@ -9,7 +9,7 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use speaker_core::bfd::{Counters, Output, Profile, Session, Snapshot, State};
+use speaker_core::bfd::{Counters, Diagnosis, NotUp, Output, Profile, Session, Sighting, Snapshot, State};
 use tokio::io::unix::AsyncFd;
 use tokio::sync::watch;
 
@@ -32,6 +32,8 @@ pub(crate) struct Status {
     pub(crate) counters: Counters,
     /// Why the session cannot run.
     pub(crate) problem: Option<String>,
+    /// Why the session stays down although it runs.
+    pub(crate) not_up: Option<NotUp>,
 }
 
 /// The state that one speaker passes to the next.
@@ -50,6 +52,7 @@ pub(crate) struct Frozen {
 
 struct Entry {
     session: Session,
+    diagnosis: Diagnosis,
     /// Absent until the receiving port is ours: packets from a second daemon would disturb the first one's session.
     sender: Option<UdpSocket>,
     status: watch::Sender<Status>,
@@ -168,11 +171,14 @@ impl Sessions {
         for (port, socket) in &self.ports {
             let datagrams = std::iter::from_fn(|| socket::receive(socket.get_ref()).ok());
             for datagram in datagrams.take(BATCH).flatten() {
-                let mut on_port = self.entries.iter_mut().filter(|(endpoints, _)| endpoints.port() == *port);
-                if let Some((endpoints, entry)) = on_port.find(|(endpoints, entry)| entry.accepts(endpoints, &datagram))
-                {
-                    entry.session.handle_packet(&datagram.packet, Instant::now());
-                    entry.flush(endpoints);
+                for (endpoints, entry) in &mut self.entries {
+                    let Some(sighting) = entry.classify(endpoints, *port, &datagram) else { continue };
+                    entry.diagnosis.handle_sighting(sighting, Instant::now());
+                    if let (Sighting::Accepted(_), Some(packet)) = (sighting, &datagram.packet) {
+                        entry.session.handle_packet(packet, Instant::now());
+                        entry.flush(endpoints);
+                        break;
+                    }
                 }
             }
         }
@@ -180,7 +186,13 @@ impl Sessions {
 
     fn maintain(&mut self, now: Instant) {
         self.entries.retain(|_, entry| entry.retire_if_unused(now));
-        self.ports.retain(|port, _| self.entries.keys().any(|endpoints| endpoints.port() == *port));
+        let listening = self.entries.iter().filter(|(_, entry)| entry.diagnosis.listens_for_other_mode(now));
+        let other_ports: Vec<_> = listening.map(|(endpoints, _)| endpoints.other_port()).collect();
+        let is_own = |port: &Port| self.entries.keys().any(|endpoints| endpoints.port() == *port);
+        self.ports.retain(|port, _| is_own(port) || other_ports.contains(port));
+        for port in other_ports {
+            let _only_for_the_diagnosis = open_port(&mut self.ports, port);
+        }
         for (endpoints, entry) in &mut self.entries {
             let problem = open_sockets(&mut self.ports, endpoints, &mut entry.sender).err();
             let problem = problem.map(|error| format!("BFD cannot run: {error}"));
@@ -190,14 +202,19 @@ impl Sessions {
     }
 }
 
+fn open_port(ports: &mut BTreeMap<Port, AsyncFd<UdpSocket>>, port: Port) -> io::Result<()> {
+    if let MapEntry::Vacant(entry) = ports.entry(port) {
+        entry.insert(readable::register(port.open()?)?);
+    }
+    Ok(())
+}
+
 fn open_sockets(
     ports: &mut BTreeMap<Port, AsyncFd<UdpSocket>>,
     endpoints: &Endpoints,
     sender: &mut Option<UdpSocket>,
 ) -> io::Result<()> {
-    if let MapEntry::Vacant(port) = ports.entry(endpoints.port()) {
-        port.insert(readable::register(endpoints.port().open()?)?);
-    }
+    open_port(ports, endpoints.port())?;
     if sender.is_none() {
         *sender = Some(endpoints.open_sender()?);
     }
@@ -207,17 +224,22 @@ fn open_sockets(
 impl Entry {
     fn new(session: Session, sender: Option<UdpSocket>) -> Self {
         let status = watch::Sender::new(Status { state: session.state(), ..Status::default() });
-        Self { session, sender, status, unused_since: None }
+        Self { session, diagnosis: Diagnosis::default(), sender, status, unused_since: None }
     }
 
-    /// Demultiplexing (RFC 5880 §6.3) and the TTL check (RFC 5881 §5).
-    fn accepts(&self, endpoints: &Endpoints, datagram: &Datagram) -> bool {
-        let minimum_ttl = if endpoints.multihop { self.session.profile().minimum_ttl } else { u8::MAX };
-        let is_ours = match datagram.packet.your_discriminator {
+    /// Demultiplexing (RFC 5880 §6.3) and the TTL check (RFC 5881 §5). `None` if the datagram is for another session.
+    fn classify(&self, endpoints: &Endpoints, port: Port, datagram: &Datagram) -> Option<Sighting> {
+        if port != endpoints.port() {
+            return endpoints.carried(datagram).then_some(Sighting::OtherMode);
+        }
+        let Some(packet) = &datagram.packet else { return endpoints.carried(datagram).then_some(Sighting::Unreadable) };
+        let is_ours = match packet.your_discriminator {
             0 => endpoints.carried(datagram),
             discriminator => discriminator == self.session.discriminator(),
         };
-        is_ours && datagram.ttl >= minimum_ttl.into()
+        let minimum_ttl = if endpoints.multihop { self.session.profile().minimum_ttl } else { u8::MAX };
+        let is_too_far = datagram.ttl < minimum_ttl;
+        is_ours.then_some(if is_too_far { Sighting::LowTtl(datagram.ttl) } else { Sighting::Accepted(packet.state) })
     }
 
     /// Sends what is due and publishes the status.
@@ -227,13 +249,17 @@ impl Entry {
             let _lost = self.sender.as_ref().map(|sender| sender.send_to(&packet.encode(), endpoints.destination()));
         }
         let (state, counters) = (self.session.state(), self.session.counters());
-        let changed = self.status.send_if_modified(|status| {
-            status.counters = counters;
-            std::mem::replace(&mut status.state, state) != state
-        });
-        if changed {
+        let now = Instant::now();
+        self.diagnosis.handle_state(state, now);
+        let not_up = self.diagnosis.not_up(endpoints.multihop, self.session.profile(), now);
+        if self.status.borrow().state != state {
             tracing::info!(address = %endpoints.peer, ?state, "BFD session changed state");
         }
+        self.status.send_if_modified(|status| {
+            let changed = (status.state, status.not_up) != (state, not_up);
+            (status.state, status.not_up, status.counters) = (state, not_up, counters);
+            changed
+        });
     }
 
     /// Returns whether to keep the session.

@@ -8,7 +8,7 @@ use std::os::fd::AsRawFd;
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use serde::{Deserialize, Serialize};
 use socket2::Type;
-use speaker_core::bfd::Packet;
+use speaker_core::bfd::{self, Packet};
 use speaker_core::bgp::Family;
 
 use crate::host::socket_options::{control_socket, socket_address};
@@ -30,7 +30,12 @@ pub(crate) struct Endpoints {
 
 impl Endpoints {
     pub(super) fn port(&self) -> Port {
-        Port { family: Family::of(self.peer), number: if self.multihop { 4784 } else { 3784 } }
+        Port { family: Family::of(self.peer), number: bfd::port(self.multihop) }
+    }
+
+    /// The port that the router sends to if it uses the other mode.
+    pub(super) fn other_port(&self) -> Port {
+        Port { number: bfd::port(!self.multihop), ..self.port() }
     }
 
     pub(super) fn destination(&self) -> SocketAddr {
@@ -94,17 +99,18 @@ impl Port {
     }
 }
 
-/// A valid control packet and how it arrived.
+/// A datagram and how it arrived.
 #[derive(Debug)]
 pub(super) struct Datagram {
-    pub(super) packet: Packet,
-    pub(super) ttl: i32,
+    /// `None` if it is no valid control packet.
+    pub(super) packet: Option<Packet>,
+    pub(super) ttl: u8,
     source: IpAddr,
     destination: IpAddr,
     interface: u32,
 }
 
-/// Reads one datagram; `None` if it is no valid control packet. Fails when none is waiting.
+/// Reads one datagram; `None` if its addresses are unknown. Fails when none is waiting.
 pub(super) fn receive(socket: &UdpSocket) -> io::Result<Option<Datagram>> {
     let mut payload = [0; 256];
     let mut data = [IoSliceMut::new(&mut payload)];
@@ -113,7 +119,7 @@ pub(super) fn receive(socket: &UdpSocket) -> io::Result<Option<Datagram>> {
     let (mut ttl, mut arrival) = (0, None);
     for control in message.cmsgs()? {
         if let ControlMessageOwned::Ipv4Ttl(hops) | ControlMessageOwned::Ipv6HopLimit(hops) = control {
-            ttl = hops;
+            ttl = u8::try_from(hops).unwrap_or_default();
         } else if let ControlMessageOwned::Ipv4PacketInfo(info) = control {
             arrival = Some((IpAddr::from(info.ipi_addr.s_addr.to_ne_bytes()), info.ipi_ifindex.unsigned_abs()));
         } else if let ControlMessageOwned::Ipv6PacketInfo(info) = control {
@@ -125,8 +131,8 @@ pub(super) fn receive(socket: &UdpSocket) -> io::Result<Option<Datagram>> {
         ipv4.or(address.as_sockaddr_in6().map(|address| IpAddr::V6(address.ip())))
     });
     let length = message.bytes;
-    let parts = Packet::decode(&payload[..length]).zip(source).zip(arrival);
-    Ok(parts.map(|((packet, source), (destination, interface))| Datagram {
+    let packet = Packet::decode(&payload[..length]);
+    Ok(source.zip(arrival).map(|(source, (destination, interface))| Datagram {
         packet,
         ttl,
         source,

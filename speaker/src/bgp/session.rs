@@ -12,12 +12,15 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use runtime::deadline::sleep_until;
 use serde::{Deserialize, Serialize};
-use speaker_core::bgp::{Error, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, State, Target};
+use speaker_core::bgp::{
+    ConnectFailure, Error, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, State, Target,
+};
 use speaker_core::view::NodeName;
 use tokio::net::TcpStream;
 use tokio::sync::{oneshot, watch};
 use tokio::time;
 
+use super::claims::{Claim, Claims};
 use super::path::{self, Path};
 use super::report::{self, Report, Reports};
 use super::transport::{Event, Transport};
@@ -37,6 +40,7 @@ pub(super) struct Shared {
     pub(super) host_ip: Option<IpAddr>,
     pub(super) bfd: bfd::Handle,
     pub(super) reports: Reports,
+    pub(super) claims: Claims,
 }
 
 /// How a task ends.
@@ -71,6 +75,8 @@ pub(super) struct Task {
     transport: Transport,
     /// The path of the present or last connection.
     path: Option<Path>,
+    /// Held while a connection is open or being opened.
+    claim: Option<Claim>,
     bfd: Option<bfd::Subscription>,
     /// When BFD may start; `None` unless the session is established.
     bfd_start: Option<Instant>,
@@ -95,7 +101,8 @@ impl Task {
             None => (Session::new(first, rand::random(), Instant::now()), Transport::Closed, None),
         };
         let bfd_start = path.map(|_| Instant::now());
-        Self { session, peer, transport, path, bfd: None, bfd_start, refresh: None, status, shared }
+        let claim = path.and_then(|path| shared.claims.claim(session.config(), path).ok());
+        Self { session, peer, transport, path, claim, bfd: None, bfd_start, refresh: None, status, shared }
     }
 
     pub(super) async fn run(mut self, mut end: oneshot::Receiver<End>) -> Option<(Frozen, OwnedFd)> {
@@ -143,7 +150,13 @@ impl Task {
     fn handle_transport(&mut self, event: Event, buffer: &[u8]) {
         let now = Instant::now();
         match event {
-            Event::Resolved(path) => self.path = Some(path),
+            Event::Resolved(path) => {
+                self.path = Some(path);
+                match self.shared.claims.claim(self.session.config(), path) {
+                    Ok(claim) => self.claim = Some(claim),
+                    Err(other) => self.session.handle_connect_failed(ConnectFailure::Duplicate { other }, now),
+                }
+            }
             Event::Connected(path) => {
                 let id = path.local.default_router_id(self.shared.node.as_str(), self.shared.host_ip);
                 self.session.handle_connected(path.local, id, now);
@@ -161,7 +174,10 @@ impl Task {
                 Output::Connect => {
                     self.transport = Transport::start(self.session.config().clone(), self.shared.host_ip)
                 }
-                Output::Close(last) => self.transport.close(&last).await,
+                Output::Close(last) => {
+                    self.claim = None;
+                    self.transport.close(&last).await;
+                }
             }
         }
     }
@@ -169,12 +185,12 @@ impl Task {
     /// Keeps the BFD session in line with the settings and the path. Returns when to look again.
     ///
     /// BFD runs on through a path failure, so that its return triggers the reconnect. It stops when the router itself
-    /// ends BGP, because that router may be restarting.
+    /// ends BGP, because that router may be restarting. In strict mode it runs whenever the path is known.
     async fn follow_bfd(&mut self) -> Option<Instant> {
         let (config, now) = (self.session.config(), Instant::now());
         let is_established = self.session.state() == State::Established;
         self.bfd_start = is_established.then(|| self.bfd_start.unwrap_or(now + BFD_DELAY));
-        let starts = self.bfd_start.is_some_and(|start| start <= now);
+        let starts = config.bfd_strict || self.bfd_start.is_some_and(|start| start <= now);
         let continues =
             self.bfd.is_some() && (is_established || self.session.error().is_some_and(Error::is_path_failure));
         let Some((profile, path)) = config.bfd.zip(self.path).filter(|_| starts || continues) else {
@@ -243,10 +259,16 @@ impl Task {
         let established = SessionState::Established;
         let unchanged = (state == established) == (self.status.state == established);
         let bfd = self.bfd.as_ref().map(bfd::Subscription::status).unwrap_or_default();
+        // While BGP is down, BFD is down for the same reason, unless the router waits for BFD.
+        let config = self.session.config();
+        let not_up = bfd.not_up.map(|not_up| not_up.to_string());
+        let (cause, effect) =
+            if state == established { (None, not_up) } else { (not_up.filter(|_| config.bfd_strict), None) };
         let problems = [
-            self.session.error().map(ToString::to_string),
+            cause,
+            self.session.error().map(|error| error.describe(config)),
             self.session.limitation().map(|limitation| limitation.to_string()),
-            bfd.problem,
+            bfd.problem.or(effect),
         ];
         SessionStatus {
             peer: self.status.peer.clone(),
@@ -254,7 +276,7 @@ impl Task {
             state,
             since: if unchanged { self.status.since.clone() } else { whole_seconds_now() },
             prefixes_sent: i64::try_from(self.session.prefixes_sent()).unwrap_or(i64::MAX),
-            bfd: self.session.config().bfd.map(|_| report::bfd_state(bfd.state)),
+            bfd: config.bfd.map(|_| report::bfd_state(bfd.state)),
             last_error: problems.into_iter().flatten().reduce(|first, second| format!("{first}; {second}")),
         }
     }

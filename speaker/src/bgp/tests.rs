@@ -299,6 +299,35 @@ fn bfd_stops_with_admin_down_when_the_router_ends_bgp() {
 }
 
 #[test]
+fn strict_mode_brings_bfd_up_while_the_router_refuses_bgp() {
+    with_router(|listener| async move {
+        drop(listener);
+        let (counters, mut bfd) = watch::channel(bfd::Counters::default());
+        tokio::spawn(answer_bfd(counters));
+        let profile = Profile { detect_multiplier: 10, ..Profile::default() };
+        let _speaker = Speaker::start(peers(PeerConfig { bfd: Some(profile), bfd_strict: true, ..config() }, &[1]));
+        bfd.wait_for(|it| it.ups == 1).await.unwrap();
+        Connection::establish(&TcpListener::bind((ROUTER, 179)).await.unwrap()).await;
+        assert_eq!(bfd.borrow().downs, 0);
+    });
+}
+
+#[test]
+fn second_peer_with_the_same_endpoints_names_the_first_and_takes_over_when_it_is_removed() {
+    with_router(|listener| async move {
+        let speaker = Speaker::start(peers(config(), &[1]));
+        let mut router = Connection::establish(&listener).await;
+        let both = [PeerConfig { name: "duplicate".into(), ..config() }, config()];
+        let both = both.map(|config| peers(config, &[1]).unwrap()[0].clone());
+        speaker.desired.send_replace(Some(both.clone().into()));
+        assert!(speaker.error().await.starts_with("peer router already connects this node"));
+        speaker.desired.send_replace(Some(both[..1].into()));
+        assert_eq!(router.next().await, Some((NOTIFICATION, vec![6, 3])));
+        Connection::establish(&listener).await;
+    });
+}
+
+#[test]
 fn undone_rollout_hands_the_connection_back() {
     with_router(|listener| async move {
         let _old = Speaker::start(peers(config(), &[1]));

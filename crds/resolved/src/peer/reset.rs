@@ -1,6 +1,6 @@
 //! The reset rule: which changes of a peer end its session.
 
-use super::{PeerAsn, PeerConfig, Target};
+use crate::{Password, PeerAsn, PeerConfig, Target};
 
 impl PeerConfig {
     /// The settings that cannot change while a connection is open, except the password, as field name and value.
@@ -61,7 +61,8 @@ impl PeerConfig {
     pub fn resetting_changes(&self, new: &Self) -> Vec<&'static str> {
         let pairs = self.fixed_settings().into_iter().zip(new.fixed_settings());
         let changed = pairs.filter(|(old, new)| old != new).map(|(_, (field, _))| field);
-        changed.chain((self.password != new.password).then_some("password")).collect()
+        let [old, new] = [self, new].map(|config| config.password.as_ref().map(Password::expose));
+        changed.chain((old != new).then_some("password")).collect()
     }
 
     /// Whether the change may end a running BFD session. The speaker sends AdminDown, which is no failure (RFC 5882

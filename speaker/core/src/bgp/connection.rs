@@ -13,11 +13,12 @@ use netgauze_bgp_pkt::BgpMessage;
 use serde::{Deserialize, Serialize};
 
 use super::Family;
-use super::config::{PeerAsn, PeerConfig, fingerprint};
+use super::config::{PeerAsn, PeerConfig};
 use super::error::{Error, Limitation};
+use super::fingerprint::Fingerprint;
 use super::message::{self, Message, Notification};
 use super::next_hop::LocalAddresses;
-use super::open::{Offer, RouterOpen, offered_hold_time};
+use super::open::{MULTIPROTOCOL, Offer, RouterOpen, offered_hold_time};
 use super::rib_out::RibOut;
 use super::table::RouteTable;
 use super::update::Encoder;
@@ -61,7 +62,8 @@ impl Counters {
 /// An established connection, as one speaker passes it to the next. Other releases read it: add fields only with a default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    pub(super) fingerprint: u64,
+    #[serde(flatten)]
+    pub(super) fingerprint: Fingerprint,
     offer: Offer,
     local: LocalAddresses,
     router: RouterOpen,
@@ -133,7 +135,7 @@ impl Connection {
     pub(super) fn snapshot(&self, config: &PeerConfig) -> Option<Snapshot> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         Some(Snapshot {
-            fingerprint: fingerprint(config),
+            fingerprint: Fingerprint::of(config),
             offer: self.offer,
             local: self.local,
             router: router.clone(),
@@ -214,6 +216,7 @@ impl Connection {
             message::BAD_IDENTIFIER => {
                 Error::LocalIdRejected { local: self.offer.router_id, router: router.map(|open| open.router_id) }
             }
+            message::UNSUPPORTED_CAPABILITY => unsupported_capability(notification, router, config),
             message::CONNECTION_REJECTED | message::COLLISION => Error::Rejected(notification),
             _ => Error::Notified(notification),
         }
@@ -337,6 +340,20 @@ impl Connection {
             }
         }
     }
+}
+
+/// The router's OPEN shows whether a family is the cause. Without one, the NOTIFICATION should list the capability (RFC
+/// 5492 §5), but FRR leaves it empty for a family.
+fn unsupported_capability(notification: Notification, router: Option<&RouterOpen>, config: &PeerConfig) -> Error {
+    let lacks_family = match router {
+        Some(router) => !router.families.iter().any(|family| config.offers(*family)),
+        None => notification.data.first().is_none_or(|code| *code == MULTIPROTOCOL),
+    };
+    if !lacks_family {
+        return Error::MissingCapability(notification);
+    }
+    let offered = Family::ALL.iter().filter(|family| config.offers(**family));
+    Error::NoCommonFamily { families: offered.map(Family::to_string).collect::<Vec<_>>().join(" or "), notification }
 }
 
 fn check_identity(router: &RouterOpen, local_id: Ipv4Addr, config: &PeerConfig) -> Result<(), Error> {

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::Family;
-use super::config::{PeerAsn, PeerConfig};
+use super::config::{Password, PeerAsn, PeerConfig};
 use super::message::{self, Notification};
 
 /// Why a session is down.
@@ -68,6 +68,23 @@ pub enum Error {
          BGP daemon on this node; a different sourceAddress allows a second session"
     )]
     Rejected(Notification),
+    /// The router has enabled none of the families that the session offers.
+    #[error(
+        "the router has not enabled {families} unicast for this neighbor and sent {notification}; activate the neighbor \
+         in that address family"
+    )]
+    NoCommonFamily {
+        /// The offered families, in words.
+        families: String,
+        /// The router's message.
+        notification: Notification,
+    },
+    /// The router insists on a capability that the session does not offer.
+    #[error(
+        "the router sent {0}: it requires a capability that this session does not offer; set dualStackAddressFamily or \
+         enableGracefulRestart if it requires those, or make the capability optional on the router"
+    )]
+    MissingCapability(Notification),
     /// The router sent another NOTIFICATION.
     #[error("the router sent {0}")]
     Notified(Notification),
@@ -91,6 +108,15 @@ impl Error {
         matches!(self, Self::Connect(_) | Self::HoldTimer(_) | Self::BfdDown)
     }
 
+    /// The error in words, with the causes that only these settings allow.
+    pub fn describe(&self, config: &PeerConfig) -> String {
+        let may_wait_for_bfd = config.bfd.is_some() && !config.bfd_strict;
+        if may_wait_for_bfd && matches!(self, Self::ClosedEarly | Self::Rejected(_)) {
+            return format!("{self}; if it accepts BGP only once BFD is up (strict mode), set bfdStrictMode: true");
+        }
+        self.to_string()
+    }
+
     /// The NOTIFICATION that tells the router about this error.
     pub(super) fn notification(&self) -> Option<Notification> {
         let code = match self {
@@ -106,6 +132,8 @@ impl Error {
             | Self::LocalAsnRejected { .. }
             | Self::LocalIdRejected { .. }
             | Self::Rejected(_)
+            | Self::NoCommonFamily { .. }
+            | Self::MissingCapability(_)
             | Self::Notified(_) => return None,
         };
         Some(Notification::new(code))
@@ -139,6 +167,11 @@ pub enum ConnectFailure {
         /// Whether the router is in a subnet of this node.
         on_link: bool,
     },
+    /// Another peer of this node connects the same two addresses.
+    Duplicate {
+        /// The name of that peer.
+        other: String,
+    },
     /// A problem on this node, in words.
     Local(String),
 }
@@ -150,8 +183,15 @@ impl ConnectFailure {
         let port = config.port;
         Error::Connect(match self {
             Self::Local(text) => text,
+            Self::Duplicate { other } => format!(
+                "peer {other} already connects this node to the same router, which allows only one session; remove one \
+                 of the two, or give them different nodeSelectors or sourceAddresses"
+            ),
             Self::Refused => format!("connection refused: the router does not accept BGP on port {port}"),
             Self::Unreachable { on_link } => format!("the router is unreachable{}", hop_hint(config, on_link)),
+            Self::TimedOut { .. } if config.password.as_ref().is_some_and(Password::ends_in_line_break) => {
+                format!("the TCP MD5 password {}; the connection to port {port} timed out", Password::LINE_BREAK)
+            }
             Self::TimedOut { on_link } => {
                 let md5 = match config.password {
                     Some(_) => "check that the router has the same TCP MD5 password",

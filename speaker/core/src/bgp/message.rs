@@ -72,6 +72,7 @@ pub(super) const BAD_PEER_AS: Code = (2, 2);
 pub(super) const BAD_IDENTIFIER: Code = (2, 3);
 pub(super) const UNSUPPORTED_PARAMETER: Code = (2, 4);
 pub(super) const UNACCEPTABLE_HOLD_TIME: Code = (2, 6);
+pub(super) const UNSUPPORTED_CAPABILITY: Code = (2, 7);
 pub(super) const MALFORMED_ATTRIBUTE_LIST: Code = (3, 1);
 pub(super) const UNRECOGNIZED_WELL_KNOWN: Code = (3, 2);
 pub(super) const OPTIONAL_ATTRIBUTE_ERROR: Code = (3, 9);
@@ -131,7 +132,7 @@ impl Notification {
             BAD_IDENTIFIER => "Bad BGP Identifier",
             UNSUPPORTED_PARAMETER => "Unsupported Optional Parameter",
             UNACCEPTABLE_HOLD_TIME => "Unacceptable Hold Time",
-            (2, 7) => "Unsupported Capability",
+            UNSUPPORTED_CAPABILITY => "Unsupported Capability",
             (2, 11) => "Role Mismatch",
             (2, _) => "OPEN Message Error",
             MALFORMED_ATTRIBUTE_LIST => "Malformed Attribute List",

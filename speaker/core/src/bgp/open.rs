@@ -24,7 +24,7 @@ const AS_TRANS: u16 = 23456;
 /// Seconds for which a router keeps our routes during a graceful restart; the default of common routers.
 const RESTART_TIME: u16 = 120;
 const CAPABILITIES_PARAMETER: u8 = 2;
-const MULTIPROTOCOL: u8 = 1;
+pub(super) const MULTIPROTOCOL: u8 = 1;
 
 /// An AS number for a field of two bytes.
 pub(super) fn two_byte_asn(asn: u32) -> u16 {

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use super::Family;
-use super::config::{Peer, PeerConfig, fingerprint};
+use super::config::{Peer, PeerConfig};
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
 use super::message::{self, Notification};
@@ -98,7 +98,7 @@ impl Session {
     /// Continues the established connection of another process. If the settings have changed, it resets that connection.
     pub fn resume(peer: Peer, snapshot: Snapshot, seed: u64, now: Instant) -> Self {
         let mut session = Self::new(peer, seed, now);
-        let unchanged = snapshot.fingerprint == fingerprint(&session.config);
+        let unchanged = snapshot.fingerprint.matches(&session.config);
         let mut context = Context { config: &session.config, counters: &mut session.counters, now };
         session.link = Link::Open { connection: Box::new(Connection::resume(snapshot, &mut context)), since: now };
         session.was_established = true;
@@ -178,8 +178,12 @@ impl Session {
         self.drive(now, |_, _| Err(Error::BfdDown));
     }
 
-    /// BFD has come up. The router is evidently reachable, so the back-off ends.
+    /// BFD has come up. The router is evidently reachable, so the back-off ends. It also starts from the beginning,
+    /// because a router in strict mode may reject one more attempt before its own BFD is up.
     pub fn handle_bfd_up(&mut self, now: Instant) {
+        if self.state() != State::Established {
+            self.failures = 0;
+        }
         if let Link::Idle { retry_at } = &mut self.link {
             *retry_at = now;
         }

@@ -436,10 +436,81 @@ fn only_settings_of_the_connection_reset_it() {
     assert_eq!((rig.closed_with(), rig.attempt()), (Some((6, 6)), Duration::ZERO));
 }
 
+/// The fixed settings of [`config`], as every release hashes them.
+const SETTINGS: &str = "64512 64500 192.0.2.1 179   90 false false   false ";
+
+fn with_password(password: &str, digest: u8) -> PeerConfig {
+    PeerConfig { password: Some(Password::new(password).with_digest([digest; 32])), ..config() }
+}
+
+fn snapshot_json(config: PeerConfig) -> serde_json::Value {
+    serde_json::to_value(Rig::established(config, plain(&[])).session.snapshot().unwrap()).unwrap()
+}
+
+fn state_after_handover(snapshot: &serde_json::Value, config: PeerConfig) -> State {
+    let snapshot = serde_json::from_str(&snapshot.to_string()).unwrap();
+    Session::resume(Peer { config, routes: plain(&[]) }, snapshot, 1, epoch()).state()
+}
+
 #[test]
 fn fingerprint_is_the_same_in_every_release() {
-    let text = b"64512 64500 192.0.2.1 179   90 false false   false ";
-    assert_eq!(config::fingerprint(&config()), crate::hash::fnv1a(text));
+    assert_eq!(snapshot_json(config())["fingerprint"], crate::hash::fnv1a(SETTINGS.as_bytes()));
+}
+
+#[test]
+fn handover_depends_on_the_password_only_through_its_keyed_digest() {
+    let snapshot = snapshot_json(with_password("secret", 1));
+    assert_eq!(snapshot, snapshot_json(with_password("other", 1)));
+    assert_eq!(state_after_handover(&snapshot, with_password("secret", 1)), State::Established);
+    assert_eq!(state_after_handover(&snapshot, with_password("other", 2)), State::Idle);
+    assert_eq!(state_after_handover(&snapshot, config()), State::Idle);
+    assert_eq!(state_after_handover(&snapshot_json(config()), with_password("secret", 1)), State::Idle);
+}
+
+#[test]
+fn handover_from_release_0_2_keeps_a_session_with_the_same_password() {
+    let mut snapshot = snapshot_json(config());
+    snapshot["fingerprint"] = crate::hash::fnv1a(format!("{SETTINGS}secret").as_bytes()).into();
+    assert_eq!(state_after_handover(&snapshot, with_password("secret", 1)), State::Established);
+    assert_eq!(state_after_handover(&snapshot, with_password("other", 1)), State::Idle);
+}
+
+#[test]
+fn new_digest_of_the_same_password_keeps_the_session() {
+    let mut rig = Rig::established(with_password("secret", 1), plain(&[]));
+    rig.session.handle_peer(Peer { config: with_password("secret", 2), routes: plain(&[]) }, rig.now);
+    assert_eq!(rig.session.state(), State::Established);
+}
+
+#[test]
+fn timeout_names_a_line_break_in_the_password_first_and_hides_the_password() {
+    let error = ConnectFailure::TimedOut { on_link: true }.explain(&with_password("secret\n", 1)).to_string();
+    assert!(error.starts_with("the TCP MD5 password ends in a line break") && !error.contains("secret"), "{error}");
+}
+
+#[test]
+fn unsupported_capability_blames_the_family_only_if_the_router_lacks_it() {
+    let lacks_ipv4 = "has not enabled IPv4 unicast";
+    for (first, data, expected) in [
+        (open(&[IPV6, AS_64500]), &[][..], lacks_ipv4),
+        (Vec::new(), &[], lacks_ipv4),
+        (open(&[IPV4, IPV6, AS_64500]), IPV6, "requires a capability"),
+        (Vec::new(), &[64, 0], "requires a capability"),
+    ] {
+        let mut rig = Rig::new(config(), plain(&[]));
+        rig.connect(local("192.0.2.10"));
+        rig.write(&[first, message(3, &[&[2, 7], data].concat())].concat());
+        assert!(rig.error().contains(expected), "{}", rig.error());
+    }
+}
+
+#[test]
+fn rejected_session_names_strict_mode_only_if_bfd_starts_after_bgp() {
+    let names_it = |bfd, bfd_strict| {
+        Error::ClosedEarly.describe(&PeerConfig { bfd, bfd_strict, ..config() }).contains("bfdStrictMode")
+    };
+    let profile = Some(Default::default());
+    assert_eq!([names_it(profile, false), names_it(profile, true), names_it(None, false)], [true, false, false]);
 }
 
 #[test]

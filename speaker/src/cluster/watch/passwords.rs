@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client, Resource};
+use ring::hmac;
 use serde::Deserialize;
 use speaker_core::bgp::Password;
 
@@ -43,9 +44,19 @@ impl fmt::Debug for SecretObject {
 
 impl SecretObject {
     /// An empty value is left out: to the kernel, it would mean a connection without MD5.
+    ///
+    /// The digests are keyed with the Secret's UID: it is random, both speakers of a rollout have it, and the API server
+    /// shows it only to those who may read the passwords anyway.
     fn passwords(self) -> Passwords {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.metadata.uid.unwrap_or_default().as_bytes());
         let set = self.data.into_iter().filter(|(_, value)| !value.0.is_empty());
-        set.map(|(peer, value)| (peer, Password::new(value.0))).collect()
+        let digested = set.map(|(peer, value)| {
+            // The name hides that two peers have the same password.
+            let tag = hmac::sign(&key, &[peer.as_bytes(), b" ", &value.0].concat());
+            let digest = std::array::from_fn(|index| tag.as_ref()[index]);
+            (peer, Password::new(value.0).with_digest(digest))
+        });
+        digested.collect()
     }
 }
 
@@ -71,4 +82,23 @@ pub(crate) fn watch(client: Client, namespace: &str) -> Updates {
         })
     });
     updates.boxed()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn digest_depends_on_the_uid_of_the_secret_and_on_the_password() {
+        let digest = |uid: &str, password: &str| {
+            let secret = json!({"metadata": {"uid": uid}, "data": {"tor": ByteString(password.into())}});
+            serde_json::from_value::<SecretObject>(secret).unwrap().passwords()["tor"].digest()
+        };
+        // Releases must agree on it, or a rollout resets the sessions.
+        assert_eq!(digest("one", "secret")[..4], [245, 127, 79, 29]);
+        assert_ne!(digest("one", "secret"), digest("two", "secret"));
+        assert_ne!(digest("one", "secret"), digest("one", "other"));
+    }
 }

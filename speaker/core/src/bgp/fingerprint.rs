@@ -1,0 +1,34 @@
+//! Tells the next speaker whether a connection was opened with the settings that apply now.
+
+use serde::{Deserialize, Serialize};
+
+use super::config::{Password, PeerConfig};
+use crate::hash;
+
+/// The settings that cannot change while a connection is open. Any root process on the node's network can ask for it,
+/// so it must not allow anyone to test guesses of the password.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Fingerprint {
+    #[serde(rename = "fingerprint")]
+    settings: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    password_digest: Option<[u8; 32]>,
+}
+
+impl Fingerprint {
+    pub(super) fn of(config: &PeerConfig) -> Self {
+        Self { settings: hash_of(config, b""), password_digest: config.password.as_ref().map(Password::digest) }
+    }
+
+    pub(super) fn matches(&self, config: &PeerConfig) -> bool {
+        // Release 0.2.0 sends no digest, and hashes the password together with the settings.
+        let unkeyed =
+            |password: &Password| Self { settings: hash_of(config, password.expose()), password_digest: None };
+        *self == Self::of(config) || config.password.as_ref().is_some_and(|password| *self == unkeyed(password))
+    }
+}
+
+fn hash_of(config: &PeerConfig, suffix: &[u8]) -> u64 {
+    let settings = config.fixed_settings().map(|(_, value)| value).join(" ");
+    hash::fnv1a(&[settings.as_bytes(), b" ", suffix].concat())
+}
