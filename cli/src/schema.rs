@@ -91,7 +91,9 @@ struct Visitor<'a> {
 impl Visitor<'_> {
     /// Returns whether the value has the shape that CEL rules rely on.
     fn value(&mut self, schema: &Value, value: &mut Value, old: Option<&Value>, path: &str) -> bool {
-        if let Some(problem) = wrong_type(schema, value).or_else(|| out_of_bounds(schema, value)) {
+        let dotted = value.as_str().filter(|_| schema["type"] == "integer");
+        let dotted = dotted.and_then(|text| resolved::asn::dotted_error_in(path, text));
+        if let Some(problem) = dotted.or_else(|| wrong_type(schema, value)).or_else(|| out_of_bounds(schema, value)) {
             self.refuse(path, value, &problem);
             return false;
         }

@@ -10,6 +10,8 @@ use git2::{IndexAddOption, Repository, Signature};
 use serde_json::Value;
 use tempfile::TempDir;
 
+#[path = "commands/bgp.rs"]
+mod bgp;
 #[path = "commands/plan.rs"]
 mod plan;
 #[path = "commands/repositories.rs"]

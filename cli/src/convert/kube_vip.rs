@@ -229,7 +229,7 @@ impl Pool {
 
 fn peers(instance: &Instance, draft: &mut Draft) {
     let env = instance.settings.root().get("env");
-    let asn = env.get("bgp_as").number();
+    let asn = env.get("bgp_as").asn();
     let mut common = json!({
         "myASN": if asn.is_null() { 65000.into() } else { asn },
         "holdTime": env.get("bgp_hold_time").seconds(),
@@ -243,7 +243,7 @@ fn peers(instance: &Instance, draft: &mut Draft) {
     if let Some(address) = env.get("bgp_peeraddress").text() {
         let mut peer = common.clone();
         peer["peerAddress"] = address.into();
-        peer["peerASN"] = env.get("bgp_peeras").number();
+        peer["peerASN"] = env.get("bgp_peeras").asn();
         peer["ebgpMultiHop"] = env.get("bgp_multihop").flag();
         password::copy(&env.get("bgp_peerpass"), &mut peer);
         draft.add_unnamed_peer(peer);
@@ -269,6 +269,9 @@ fn listed_peer(origin: &Field<'_>, entry: &str, mut peer: Value, draft: &mut Dra
     let parts = split(unnumbered.unwrap_or(entry), ':');
     let part = |index: usize| parts.get(index).copied().unwrap_or_default();
     let place = part(0).trim_matches(['[', ']']);
+    if let Some(problem) = resolved::asn::dotted_error(part(1)) {
+        origin.error(&format!("{} {problem}", part(1)));
+    }
     peer["peerASN"] = source::number(part(1))?;
     if unnumbered.is_some() {
         peer["interface"] = place.into();

@@ -230,9 +230,18 @@ impl<'a> Field<'a> {
 
     /// A whole number, a `${VAR}`, or null. Zero means "not set" in all formats.
     pub(super) fn number(&self) -> Value {
+        self.number_or(|text| resolved::asn::dotted_error_in(&self.path, text))
+    }
+
+    /// Like [`Field::number`], for an AS number in a field whose name does not show that.
+    pub(super) fn asn(&self) -> Value {
+        self.number_or(resolved::asn::dotted_error)
+    }
+
+    fn number_or(&self, explain: impl Fn(&str) -> Option<String>) -> Value {
         let Some(text) = self.text() else { return Value::Null };
         number(&text).unwrap_or_else(|| {
-            self.error("must be a whole number; correct it");
+            self.error(explain(&text).as_deref().unwrap_or("must be a whole number; correct it"));
             Value::Null
         })
     }

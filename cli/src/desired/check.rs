@@ -4,6 +4,7 @@ use crds::condition::Reason;
 use crds::names::{GROUP, VERSION};
 use operator_core::address::request::Request;
 use operator_core::stack::evaluate::Evaluation;
+use operator_core::stack::password::Password;
 use operator_core::stack::validation::ValidationError;
 use serde_json::json;
 
@@ -47,7 +48,18 @@ impl Desired {
             }));
             found.extend(result.warning.iter().map(|(_, message)| object.error("", message).into_warning()));
         }
+        found.extend(evaluation.passwords.iter().filter_map(|(peer, password)| self.password_warning(peer, password)));
         self.report(found);
+    }
+
+    fn password_warning(&self, peer: &str, password: &Password) -> Option<Finding> {
+        let message = format!("the password {}", password.warning()?);
+        let inline = format!("spec.bgpPeers[{peer}]");
+        let (object, field) = match self.stack().filter(|stack| stack.has(&inline)) {
+            Some(stack) => (stack, inline.as_str()),
+            None => (self.object("BGPPeer", peer)?, "spec"),
+        };
+        Some(object.error(field, message).into_warning())
     }
 
     pub(crate) fn has_errors(&self) -> bool {

@@ -130,7 +130,8 @@ impl Vars {
             let Some(text) = value.as_str().filter(|text| has_variable(text)) else { return };
             let mut missing = |name: &str| unset.push(Unset { field: path.to_owned(), name: name.to_owned() });
             let expanded = self.expand(text, &mut missing);
-            *value = if text.contains('\n') { expanded.into() } else { retype(expanded, text.starts_with("${")) };
+            let stays_text = text.contains('\n') || resolved::asn::dotted_error_in(path, &expanded).is_some();
+            *value = if stays_text { expanded.into() } else { retype(expanded, text.starts_with("${")) };
         });
         unset
     }

@@ -189,7 +189,7 @@ impl<'text> Loader<'_, 'text> {
                 self.list_items()?;
                 continue;
             }
-            let value = self.node(event, line, depth + 1)?;
+            let value = self.node(quote_dotted_asn(&name, event), line, depth + 1)?;
             self.grow(&mut node, &value)?;
             if name == "<<" {
                 merged.push(value);
@@ -215,6 +215,16 @@ impl<'text> Loader<'_, 'text> {
         self.is_list = true;
         Ok(())
     }
+}
+
+/// Keeps the text of a dotted AS number, so that the check of the field can refuse it and give the plain one.
+fn quote_dotted_asn<'text>(key: &str, mut event: Event<'text>) -> Event<'text> {
+    if let Event::Scalar(text, style, ..) = &mut event
+        && resolved::asn::dotted_error_in(key, text).is_some()
+    {
+        *style = ScalarStyle::DoubleQuoted;
+    }
+    event
 }
 
 /// The fix for a syntax error that comes from pasting, and that the parser's message does not explain.

@@ -6,6 +6,7 @@
 
 mod address_range;
 mod advertisement;
+pub mod asn;
 mod bfd_profile;
 mod family;
 mod password;

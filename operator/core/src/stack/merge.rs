@@ -8,6 +8,7 @@ use crate::stack::validation::{ErrorCollector, ValidationError};
 use crds::condition::Reason;
 use crds::{LoadBalancerStackSpec, schema};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
+use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
@@ -41,6 +42,7 @@ pub fn merge(
     for document in documents {
         let mut value = read(object, document)?;
         check_keys(object, document, &value)?;
+        check_as_numbers(object, document)?;
         remove_empty_keys(&mut value);
         typed(object, document, &value)?;
         merge_value(&mut merged, value);
@@ -88,6 +90,35 @@ fn check_keys(object: &str, document: &Document, value: &Value) -> Result<(), Bo
     let path = path.split_once(':').map_or(path.clone(), |(key, _)| format!("{key}:…"));
     let why = "is not a field of a LoadBalancerStack's spec; correct or remove it".to_owned();
     Err(merge_error(object, &format!("{}: {path}", document.origin), Reason::UnknownField, why))
+}
+
+/// Reads the AS numbers again as text, because the first reading has turned 1.10 into 1.1.
+fn check_as_numbers(object: &str, document: &Document) -> Result<(), Box<ValidationError>> {
+    #[derive(Deserialize)]
+    struct Values {
+        #[serde(rename = "bgpPeers")]
+        peers: Vec<Peer>,
+    }
+    #[derive(Deserialize)]
+    struct Peer {
+        #[serde(rename = "myASN")]
+        my: Option<String>,
+        #[serde(rename = "peerASN")]
+        peer: Option<String>,
+        #[serde(rename = "localASN")]
+        local: Option<String>,
+    }
+    let Ok(Values { peers }) = serde_yaml::from_str(&document.yaml) else { return Ok(()) };
+    for (index, Peer { my, peer, local }) in peers.into_iter().enumerate() {
+        for (field, text) in [("myASN", my), ("peerASN", peer), ("localASN", local)] {
+            let text = text.unwrap_or_default();
+            if let Some(why) = resolved::asn::dotted_error(&text) {
+                let field = format!("{}: bgpPeers[{index}].{field}", document.origin);
+                return Err(merge_error(object, &field, Reason::InvalidValue, format!("{text} {why}")));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn remove_empty_keys(value: &mut Value) {

@@ -32,6 +32,12 @@ impl Password {
         json!(ByteString(self.0.clone()))
     }
 
+    /// Why the router probably has another password, with the fix.
+    #[must_use]
+    pub fn warning(&self) -> Option<&'static str> {
+        resolved::Password::new(&*self.0).ends_in_line_break().then_some(resolved::Password::LINE_BREAK)
+    }
+
     /// Whether a TCP socket accepts the password.
     pub(crate) fn is_usable(&self) -> bool {
         (1..=MAX_LENGTH).contains(&self.0.len())

@@ -108,3 +108,13 @@ fn an_empty_key_is_unset() {
     assert_eq!(merged(json!({}), &["interval: 5m", values]).unwrap(), spec(expected));
     assert_eq!(merged(json!({}), &["poolz:"]).unwrap_err().reason, Reason::UnknownField);
 }
+
+#[test]
+fn dotted_as_number_in_values_is_refused_with_the_plain_one() {
+    for (text, plain) in [("1.10", "65546"), ("65001.0", "4259905536"), ("'1.10'", "65546")] {
+        let yaml = format!("drainFor: 1m\nbgpPeers: [{{name: tor, myASN: 64500, peerASN: {text}}}]");
+        let error = merge("stack", &Value::Null, &[Document { origin: "values".to_owned(), yaml }]).unwrap_err();
+        assert_eq!(error.field, "values: bgpPeers[0].peerASN");
+        assert!(error.why.ends_with(&format!("write it as {plain}")), "{error}");
+    }
+}
