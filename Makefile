@@ -22,7 +22,7 @@ AREA ?=
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := addresses cli speaker lab layer2 bgp
+BENCH_AREAS := addresses cli speaker lab layer2 bgp failover
 # All builds select the whole workspace and then targets within it: dependencies are compiled once, with one set of features.
 # Selecting an example also enables the features that tests add, so programs and tests share their dependencies.
 BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
@@ -159,6 +159,10 @@ bench-layer2: setup tools image
 bench-bgp: setup tools image
 	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
 	@target/release/bench bgp
+
+bench-failover: setup tools image
+	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
+	@target/release/bench failover --rounds 5
 
 bench-%:
 	@echo "make bench: there is no area $*; the areas are: $(BENCH_AREAS)" >&2; exit 1

@@ -81,6 +81,14 @@ pub struct Configuration {
     pub settings: Settings,
 }
 
+impl Configuration {
+    /// Whether the speakers must run the membership protocol.
+    #[must_use]
+    pub fn needs_membership(&self) -> bool {
+        !self.l2_advertisements.is_empty() || self.settings.fast_failover.is_on()
+    }
+}
+
 /// A layer-2 advertisement: which pools are announced, for which Services, by which nodes, on which interfaces.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct L2Advertisement {
@@ -118,6 +126,25 @@ pub struct Settings {
     pub addresses_stay: bool,
     /// Excludes interfaces by name.
     pub interface_filter: InterfaceFilter,
+    /// What the speakers do about a dead node, besides moving its layer-2 addresses.
+    pub fast_failover: FastFailover,
+}
+
+/// The switches of `spec.fastFailover`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct FastFailover {
+    /// Speakers report a dead node, so that the operator takes its pods out of their Services.
+    pub pods: bool,
+    /// Speakers lower their MED, so that routers prefer them to a dead node.
+    pub routes: bool,
+}
+
+impl FastFailover {
+    /// Whether either switch is on.
+    #[must_use]
+    pub fn is_on(self) -> bool {
+        self.pods || self.routes
+    }
 }
 
 /// A Service that holds addresses. Two Services that hold one address share it.

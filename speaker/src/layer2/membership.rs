@@ -1,8 +1,9 @@
 //! The membership driver: moves datagrams between a UDP socket and the core's [`Membership`] machine.
 //!
 //! It runs on its own thread, so that a slow election cannot delay a heartbeat. It opens the gossip port once it has
-//! keys, this node's facts and an active layer-2 advertisement. If another speaker on this node has the port, it takes
-//! over from that one. Without keys or port the speaker still announces, and relies on the API server for liveness.
+//! keys and this node's facts, if layer 2 or fast failover needs membership. If another speaker on this node has the
+//! port, it takes over from that one. Without keys or port the speaker still announces, and relies on the API server
+//! for liveness.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -107,14 +108,14 @@ impl Driver {
         }
     }
 
-    /// Discards the state after the last advertisement is gone. The next advertisement starts membership from scratch.
+    /// Discards the state when membership is no longer needed. It starts from scratch the next time.
     fn reset(&self) {
-        tracing::info!("no active layer-2 advertisement; closing the gossip port");
+        tracing::info!("no active layer-2 advertisement and no fast failover; closing the gossip port");
         self.metrics.set_snapshot(&MembershipSnapshot::default());
         self.channels.state.send_replace(MembershipState::Starting);
     }
 
-    /// Waits for keys, an advertisement and the port, and starts the machine.
+    /// Waits until membership is needed, then for keys and the port, and starts the machine.
     async fn begin(&mut self) -> Running<'_> {
         let (keyring, predecessor) = self.wait_for_handover().await;
         let (handover, predecessor) = predecessor.unzip();
@@ -126,7 +127,7 @@ impl Driver {
         let keys = keyring.ids().collect();
         let mut membership = Membership::new(self.start_parameters(previous), keyring, now());
         tracing::info!(port = self.port, ?previous, "membership started");
-        let input = self.wait_for_advertisement().await;
+        let input = self.wait_until_needed().await;
         membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
         membership.handle_seeds(&self.seeds(&input), now());
         let mut running = Running {
@@ -181,10 +182,9 @@ impl Driver {
         });
     }
 
-    /// Waits for an active layer-2 advertisement. A node without segments starts too, so that the others hear that it
-    /// is alive.
-    async fn wait_for_advertisement(&mut self) -> Arc<MembershipInput> {
-        let input = self.channels.input.wait_for(|input| input.as_ref().is_some_and(|input| input.advertised)).await;
+    /// Waits until membership is needed. A node without segments starts too, so that the others hear that it is alive.
+    async fn wait_until_needed(&mut self) -> Arc<MembershipInput> {
+        let input = self.channels.input.wait_for(|input| input.as_ref().is_some_and(|input| input.is_needed)).await;
         match input.ok().and_then(|input| input.clone()) {
             Some(input) => input,
             // The announcer has ended, so the process is exiting.
@@ -192,11 +192,11 @@ impl Driver {
         }
     }
 
-    /// Waits for an advertisement and then for usable keys.
+    /// Waits until membership is needed, and then for usable keys.
     async fn wait_for_keys(&mut self) -> Keyring {
         let mut logged = false;
         loop {
-            self.wait_for_advertisement().await;
+            self.wait_until_needed().await;
             match keys::read(&self.keys) {
                 Ok((keyring, _)) => return keyring,
                 Err(error) if !logged => {
@@ -267,7 +267,7 @@ impl Driver {
 enum Ended {
     /// The speaker is shutting down. The node has left the cluster, unless another speaker continues.
     Stopped,
-    /// No layer-2 advertisement is active, and the node has left the cluster.
+    /// Membership is no longer needed, and the node has left the cluster.
     Unneeded,
     /// Another speaker on this node has taken over.
     HandedOver(Connection),
@@ -301,6 +301,8 @@ impl Running<'_> {
                 () = self.driver.channels.stop.cancelled() => {
                     // If another speaker on this node is waiting for the port, the node stays in the cluster.
                     if !self.driver.channels.superseded.is_cancelled() {
+                        // The last input marks the node as draining. Without it, the leave would count as a death.
+                        self.handle_input();
                         self.leave();
                     }
                     return Ended::Stopped;
@@ -379,13 +381,13 @@ impl Running<'_> {
         }
     }
 
-    /// Passes new input to the machine. Returns whether an advertisement is still active; an interface that briefly
+    /// Passes new input to the machine. Returns whether membership is still needed; an interface that briefly
     /// loses its addresses does not end membership.
     fn handle_input(&mut self) -> bool {
         let Some(input) = self.driver.channels.input.borrow_and_update().clone() else { return true };
         self.membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
         self.membership.handle_seeds(&self.driver.seeds(&input), now());
-        input.advertised
+        input.is_needed
     }
 
     fn reload_keys(&mut self) {

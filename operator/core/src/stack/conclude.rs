@@ -358,10 +358,12 @@ fn peers_established(sessions: &Sessions) -> ConditionUpdate {
 fn membership_partial(observed: &ObservedState<'_>) -> ConditionUpdate {
     let partly_connected: Vec<_> =
         observed.fleet.wanted.iter().filter(|node| observed.partly_connected.contains(*node)).cloned().collect();
-    // Speakers gossip only for layer 2.
-    let is_bgp_only = |content: &Content| content.l2_advertisements.is_empty() && !content.bgp_peers.is_empty();
+    // With BGP alone, speakers gossip only for fast failover.
+    let has_no_gossip = |content: &Content| {
+        content.l2_advertisements.is_empty() && !content.bgp_peers.is_empty() && content.fast_failover.is_off()
+    };
     if partly_connected.is_empty()
-        || observed.configuration.is_some_and(|configuration| is_bgp_only(&configuration.content))
+        || observed.configuration.is_some_and(|configuration| has_no_gossip(&configuration.content))
     {
         return ConditionUpdate::Absent;
     }

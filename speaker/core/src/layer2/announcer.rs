@@ -91,9 +91,9 @@ pub enum Output {
 pub struct MembershipInput {
     /// This node's record.
     pub facts: MemberRecord,
-    /// Whether a layer-2 advertisement is active. Without one, membership is not needed.
-    pub advertised: bool,
-    /// The segments on which addresses are announced.
+    /// Whether membership must run: a layer-2 advertisement is active, or fast failover is on.
+    pub is_needed: bool,
+    /// The segments that carry heartbeats.
     pub segments: BTreeSet<SegmentId>,
     /// The other speakers and their addresses.
     pub seeds: Vec<(NodeName, IpAddr)>,
@@ -310,14 +310,18 @@ impl Announcer {
             configuration: configuration.number,
             election_rule: ELECTION_RULE,
         };
-        let segments = member_table::heartbeat_segments(&facts, configuration);
+        let mut segments = member_table::heartbeat_segments(&facts, configuration);
         member_table::sort_interfaces(&mut facts, &segments);
         let others = speakers.endpoints.iter().filter(|endpoint| endpoint.node != view.node);
+        let seeds: Vec<_> = others.filter_map(|endpoint| Some((endpoint.node.clone(), endpoint.address?))).collect();
+        if member_table::needs_node_network(&facts, configuration, &segments, seeds.iter().map(|seed| seed.1)) {
+            segments.insert(SegmentId::NODE_NETWORK);
+        }
         let input = Arc::new(MembershipInput {
             facts: facts.clone(),
-            advertised: !configuration.l2_advertisements.is_empty(),
+            is_needed: configuration.needs_membership(),
             segments: segments.clone(),
-            seeds: others.filter_map(|endpoint| Some((endpoint.node.clone(), endpoint.address?))).collect(),
+            seeds,
         });
         if self.emitted.membership.as_ref() != Some(&input) {
             self.emitted.membership = Some(Arc::clone(&input));

@@ -19,7 +19,7 @@ mod pods;
 mod segments;
 
 use pods::Pods;
-pub use segments::{heartbeat_segments, sort_interfaces};
+pub use segments::{heartbeat_segments, needs_node_network, sort_interfaces};
 
 /// A ready speaker is reported after it has been unreachable for this long. Discovery takes a fraction of this time, so
 /// a speaker that has just started or just died is not reported.
@@ -86,12 +86,13 @@ impl MemberTable {
         now: Instant,
     ) -> Option<Vec<NodeName>> {
         let is_unreachable = |node: &&NodeName| match observation.membership {
-            _ if configuration.l2_advertisements.is_empty() => false,
+            _ if !configuration.needs_membership() => false,
             MembershipState::Starting => false,
             MembershipState::Disabled(_) => true,
             MembershipState::Running(membership) => membership.members.get(*node).is_none_or(|member| {
                 matches!(member.liveness, Liveness::Unreachable | Liveness::Lost)
-                    && !heartbeat_segments(&member.facts, configuration).is_disjoint(segments)
+                    && (segments.contains(&SegmentId::NODE_NETWORK)
+                        || !heartbeat_segments(&member.facts, configuration).is_disjoint(segments))
             }),
         };
         let ready = observation.speakers.endpoints.iter().filter(|pod| pod.ready && pod.node != self.node);

@@ -2,8 +2,8 @@
 //! the protocol.
 //!
 //! [`Membership`] combines two machines. [`gossip`] is SWIM: it finds members and spreads each node's [`record`],
-//! slowly and reliably. The [`detector`] exchanges heartbeats on each segment that carries Service addresses, and
-//! declares a silent node dead within half a second.
+//! slowly and reliably. The [`detector`] exchanges heartbeats on each segment that carries Service addresses or,
+//! for fast failover, between the nodes' own addresses. It declares a silent node dead within half a second.
 //!
 //! Each machine has its own incarnation number. Gossip adopts the detector's, and also increments its own to refute a
 //! false report that this node is down. Such a refutation does not make the node step down.

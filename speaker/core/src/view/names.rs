@@ -117,6 +117,10 @@ impl fmt::Debug for ServiceName {
 pub struct SegmentId(pub u64);
 
 impl SegmentId {
+    /// The network between the nodes' own addresses, which may span routers. Every member is on it, so no record lists
+    /// it as an interface. The value is part of the wire format.
+    pub const NODE_NETWORK: Self = Self(0);
+
     /// The segment of this subnet.
     #[must_use]
     pub fn of(subnet: IpNet) -> Self {

@@ -10,8 +10,8 @@ use crds::configuration::AcceptedL2Advertisement;
 use crds::resolve;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use speaker_core::view::{
-    Configuration, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, PoolName, PreferredNodes,
-    Settings,
+    Configuration, FastFailover, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, PoolName,
+    PreferredNodes, Settings,
 };
 
 use crate::cluster::snapshot::Accepted;
@@ -47,6 +47,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
             ignore_exclude_label: content.speakers.ignore_exclude_label,
             addresses_stay: content.speakers.addresses_stay,
             interface_filter: InterfaceFilter::new(&content.speakers.exclude_interfaces)?,
+            fast_failover: FastFailover { pods: content.fast_failover.pods, routes: content.fast_failover.routes },
         },
         l2_advertisements,
         bgp_advertisements: resolve::advertisements(&content)?,

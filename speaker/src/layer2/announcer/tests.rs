@@ -293,8 +293,21 @@ async fn a_stack_with_bgp_only_uses_no_interface_and_reports_nothing_about_layer
     let decision = world.decision();
     assert!(decision.announcements.addresses.is_empty());
     assert_eq!((&decision.findings, &decision.unreachable), (&Some(vec![]), &Some(vec![])));
-    assert!(!world.input.borrow().as_ref().unwrap().advertised, "the gossip port stays closed");
+    assert!(!world.input.borrow().as_ref().unwrap().is_needed, "the gossip port stays closed");
     assert!(world.health.readiness.is_ready());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stack_with_bgp_only_runs_membership_on_the_node_network_for_fast_failover() {
+    let mut world = World::start();
+    let peer = serde_json::json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.254"});
+    let mut accepted = observe::configuration(&crate::testing::bgp_document(&peer)).unwrap();
+    Arc::make_mut(&mut accepted.facts).settings.fast_failover.pods = true;
+    world.see(Snapshot { configuration: Some(Arc::new(accepted)), ..two_nodes() });
+    assert!(world.plan().await.interfaces.is_empty(), "no packet socket is opened");
+    let input = world.input.borrow().clone().unwrap();
+    assert!(input.is_needed);
+    assert_eq!(input.segments, [speaker_core::view::SegmentId::NODE_NETWORK].into());
 }
 
 struct World {

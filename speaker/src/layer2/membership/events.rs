@@ -27,6 +27,9 @@ impl Names<'_> {
 
     /// This node's interface on a segment, or the segment's id if the interface is gone.
     pub(super) fn interface(&self, id: SegmentId) -> String {
+        if id == SegmentId::NODE_NETWORK {
+            return "node network".to_owned();
+        }
         let found = self.interfaces.iter().find(|interface| segment_of(interface) == Some(id));
         found.map_or_else(|| format!("{id:?}"), |interface| interface.name.to_string())
     }

@@ -62,7 +62,7 @@ fn input(subnet: Subnet, number: u8) -> MembershipInput {
     };
     MembershipInput {
         facts: MemberRecord { interfaces: vec![interface], ..MemberRecord::default() },
-        advertised: true,
+        is_needed: true,
         segments: [SegmentId::of(own.trunc())].into(),
         seeds: (1..=3).filter(|other| *other != number).map(|other| (name(other), subnet.address(other))).collect(),
     }
@@ -271,7 +271,7 @@ fn with_the_last_advertisement_a_speaker_leaves_and_closes_its_port_and_with_the
         }
         let [first, _second, third] = &mut nodes;
         let needed = input(Subnet::V4, 3);
-        let unneeded = MembershipInput { advertised: false, segments: BTreeSet::new(), ..needed.clone() };
+        let unneeded = MembershipInput { is_needed: false, segments: BTreeSet::new(), ..needed.clone() };
         third.input.send_replace(Some(Arc::new(unneeded)));
         let closed = third.state.wait_for(|state| matches!(state, MembershipState::Starting));
         drop(time::timeout(Duration::from_secs(20), closed).await.expect("it ends").unwrap());

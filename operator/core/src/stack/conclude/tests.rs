@@ -278,11 +278,13 @@ fn peers_without_sessions_are_not_called_established() {
 }
 
 #[test]
-fn a_stack_with_bgp_only_reports_no_gossip_trouble() {
+fn stack_with_bgp_only_reports_gossip_trouble_only_with_fast_failover() {
     let mut world = World::good();
     world.partly_connected.insert("a".to_owned());
     world.configuration.as_mut().unwrap().content.bgp_peers.push(Accepted::default());
     assert_eq!(world.condition_update(ConditionType::MembershipPartial), ConditionUpdate::Absent);
+    world.configuration.as_mut().unwrap().content.fast_failover.routes = true;
+    assert!(matches!(world.condition_update(ConditionType::MembershipPartial), ConditionUpdate::Is(true, ..)));
 }
 
 #[test]

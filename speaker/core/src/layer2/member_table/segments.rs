@@ -1,6 +1,7 @@
 //! The segments on which a node sends heartbeats.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use crate::layer2::membership::segments::segment;
 use crate::view::{AddressRange, Configuration, Interface, InterfaceName, MemberRecord, SegmentId};
@@ -31,6 +32,22 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
             || (has_off_subnet && interface.default_route)
     };
     record.interfaces.iter().filter(may_announce).filter_map(segment).collect()
+}
+
+/// Whether a node also sends heartbeats on [`SegmentId::NODE_NETWORK`].
+///
+/// Fast failover must watch every speaker, but the layer-2 `segments` are absent with BGP alone and end at a router.
+/// Where they reach the own addresses of all other speakers, a second set of heartbeats would add nothing.
+#[must_use]
+pub fn needs_node_network(
+    record: &MemberRecord,
+    configuration: &Configuration,
+    segments: &BTreeSet<SegmentId>,
+    mut other_speakers: impl Iterator<Item = IpAddr>,
+) -> bool {
+    let watched = record.interfaces.iter().filter(|it| segment(it).is_some_and(|id| segments.contains(&id)));
+    let is_watched = |address| watched.clone().flat_map(|it| &it.subnets).any(|subnet| subnet.contains(&address));
+    configuration.settings.fast_failover.is_on() && (segments.is_empty() || !other_speakers.all(is_watched))
 }
 
 /// Moves the interfaces on these segments to the front. A record has room for about 27 and omits the last ones.

@@ -183,7 +183,9 @@ impl Records {
         if back && self.tombstones.get(&node).is_some_and(|ended| record.incarnation > *ended) {
             self.tombstones.remove(&node);
         }
-        let addresses = segments(&record.facts.interfaces, member.identity.address().ip());
+        let host = member.identity.address().ip();
+        let mut addresses = segments(&record.facts.interfaces, host);
+        addresses.insert(SegmentId::NODE_NETWORK, host);
         let facts = Arc::new(record.facts.clone());
         self.read.insert(node, Read { record, facts, addresses });
         Ok(())

@@ -9,5 +9,6 @@ use std::net::{IpAddr, Ipv4Addr};
 mod addresses;
 mod keys;
 mod network;
+mod node_network;
 mod scenarios;
 mod two_networks;

@@ -1,4 +1,4 @@
-//! What is to be measured, and how often: `bench [lab|addresses|layer2|many|bgp] [PART…] [--quick | --rounds N]`.
+//! What is to be measured, and how often: `bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]`.
 //!
 //! Rule: nothing named means everything; parts run in the order of their table, whatever the order in which they were named.
 //! Not here: the parts themselves.
@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{PARTS, addresses, bgp, layer2, many};
+use crate::{PARTS, addresses, bgp, fast_failover, layer2, many};
 
 /// One thing that is measured.
 #[derive(Debug)]
@@ -105,16 +105,19 @@ pub(crate) enum Area {
     Many,
     /// Routes at real routers.
     Bgp,
+    /// What a dead node costs its clients, with and without `fastFailover`.
+    Failover,
 }
 
 impl Area {
     /// As the command line calls them.
-    const NAMED: [(&str, Self); 5] = [
+    const NAMED: [(&str, Self); 6] = [
         ("lab", Self::Lab),
         ("addresses", Self::Addresses),
         ("layer2", Self::Layer2),
         ("many", Self::Many),
         ("bgp", Self::Bgp),
+        ("failover", Self::Failover),
     ];
 
     pub(crate) fn parts(self) -> &'static [Part] {
@@ -124,6 +127,7 @@ impl Area {
             Self::Layer2 => layer2::PARTS,
             Self::Many => many::PARTS,
             Self::Bgp => bgp::PARTS,
+            Self::Failover => fast_failover::PARTS,
         }
     }
 }
@@ -172,7 +176,7 @@ fn rounds(count: Option<String>) -> Result<Effort> {
     number.map(Effort::rounds).with_context(|| format!("--rounds needs a number above 0, not {count}"))
 }
 
-const USAGE: &str = "usage: bench [lab|addresses|layer2|many|bgp] [PART…] [--quick | --rounds N]";
+const USAGE: &str = "usage: bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]";
 
 fn usage(area: Area) -> String {
     let parts: Vec<&str> = area.parts().iter().map(|part| part.name).collect();

@@ -43,9 +43,9 @@ pub(crate) const BARS: &[(&str, Bar, &str)] = &[
 ];
 
 const NAMESPACE: &str = "routed";
-const NODES: &[&str] = &["a", "b", "c"];
+pub(crate) const NODES: &[&str] = &["a", "b", "c"];
 /// The node that is drained or loses its power. It has none of the workload's pods.
-const VICTIM: &str = "c";
+pub(crate) const VICTIM: &str = "c";
 /// A pause between two steps, so that one sample does not include the end of the one before.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -68,12 +68,17 @@ fn deploy(platform: &Platform<'_>, service: Value, companion: Value) -> Result<S
     platform.wait_address(NAMESPACE, &name, GENEROUS)
 }
 
+/// Applies a Service with one pod, on node `a`; returns its address.
+pub(crate) fn deploy_web(platform: &Platform<'_>) -> Result<String> {
+    let mut pods = workload::deployment(NAMESPACE, "web", 1);
+    pods["spec"]["template"]["spec"]["nodeName"] = json!("a");
+    deploy(platform, workload::service(NAMESPACE, "web"), pods)
+}
+
 /// FRR with a route to a Service that has a pod, and the Service's address.
 fn served_through_frr<'lab>(platform: &Platform<'lab>, interval: u32) -> Result<(Router<'lab, Frr>, String)> {
     let router = peer_with(platform, "routers/frr.conf", interval)?;
-    let mut pods = workload::deployment(NAMESPACE, "web", 1);
-    pods["spec"]["template"]["spec"]["nodeName"] = json!("a");
-    let address = deploy(platform, workload::service(NAMESPACE, "web"), pods)?;
+    let address = deploy_web(platform)?;
     wait_all_paths(&router, &address, interval)?;
     Ok((router, address))
 }
@@ -90,7 +95,12 @@ fn wait_all_paths(router: &Router<'_, Frr>, address: &str, interval: u32) -> Res
 }
 
 /// Milliseconds from a moment until the router's kernel first routed over exactly these nodes.
-fn time_to_route<D: Daemon>(router: &Router<'_, D>, address: &str, nodes: &[&str], since: Timestamp) -> Result<f64> {
+pub(crate) fn time_to_route<D: Daemon>(
+    router: &Router<'_, D>,
+    address: &str,
+    nodes: &[&str],
+    since: Timestamp,
+) -> Result<f64> {
     let at = until(&format!("a route over {nodes:?}"), GENEROUS, || {
         let changes = router.route_changes(address, since)?;
         changes.iter().find(|(_, now)| now == nodes).map(|(at, _)| *at).with_context(|| format!("{changes:?}"))

@@ -1,7 +1,7 @@
-//! `make bench AREA=lab`, `AREA=layer2`, `AREA=bgp` and the second part of `AREA=addresses`, measured in one lab from the image that we ship.
+//! `make bench AREA=lab`, `AREA=layer2`, `AREA=bgp`, `AREA=failover` and the second part of `AREA=addresses`, measured in one lab from the image that we ship.
 //!
 //! `bench lab` (or nothing): what users wait for; leaves `target/bench/lab.json` and its samples (see `report.rs`). `bench addresses`:
-//! see `addresses.rs`; `bench layer2`: see `layer2.rs`; `bench bgp`: see `bgp.rs`; `bench many`: see `many.rs`. Beside our figures stand those of the API server alone, taken in turn with them. What can
+//! see `addresses.rs`; `bench layer2`: see `layer2.rs`; `bench bgp`: see `bgp.rs`; `bench failover`: see `fast_failover.rs`; `bench many`: see `many.rs`. Beside our figures stand those of the API server alone, taken in turn with them. What can
 //! be asked for is in `asked.rs`. The wire is recorded and judged as in the lab's tests.
 //! Rule: the first measurement that fails ends the bench, and it ends in failure; figures taken before it are written all the same.
 
@@ -23,6 +23,7 @@ mod bars;
 mod bgp;
 mod burst;
 mod failover;
+mod fast_failover;
 mod idle;
 mod latency;
 mod layer2;
@@ -73,15 +74,17 @@ fn run() -> Result<()> {
         Area::Layer2 => "layer2.live",
         Area::Many => "layer2.many",
         Area::Bgp => "bgp.live",
+        Area::Failover => "failover.live",
     };
-    let enclosure = enclosure::enter(if asked.area == Area::Bgp { e2e::router::TOOLS } else { &[] })?;
+    let has_routers = matches!(asked.area, Area::Bgp | Area::Failover);
+    let enclosure = enclosure::enter(if has_routers { e2e::router::TOOLS } else { &[] })?;
     let mut report = Report::begin(file);
     let mut options = LabOptions::default();
     // Thousands of Services, and no page that anybody waits for.
     options.proxy_pause = match asked.area {
         Area::Lab | Area::Layer2 => options.proxy_pause,
         // As Kubernetes has it.
-        Area::Addresses | Area::Bgp => Duration::from_secs(1),
+        Area::Addresses | Area::Bgp | Area::Failover => Duration::from_secs(1),
         // They have endpoints: three kube-proxies that put 5,000 into the kernel every second leave no processor time to anybody else.
         Area::Many => Duration::from_secs(20),
     };
@@ -94,6 +97,7 @@ fn run() -> Result<()> {
             Area::Addresses => bars::print(addresses::BARS, &report.figures),
             Area::Layer2 => bars::print(layer2::BARS, &report.figures),
             Area::Bgp => bars::print(bgp::BARS, &report.figures),
+            Area::Failover => bars::print(fast_failover::BARS, &report.figures),
             Area::Many => bars::print(many::BARS, &report.figures),
         }
         report.finish("figure", &versions)?;

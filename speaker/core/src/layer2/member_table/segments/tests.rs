@@ -2,7 +2,7 @@ use ipnet::IpNet;
 
 use super::*;
 use crate::Mac;
-use crate::view::{L2Advertisement, Pool};
+use crate::view::{FastFailover, L2Advertisement, Pool};
 
 fn interface(name: &str, address: &str, default_route: bool) -> Interface {
     let subnets = vec![address.parse().unwrap()];
@@ -34,4 +34,24 @@ fn interfaces_with_heartbeats_come_first_and_the_others_keep_their_order() {
     let mut record = MemberRecord { interfaces: (1..5).map(vlan).collect(), ..MemberRecord::default() };
     sort_interfaces(&mut record, &[segment(&vlan(3)).unwrap()].into());
     assert_eq!(record.interfaces, [3, 1, 2, 4].map(vlan));
+}
+
+#[test]
+fn fast_failover_adds_the_node_network_unless_layer2_segments_reach_all_speakers() {
+    let interfaces = vec![interface("eth0", "192.0.2.1/24", true), interface("eth1", "198.51.100.1/24", false)];
+    let (eth0, eth1) = (segment(&interfaces[0]).unwrap(), segment(&interfaces[1]).unwrap());
+    let record = MemberRecord { interfaces, ..MemberRecord::default() };
+    let needs = |fast_failover, segments: &[SegmentId], others: &[&str]| {
+        let mut configuration = Configuration::default();
+        configuration.settings.fast_failover = fast_failover;
+        let others = others.iter().map(|address| address.parse().unwrap());
+        needs_node_network(&record, &configuration, &segments.iter().copied().collect(), others)
+    };
+    for on in [FastFailover { pods: true, routes: false }, FastFailover { pods: false, routes: true }] {
+        assert!(needs(on, &[], &[]), "BGP alone");
+        assert!(!needs(on, &[eth0], &["192.0.2.2", "192.0.2.3"]), "one network for nodes and Services");
+        assert!(needs(on, &[eth0], &["192.0.2.2", "203.0.113.2"]), "a node in another rack");
+        assert!(needs(on, &[eth1], &["192.0.2.2"]), "the Services have a network of their own");
+    }
+    assert!(!needs(FastFailover::default(), &[], &["203.0.113.2"]));
 }

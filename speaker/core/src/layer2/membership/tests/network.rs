@@ -29,7 +29,11 @@ pub(super) struct Network {
     pub(super) cut_off: BTreeSet<usize>,
     /// How often members woke because of the time alone.
     pub(super) timeouts: usize,
+    /// Gives each starting member its facts and segments.
+    set_up: SetUp,
 }
+
+pub(super) type SetUp = fn(&mut Membership, usize, Instant);
 
 pub(super) fn key(byte: u8) -> Key {
     Key::parse(&[byte; 32]).unwrap()
@@ -66,6 +70,10 @@ impl Network {
     }
 
     pub(super) fn that_loses(nodes: usize, loses: impl Fn(usize, usize) -> bool + 'static) -> Self {
+        Self::new(nodes, loses, |member, node, now| member.handle_facts(facts(node), [the_segment()].into(), now))
+    }
+
+    pub(super) fn new(nodes: usize, loses: impl Fn(usize, usize) -> bool + 'static, set_up: SetUp) -> Self {
         let mut network = Self {
             now: crate::testing::epoch(),
             members: (0..nodes).map(|_| None).collect(),
@@ -80,6 +88,7 @@ impl Network {
             further: BTreeMap::new(),
             cut_off: BTreeSet::new(),
             timeouts: 0,
+            set_up,
         };
         (0..nodes).for_each(|node| network.start(node, Incarnation(1)));
         network
@@ -96,7 +105,7 @@ impl Network {
             seed: self.boots,
         };
         let mut member = Membership::new(start, Keyring::new(self.keys.clone()).unwrap(), self.now);
-        member.handle_facts(facts(node), [the_segment()].into(), self.now);
+        (self.set_up)(&mut member, node, self.now);
         let seeds: Vec<_> =
             (0..self.members.len()).map(|other| Seed { node: name(other), address: address(other) }).collect();
         member.handle_seeds(&seeds, self.now);

@@ -1,0 +1,53 @@
+//! `fastFailover.routes`: how long a router without BFD keeps forwarding to a dead node.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::Result;
+use e2e::platform::{GENEROUS, Platform};
+use e2e::router::{Frr, Router};
+use jiff::Timestamp;
+use serde_json::json;
+
+use crate::asked::Effort;
+use crate::bgp::{NODES, VICTIM, deploy_web, time_to_route};
+use crate::report::Report;
+
+/// No BFD and no timers, so the speakers' default hold time of 90 s applies.
+const FRR: &str = "router bgp 64501
+    no bgp ebgp-requires-policy
+    neighbor nodes peer-group
+    neighbor nodes remote-as 64500
+    bgp listen range 192.168.33.0/24 peer-group nodes
+";
+/// Time for a returned node's record to reach all members, which then expect its heartbeats.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// From just before the node's link is cut until the router's kernel routes over exactly the other two nodes.
+pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+    let router = Router::<Frr>::start(platform.lab, 2, FRR)?;
+    let node = platform.lab.node(VICTIM)?;
+    for (is_on, figure) in [(true, "no_bfd_failover_ms"), (false, "no_bfd_failover_ms_off")] {
+        platform.replace_spec_and_wait(&json!({
+            "pools": [{"name": "routed", "addresses": ["192.168.32.0/24"]}],
+            "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2"}],
+            "bgpAdvertisements": [{"name": "all"}],
+            "fastFailover": {"routes": is_on},
+        }))?;
+        let address = deploy_web(platform)?;
+        router.wait_route(&address, NODES)?;
+        for _ in 0..effort.cuts {
+            sleep(PAUSE);
+            let since = Timestamp::now();
+            node.power_off()?;
+            let took = time_to_route(&router, &address, &["a", "b"], since)?;
+            platform.lab.say(format_args!("{figure}: the path was gone after {took:.0} ms"));
+            report.sample(figure, took);
+            node.power_on()?;
+            router.wait_route(&address, NODES)?;
+            platform.lab.wait_node(VICTIM, true, GENEROUS)?;
+        }
+        report.quantile(figure, figure, 0.5);
+    }
+    Ok(())
+}
