@@ -22,7 +22,7 @@ use crds::speaker::SessionStatus;
 use kube::Client;
 pub(crate) use metrics::Metrics;
 use runtime::health::Part;
-use speaker_core::view::NodeName;
+use speaker_core::view::{MedState, NodeName};
 use supervisor::Supervisor;
 pub(crate) use supervisor::{Desired, Stop};
 use tokio::sync::watch;
@@ -44,6 +44,7 @@ pub(crate) struct Setup {
     pub(crate) links: watch::Receiver<Links>,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
+    pub(crate) med: watch::Receiver<MedState>,
     /// Set once the routes are known.
     pub(crate) ready: Part,
     pub(crate) metrics: Metrics,
@@ -59,7 +60,7 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { client, snapshots, links, leaving, ready, metrics } = setup;
+    let Setup { client, snapshots, links, leaving, med, ready, metrics } = setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
@@ -67,7 +68,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
     let settings = Settings { node: args.node(), namespace: namespace.clone(), host_ip: args.host_ip, metrics };
     let driver = Driver::start(settings, desired).context("cannot start the BGP driver")?;
 
-    let inputs = advertiser::Inputs { snapshots: snapshots.clone(), links, sessions: driver.sessions(), ending };
+    let inputs = advertiser::Inputs { snapshots: snapshots.clone(), links, sessions: driver.sessions(), ending, med };
     let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
     let passwords = PasswordGate::new(move || passwords::watch(client.clone(), &namespace));
     tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());

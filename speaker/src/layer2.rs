@@ -25,6 +25,7 @@ use crate::args::Args;
 use crate::cluster::snapshot::Snapshots;
 use crate::handover::shutdown::Ending;
 use crate::host;
+use crate::med_counter::SharedCounter;
 use announcer::{Announcer, Decision, Takeovers};
 use driver::{Driver, Layer2Metrics, StartError};
 use membership::{MembershipMetrics, MembershipState};
@@ -55,6 +56,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) snapshots: Snapshots,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
+    pub(crate) med_counter: SharedCounter,
     pub(crate) health: &'a Health,
     /// Set once the announcer has a snapshot.
     pub(crate) watches_ready: Part,
@@ -83,8 +85,16 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
     let (inherited_tx, inherited) = watch::channel([].into());
     let (answered_tx, answered) = watch::channel([].into());
     let (stop, superseded) = (CancellationToken::new(), CancellationToken::new());
-    let channels =
-        membership::Channels { input, beats, state: state_tx, inherited: inherited_tx, answered, stop, superseded };
+    let channels = membership::Channels {
+        input,
+        beats,
+        state: state_tx,
+        inherited: inherited_tx,
+        answered,
+        med_counter: setup.med_counter,
+        stop,
+        superseded,
+    };
     let membership = MembershipThread::start(tasks, args, channels, setup.membership_metrics)?;
 
     let (decisions_tx, decisions) = watch::channel(Arc::new(Decision::nothing(args.node())));
@@ -153,6 +163,7 @@ impl MembershipThread {
             tasks.spawn(async move {
                 let reason = "spec.speakers.ports.gossip is 0 or HOST_IP is not set";
                 channels.state.send_replace(MembershipState::Disabled(reason.into()));
+                channels.med_counter.stop_learning();
                 channels.state.closed().await;
             });
             return Ok(Self { thread: None, stop, superseded });

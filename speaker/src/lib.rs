@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
-//! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `handover`, `bfd`, `bgp`,
-//! `layer2`, `status`, `metrics`.
+//! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `handover`,
+//! `med_counter`, `bfd`, `bgp`, `layer2`, `status`, `metrics`.
 
 mod args;
 mod bfd;
@@ -16,6 +16,7 @@ mod cluster;
 mod handover;
 mod host;
 mod layer2;
+mod med_counter;
 mod metrics;
 mod status;
 #[cfg(test)]
@@ -36,6 +37,7 @@ use tokio_util::sync::CancellationToken;
 use handover::shutdown::Shutdown;
 use layer2::Responders;
 use layer2::driver::StartError;
+use med_counter::SharedCounter;
 use metrics::Metrics;
 use status::writer::Writer;
 
@@ -80,11 +82,13 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
 
     // Protocols.
+    let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
     let setup = bgp::Setup {
         client: client.clone(),
         snapshots: snapshots.clone(),
         links: host.links.clone(),
         leaving: shutdown.leaving(),
+        med: med_counter.subscribe(),
         ready: routes_ready,
         metrics: metrics.bgp.clone(),
     };
@@ -94,6 +98,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         host: &host,
         snapshots,
         leaving: shutdown.leaving(),
+        med_counter,
         health: &health,
         watches_ready,
         responders_ready,

@@ -179,6 +179,7 @@ fn write_and_read_a_record(report: &mut Report) {
         hold_down: HoldDown::Free,
         held_on: [].into(),
         confirmed_on: [].into(),
+        med_counter: None,
         facts: MemberRecord { interfaces: interfaces.collect(), election_rule: 1, ..MemberRecord::default() },
     };
     let begun = Instant::now();

@@ -12,6 +12,7 @@ mod availability;
 mod endpoints;
 mod few;
 mod interface_filter;
+mod med_counter;
 mod member;
 mod names;
 mod speakers;
@@ -21,6 +22,7 @@ pub use availability::{Availability, Return};
 pub use endpoints::{EndpointConditions, Endpoints};
 pub use few::Few;
 pub use interface_filter::{InterfaceFilter, InterfacePatternError};
+pub use med_counter::{MedCounter, MedState};
 pub use member::{Interface, KubeProxy, Liveness, Member, MemberRecord};
 pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use resolved::{

@@ -1,7 +1,7 @@
 //! The BGP counterpart of `announcer`: computes every peer's routes after each change and hands them to the driver.
 //!
-//! This task reads the snapshot and never layer-2 membership. It publishes nothing before it has a configuration, so the
-//! driver never takes an incomplete state for a request to withdraw.
+//! This task reads the snapshot, and from membership only the MED counter. It publishes nothing before it has a
+//! configuration, so the driver never takes an incomplete state for a request to withdraw.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use runtime::health::Part;
 use speaker_core::bgp::Peer;
 use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
 use speaker_core::eligibility::Withheld;
-use speaker_core::view::{KubeProxy, NodeName};
+use speaker_core::view::{KubeProxy, MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
@@ -43,6 +43,7 @@ pub(crate) struct Inputs {
     pub(crate) sessions: watch::Receiver<Vec<SessionStatus>>,
     /// True once this pod ends without a successor.
     pub(crate) ending: watch::Receiver<bool>,
+    pub(crate) med: watch::Receiver<MedState>,
 }
 
 /// The channels that the advertiser writes.
@@ -79,6 +80,7 @@ impl Advertiser {
                 Ok(()) = inputs.links.changed() => {}
                 Ok(()) = inputs.sessions.changed() => {}
                 Ok(()) = inputs.ending.changed() => {}
+                Ok(()) = inputs.med.changed() => {}
                 () = self.passwords.changed() => {}
                 () = sleep_until(self.drain.poll_timeout().map(Instant::from_std)) => {}
             }
@@ -88,6 +90,12 @@ impl Advertiser {
     fn reconcile(&mut self, now: Instant) {
         let Some(snapshot) = self.inputs.snapshots.borrow_and_update().clone() else { return };
         let Some(accepted) = &snapshot.configuration else { return };
+        let med = *self.inputs.med.borrow_and_update();
+        // A starting speaker learns the other nodes' MED first. One that already announces continues meanwhile.
+        let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));
+        if is_learning && self.outputs.desired.borrow().is_none() {
+            return;
+        }
         let uses_bgp = !(accepted.peers.is_empty() && accepted.facts.bgp_advertisements.is_empty());
         let services = if uses_bgp { observe::services(&snapshot) } else { Vec::new() };
         let node_addresses = observe::node_addresses(&snapshot, &self.node, &self.inputs.links.borrow_and_update());
@@ -102,6 +110,7 @@ impl Advertiser {
             serving: &serving,
             node_addresses: &node_addresses,
             phase,
+            med_counter: med.counter(),
         });
         let sessions = self.inputs.sessions.borrow_and_update().clone();
         let previous = self.outputs.desired.borrow().clone();

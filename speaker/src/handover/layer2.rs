@@ -8,6 +8,7 @@
 //! ```text
 //! new: number of keys 1 | id 8 …                         (bytes, big-endian)
 //! old: 0, and the end; or 1 | incarnation 8 | number of addresses 4 | address 16 (IPv4 as ::ffff:a.b.c.d) …
+//!      | MED counter 4, only with `fastFailover.routes`; releases before 0.3 neither send nor read it
 //! ```
 
 use std::io;
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use speaker_core::layer2::membership::crypto::{KeyId, MAX_KEYS};
 use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::view::MedCounter;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::{self, Instant};
@@ -37,6 +39,8 @@ pub(crate) struct HandoverState {
     pub(crate) incarnation: Incarnation,
     /// The addresses that the old speaker answers for, if non-preemption needs them.
     pub(crate) answered: Arc<[IpAddr]>,
+    /// The old speaker's MED counter, if `fastFailover.routes` is on.
+    pub(crate) med_counter: Option<MedCounter>,
 }
 
 /// The result of a handover request.
@@ -143,7 +147,8 @@ fn encode_state(state: &HandoverState) -> Vec<u8> {
         IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
         IpAddr::V6(address) => address.octets(),
     });
-    iter::once(ACCEPTED).chain(state.incarnation.0.to_be_bytes()).chain(count.to_be_bytes()).chain(addresses).collect()
+    let head = iter::once(ACCEPTED).chain(state.incarnation.0.to_be_bytes()).chain(count.to_be_bytes());
+    head.chain(addresses).chain(state.med_counter.into_iter().flat_map(|counter| counter.0.to_be_bytes())).collect()
 }
 
 async fn read_state(stream: &mut UnixStream) -> io::Result<HandoverState> {
@@ -152,7 +157,10 @@ async fn read_state(stream: &mut UnixStream) -> io::Result<HandoverState> {
     for _ in 0..stream.read_u32().await? {
         answered.push(Ipv6Addr::from(stream.read_u128().await?).to_canonical());
     }
-    Ok(HandoverState { incarnation, answered: answered.into() })
+    // The counter is in the same write as the rest. Waiting for one that never comes would get this node declared dead.
+    let mut bytes = [0; 4];
+    let med_counter = matches!(stream.try_read(&mut bytes), Ok(4)).then(|| MedCounter(u32::from_be_bytes(bytes)));
+    Ok(HandoverState { incarnation, answered: answered.into(), med_counter })
 }
 
 fn name(port: SocketAddr) -> String {

@@ -17,13 +17,14 @@ use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
 use speaker_core::layer2::membership::gossip::{ClusterId, Seed};
 use speaker_core::layer2::membership::message::Incarnation;
 use speaker_core::layer2::membership::{Membership, MembershipSnapshot, Output, Start};
-use speaker_core::view::NodeName;
+use speaker_core::view::{MedCounter, MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 use tokio_util::sync::CancellationToken;
 
 use crate::handover::layer2::{Answer, Connection, HandoverState, Listener};
 use crate::host::alarm::{Alarm, now};
+use crate::med_counter::SharedCounter;
 
 mod events;
 mod keys;
@@ -72,6 +73,7 @@ pub(crate) struct Channels {
     pub(crate) inherited: watch::Sender<Arc<[IpAddr]>>,
     /// The addresses that this speaker answers for.
     pub(crate) answered: watch::Receiver<Arc<[IpAddr]>>,
+    pub(crate) med_counter: SharedCounter,
     /// Cancelled once this speaker has released all addresses.
     pub(crate) stop: CancellationToken,
     /// Cancelled before `stop` if another speaker on this node continues. The node then does not leave the cluster.
@@ -121,6 +123,7 @@ impl Driver {
         let (handover, predecessor) = predecessor.unzip();
         let previous = handover.map(|handover| {
             self.channels.inherited.send_replace(handover.answered);
+            self.channels.med_counter.merge(MedState::Learning(handover.med_counter.unwrap_or_default()));
             handover.incarnation
         });
         let (port, listener, alarm) = self.open().await;
@@ -128,8 +131,7 @@ impl Driver {
         let mut membership = Membership::new(self.start_parameters(previous), keyring, now());
         tracing::info!(port = self.port, ?previous, "membership started");
         let input = self.wait_until_needed().await;
-        membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
-        membership.handle_seeds(&self.seeds(&input), now());
+        self.apply(&input, &mut membership);
         let mut running = Running {
             driver: self,
             port,
@@ -173,6 +175,7 @@ impl Driver {
 
     /// Reports that gossip is disabled, unless there is an earlier snapshot to keep.
     fn disable_gossip(&self, reason: String) {
+        self.channels.med_counter.stop_learning();
         self.channels.state.send_if_modified(|state| match state {
             MembershipState::Starting | MembershipState::Disabled(_) => {
                 *state = MembershipState::Disabled(reason.into());
@@ -231,6 +234,17 @@ impl Driver {
             }
             time::sleep(HANDOVER_RETRY).await;
         }
+    }
+
+    fn apply(&self, input: &MembershipInput, membership: &mut Membership) {
+        membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
+        membership.handle_outbid(self.med_counter(input), now());
+        membership.handle_seeds(&self.seeds(input), now());
+    }
+
+    /// The MED counter, if `fastFailover.routes` is on.
+    fn med_counter(&self, input: &MembershipInput) -> Option<MedCounter> {
+        input.outbids.then(|| self.channels.med_counter.counter())
     }
 
     fn seeds(&self, input: &MembershipInput) -> Vec<Seed> {
@@ -347,7 +361,8 @@ impl Running<'_> {
     /// Closes the sockets, and only then lets the new speaker proceed.
     async fn hand_over(self, mut newcomer: Connection) -> Connection {
         let answered = Arc::clone(&self.driver.channels.answered.borrow());
-        let handover = HandoverState { incarnation: self.membership.incarnation(), answered };
+        let med_counter = self.driver.channels.input.borrow().as_ref().and_then(|input| self.driver.med_counter(input));
+        let handover = HandoverState { incarnation: self.membership.incarnation(), answered, med_counter };
         drop((self.port, self.listener));
         newcomer.hand_over(&handover).await;
         newcomer
@@ -385,8 +400,7 @@ impl Running<'_> {
     /// loses its addresses does not end membership.
     fn handle_input(&mut self) -> bool {
         let Some(input) = self.driver.channels.input.borrow_and_update().clone() else { return true };
-        self.membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
-        self.membership.handle_seeds(&self.driver.seeds(&input), now());
+        self.driver.apply(&input, &mut self.membership);
         input.is_needed
     }
 
@@ -422,6 +436,8 @@ impl Running<'_> {
                 Output::Dropped(reason) => self.driver.metrics.dropped(reason),
             }
         }
+        // The record has left by now. If this node dies after BGP has sent the new MED, the others know what to outbid.
+        self.driver.channels.med_counter.merge(self.membership.med_state(now()));
         if let Some(silence) = self.membership.take_silence() {
             self.driver.metrics.heard_after(silence);
         }

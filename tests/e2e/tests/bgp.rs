@@ -17,6 +17,8 @@ mod cluster;
 mod examples;
 #[path = "bgp/failures.rs"]
 mod failures;
+#[path = "bgp/outbid.rs"]
+mod outbid;
 #[path = "bgp/sessions.rs"]
 mod sessions;
 
@@ -28,6 +30,7 @@ fn main() {
         ("sessions", sessions::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
+        ("outbid", outbid::TESTS),
         ("busy", busy::TESTS),
     ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::default() });

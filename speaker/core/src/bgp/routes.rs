@@ -2,7 +2,7 @@
 //!
 //! Every eligible node announces; there is no election. A node that drains, has an unavailable network, or has only
 //! terminating endpoints of a `Local` Service withdraws, unless no other node could announce the address.
-//! The input holds nothing from layer-2 membership, so a lost heartbeat cannot withdraw a route.
+//! Membership contributes only the MED counter, so a lost heartbeat cannot withdraw a route.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,12 +11,16 @@ use std::sync::Arc;
 use super::Family;
 use super::table::RouteTable;
 use crate::eligibility::{Holding, Needs, Pools, Withheld, covers, holdings, is_excluded};
-use crate::view::{Configuration, Few, Node, NodeAddresses, NodeName, Pool, Service, ServiceName, any_matches};
+use crate::view::{
+    Configuration, Few, MedCounter, Node, NodeAddresses, NodeName, Pool, Service, ServiceName, any_matches,
+};
 
 mod drain;
+mod med;
 mod tables;
 
 pub use drain::{DRAIN_WAIT, Drain, Phase};
+use med::Outbid;
 pub use resolved::ConfiguredPeer;
 use tables::{Route, Tables};
 
@@ -39,6 +43,8 @@ pub struct Input<'a> {
     pub node_addresses: &'a NodeAddresses,
     /// How far this node has drained.
     pub phase: Phase,
+    /// Sets the MED if `fastFailover.routes` is on.
+    pub med_counter: MedCounter,
 }
 
 /// The routes that this node announces.
@@ -127,7 +133,9 @@ pub fn routes<'a>(input: &Input<'a>) -> Routes<'a> {
     }
     let peers = input.nodes.get(input.node).into_iter().flat_map(|node| peers_of(input, node));
     let graceful_shutdown = input.phase != Phase::Serving;
-    let mut tables = Tables::new(&input.configuration.bgp_advertisements, &announced, graceful_shutdown);
+    let Configuration { bgp_advertisements, settings, .. } = input.configuration;
+    let outbid = settings.fast_failover.routes.then(|| Outbid::new(input.med_counter, bgp_advertisements));
+    let mut tables = Tables::new(bgp_advertisements, &announced, graceful_shutdown, outbid);
     let peers = peers.map(|peer| (peer, tables.for_peer(&peer.config.name))).collect();
     Routes { peers, addresses }
 }

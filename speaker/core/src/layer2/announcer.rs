@@ -93,6 +93,8 @@ pub struct MembershipInput {
     pub facts: MemberRecord,
     /// Whether membership must run: a layer-2 advertisement is active, or fast failover is on.
     pub is_needed: bool,
+    /// Whether `fastFailover.routes` is on.
+    pub outbids: bool,
     /// The segments that carry heartbeats.
     pub segments: BTreeSet<SegmentId>,
     /// The other speakers and their addresses.
@@ -320,6 +322,7 @@ impl Announcer {
         let input = Arc::new(MembershipInput {
             facts: facts.clone(),
             is_needed: configuration.needs_membership(),
+            outbids: configuration.settings.fast_failover.routes,
             segments: segments.clone(),
             seeds,
         });

@@ -18,6 +18,7 @@ pub mod gossip;
 pub mod hold_down;
 mod isolation;
 pub mod message;
+mod outbid;
 mod output;
 mod own;
 pub mod record;
@@ -32,12 +33,13 @@ pub use output::{Event, Output};
 pub use snapshot::{MembershipSnapshot, RemoteMember};
 pub use state::MembershipState;
 
-use crate::view::{MemberRecord, NodeName};
+use crate::view::{MedCounter, MedState, MemberRecord, NodeName};
 use crypto::{BootId, KeyId, Keyring};
 use detector::{Detector, Timing};
 use gossip::{ClusterId, Config, Gossip, Identity, Seed};
 use isolation::GossipIsolation;
 use message::{Incarnation, Message, NodeId, SegmentId};
+use outbid::Outbid;
 use own::Own;
 use snapshot::Records;
 use std::collections::{BTreeSet, VecDeque};
@@ -75,6 +77,7 @@ pub struct Membership {
     seeds: Vec<Seed>,
     records: Records,
     isolation: GossipIsolation,
+    outbid: Outbid,
     /// When the last gossip message arrived.
     gossip_heard: Instant,
     /// The announcer has stalled or the speaker has left, so heartbeats are paused.
@@ -102,6 +105,7 @@ impl Membership {
             seeds: Vec::new(),
             records: Records::default(),
             isolation: GossipIsolation::default(),
+            outbid: Outbid::new(now),
             gossip_heard: now,
             is_stalled: false,
             stale: true,
@@ -121,6 +125,11 @@ impl Membership {
                     self.gossip_heard = now;
                 }
                 for message in messages {
+                    if let Ok(Message::DeathNotice(notice)) = &message
+                        && notice.about == sender.node
+                    {
+                        self.outbid.handle_step_down(notice.about, notice.incarnation);
+                    }
                     match message {
                         Ok(Message::Gossip(bytes)) => self.gossip.handle_gossip(from, &bytes, now),
                         Ok(Message::Records(bytes)) => self.gossip.handle_records(from, &bytes, now),
@@ -143,6 +152,18 @@ impl Membership {
         }
         self.own.set_facts(facts);
         self.settle(now);
+    }
+
+    /// Turns `fastFailover.routes` on with a counter of at least this value, or off with `None`.
+    pub fn handle_outbid(&mut self, at_least: Option<MedCounter>, now: Instant) {
+        self.outbid.handle_switch(at_least);
+        self.settle(now);
+    }
+
+    /// The counter that sets this node's MED. Any `handle_*` call may change it.
+    #[must_use]
+    pub fn med_state(&self, now: Instant) -> MedState {
+        self.outbid.state(self.own.admissions.values().any(Option::is_some), now)
     }
 
     /// Replaces the list of speakers to contact.
@@ -278,6 +299,9 @@ impl Membership {
                     if matches!(state, detector::State::Dead { .. }) {
                         self.records.note_death(node);
                     }
+                    if let Some(record) = self.records.get(node) {
+                        self.outbid.handle_state((segment, state), record, &self.segments);
+                    }
                     Event::StateChanged { segment, node, state }
                 }
                 detector::Output::DeclaredDead { segment, .. } => {
@@ -319,6 +343,7 @@ impl Membership {
                     if let Err(reason) = self.records.take(node, &self.gossip) {
                         self.outputs.push_back(Output::Dropped(reason));
                     }
+                    self.outbid.handle_record(self.records.get(node).and_then(|record| record.med_counter));
                     self.outputs.push_back(Output::Changed(Event::Gossip { node, change }));
                 }
                 gossip::Output::NewIncarnation(_) => self.stale = true,
@@ -340,6 +365,7 @@ impl Membership {
             self.detector.handle_members(&roster, now);
             return true;
         }
+        self.own.set_med_counter(self.outbid.published());
         let Some(record) = self.own.changed_record(self.detector.incarnation(), self.transport.keyring.ids(), now)
         else {
             return false;

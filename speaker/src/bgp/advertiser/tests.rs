@@ -7,12 +7,15 @@ use runtime::health::Readiness;
 use serde_json::json;
 use speaker_core::bgp::Password;
 use speaker_core::bgp::routes::{DRAIN_WAIT, Reason};
+use speaker_core::view::MedCounter;
 use tokio::task::JoinHandle;
 
 use super::*;
 use crate::bgp::Stop;
 use crate::cluster::watch::passwords::Passwords;
 use crate::testing::{bgp_document, endpoint, link, service, snapshot};
+
+mod med;
 
 /// The sending ends of the Secret's watches that were started.
 type Watches = Arc<Mutex<Vec<UnboundedSender<Result<Passwords, String>>>>>;
@@ -22,6 +25,7 @@ struct World {
     snapshots: watch::Sender<Option<Arc<Snapshot>>>,
     sessions: watch::Sender<Vec<SessionStatus>>,
     leaving: watch::Sender<bool>,
+    med: watch::Sender<MedState>,
     desired: watch::Receiver<Option<Arc<[Peer]>>>,
     reports: Reports,
     watches: Watches,
@@ -44,7 +48,8 @@ impl World {
             updates.boxed()
         });
         let links = watch::channel::<Links>([link(1)].into()).1;
-        let inputs = Inputs { snapshots: seen.clone(), links, sessions: sessions_out, ending };
+        let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
+        let inputs = Inputs { snapshots: seen.clone(), links, sessions: sessions_out, ending, med: med.subscribe() };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
         tokio::spawn(Advertiser::new("a".into(), inputs, outputs, passwords).run());
         let pod = "a-1".to_owned();
@@ -52,7 +57,7 @@ impl World {
             Shutdown { pod, snapshots: seen, reports: reports.clone(), leaving: leaving_out, ending: ending_in };
         let shutdown = tokio::spawn(shutdown.run());
         settle().await;
-        Self { snapshots, sessions, leaving, desired, reports, watches, readiness, shutdown }
+        Self { snapshots, sessions, leaving, med, desired, reports, watches, readiness, shutdown }
     }
 
     async fn see(&self, snapshot: Snapshot) {

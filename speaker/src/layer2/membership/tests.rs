@@ -19,6 +19,7 @@ struct Node {
     input: watch::Sender<Option<Arc<MembershipInput>>>,
     beats: watch::Sender<Instant>,
     state: watch::Receiver<MembershipState>,
+    med_counter: SharedCounter,
     stop: CancellationToken,
     task: tokio::task::JoinHandle<()>,
 }
@@ -63,6 +64,7 @@ fn input(subnet: Subnet, number: u8) -> MembershipInput {
     MembershipInput {
         facts: MemberRecord { interfaces: vec![interface], ..MemberRecord::default() },
         is_needed: true,
+        outbids: true,
         segments: [SegmentId::of(own.trunc())].into(),
         seeds: (1..=3).filter(|other| *other != number).map(|other| (name(other), subnet.address(other))).collect(),
     }
@@ -75,6 +77,7 @@ fn start(subnet: Subnet, number: u8, keys: &std::path::Path) -> Node {
     let (beats, beats_out) = watch::channel(Instant::now() + Duration::from_secs(3_600));
     let (state_in, state) = watch::channel(MembershipState::Starting);
     let stop = CancellationToken::new();
+    let med_counter = SharedCounter::new(MedCounter(0));
     let mut registry = Registry::default();
     let driver = Driver {
         node: name(number),
@@ -90,11 +93,12 @@ fn start(subnet: Subnet, number: u8, keys: &std::path::Path) -> Node {
             state: state_in,
             inherited: watch::channel([].into()).0,
             answered: watch::channel([].into()).1,
+            med_counter: med_counter.clone(),
             stop: stop.clone(),
             superseded: CancellationToken::new(),
         },
     };
-    Node { input: input_in, beats, state, stop, task: tokio::spawn(driver.run()) }
+    Node { input: input_in, beats, state, med_counter, stop, task: tokio::spawn(driver.run()) }
 }
 
 async fn lo_is_up() {
@@ -282,6 +286,37 @@ fn with_the_last_advertisement_a_speaker_leaves_and_closes_its_port_and_with_the
         nodes.iter().for_each(|node| node.task.abort());
         std::fs::remove_dir_all(&directory).unwrap();
     });
+}
+
+#[test]
+fn sole_survivor_passes_its_med_counter_to_the_next_speaker() {
+    in_own_network(|| async {
+        lo_is_up().await;
+        let directory = keys("counter", &[1; 32]);
+        let [mut old, mut other] = [1, 2].map(|number| start(Subnet::V4, number, &directory));
+        for node in [&mut old, &mut other] {
+            wait(node, |snapshot| count(snapshot, &Liveness::ALIVE) == 1).await;
+        }
+        other.task.abort();
+        wait(&mut old, |snapshot| count(snapshot, &Liveness::Lost) == 1).await;
+        assert!(old.med_counter.counter() > other.med_counter.counter());
+        let new = start(Subnet::V4, 1, &directory);
+        assert_eq!(known_counter(&new).await, old.med_counter.counter());
+        [old, new].iter().for_each(|node| node.task.abort());
+        std::fs::remove_dir_all(&directory).unwrap();
+    });
+}
+
+#[tokio::test]
+async fn speaker_without_a_key_does_not_withhold_its_routes() {
+    let node = start(Subnet::V4, 1, std::path::Path::new("/nonexistent"));
+    assert_eq!(known_counter(&node).await, MedCounter(0));
+}
+
+async fn known_counter(node: &Node) -> MedCounter {
+    let mut states = node.med_counter.subscribe();
+    let known = states.wait_for(|state| matches!(state, MedState::Known(_)));
+    time::timeout(Duration::from_secs(20), known).await.expect("the wait ends").unwrap().counter()
 }
 
 /// Returns the first state of the member that differs from `wanted`.

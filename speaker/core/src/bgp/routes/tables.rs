@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
+use super::med::Outbid;
 use crate::bgp::table::{Attributes, RouteTable};
 use crate::eligibility::Holding;
 use crate::view::BgpAdvertisement;
@@ -32,6 +33,7 @@ pub(super) struct Tables<'a> {
     advertisements: &'a [BgpAdvertisement],
     routes: &'a [Route],
     graceful_shutdown: bool,
+    outbid: Option<Outbid>,
     tables: BTreeMap<Vec<bool>, RouteTable>,
     /// By advertisement and weight.
     attributes: BTreeMap<(usize, Option<u32>), Arc<Attributes>>,
@@ -39,9 +41,14 @@ pub(super) struct Tables<'a> {
 }
 
 impl<'a> Tables<'a> {
-    pub(super) fn new(advertisements: &'a [BgpAdvertisement], routes: &'a [Route], graceful_shutdown: bool) -> Self {
+    pub(super) fn new(
+        advertisements: &'a [BgpAdvertisement],
+        routes: &'a [Route],
+        graceful_shutdown: bool,
+        outbid: Option<Outbid>,
+    ) -> Self {
         let (tables, attributes, merged) = Default::default();
-        Self { advertisements, routes, graceful_shutdown, tables, attributes, merged }
+        Self { advertisements, routes, graceful_shutdown, outbid, tables, attributes, merged }
     }
 
     pub(super) fn for_peer(&mut self, name: &str) -> RouteTable {
@@ -54,6 +61,9 @@ impl<'a> Tables<'a> {
             for index in route.advertisements.iter().filter(|index| applies[**index]) {
                 self.add(&mut prefixes, route, *index);
             }
+        }
+        if let Some(outbid) = &mut self.outbid {
+            prefixes.values_mut().for_each(|attributes| outbid.apply(attributes));
         }
         self.tables.entry(applies).or_insert(prefixes.into_iter().collect()).clone()
     }

@@ -5,6 +5,8 @@ use crate::bgp::{Attributes, PeerAsn, PeerConfig, Target};
 use crate::testing::epoch;
 use crate::view::{BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, Selector, TrafficPolicy};
 
+mod med;
+
 const HOST: &str = "192.0.2.1/32";
 
 /// Nodes `a` and `b`, the dual-stack peers `left` and `right`, and one Service with an endpoint on `b`; seen from `a`.
@@ -16,6 +18,7 @@ struct World {
     serving: BTreeSet<NodeName>,
     node_addresses: NodeAddresses,
     phase: Phase,
+    med_counter: MedCounter,
 }
 
 impl World {
@@ -39,6 +42,7 @@ impl World {
             serving: ["a".into(), "b".into()].into(),
             node_addresses: NodeAddresses::new(),
             phase: Phase::Serving,
+            med_counter: MedCounter(0),
         }
     }
 
@@ -49,9 +53,18 @@ impl World {
     fn compute(&self) -> (BTreeMap<String, RouteTable>, Vec<Decision>) {
         let services: Vec<_> = self.services.iter().cloned().map(Arc::new).collect();
         let Self { configuration, peers, nodes, serving, node_addresses, phase, .. } = self;
-        let (node, phase) = (&"a".into(), *phase);
-        let routes =
-            routes(&Input { node, configuration, peers, services: &services, nodes, serving, node_addresses, phase });
+        let (node, phase, med_counter) = (&"a".into(), *phase, self.med_counter);
+        let routes = routes(&Input {
+            node,
+            configuration,
+            peers,
+            services: &services,
+            nodes,
+            serving,
+            node_addresses,
+            phase,
+            med_counter,
+        });
         (routes.peers.into_iter().map(|(peer, table)| (peer.config.name.clone(), table)).collect(), routes.addresses)
     }
 

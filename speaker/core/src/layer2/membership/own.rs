@@ -8,7 +8,7 @@ use super::hold_down::HoldDown;
 use super::message::{Incarnation, SegmentId};
 use super::record::{Encoded, HoldDown as RecordHoldDown, Protocols, Record};
 use super::roster::Admission;
-use crate::view::{MemberRecord, NodeName};
+use crate::view::{MedCounter, MemberRecord, NodeName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
@@ -49,6 +49,7 @@ impl Own {
             hold_down: RecordHoldDown::Free,
             held_on: [].into(),
             confirmed_on: [].into(),
+            med_counter: None,
             facts: MemberRecord::default(),
         };
         Self {
@@ -69,6 +70,11 @@ impl Own {
     pub(super) fn set_facts(&mut self, facts: MemberRecord) {
         self.is_changed |= facts != self.record.facts;
         self.record.facts = facts;
+    }
+
+    pub(super) fn set_med_counter(&mut self, counter: Option<MedCounter>) {
+        self.is_changed |= counter != self.record.med_counter;
+        self.record.med_counter = counter;
     }
 
     /// The facts as other nodes decode them. This node must elect from the same, possibly truncated, facts.

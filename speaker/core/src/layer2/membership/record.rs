@@ -13,6 +13,7 @@
 //!                    IPv4 count 1, each address 4 and prefix length 1; likewise IPv6, each 16 and 1
 //!   8 confirmed      segments on which a member acknowledged this incarnation, 8 each
 //!   9 held           segments that the hold-down covers, 8 each; without this section it covers all
+//!  10 MED counter    4; only with `fastFailover.routes`
 //! ```
 //!
 //! Releases are compatible in both directions. A reader skips unknown sections, ignores bytes after a section's known
@@ -28,7 +29,7 @@ use super::bytes::{Reader, put_counted};
 use super::crypto::{BootId, KeyId, MAX_KEYS, VERSION};
 use super::message::{Incarnation, SegmentId};
 use crate::mac::Mac;
-use crate::view::{Interface, InterfaceName, KubeProxy, MemberRecord, NodeName};
+use crate::view::{Interface, InterfaceName, KubeProxy, MedCounter, MemberRecord, NodeName};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -54,6 +55,7 @@ const CONFIGURATION: u8 = 6;
 const INTERFACE: u8 = 7;
 const CONFIRMED: u8 = 8;
 const HELD: u8 = 9;
+const MED_COUNTER: u8 = 10;
 
 const DRAINING: u8 = 1;
 const HOLDING: u8 = 2;
@@ -82,6 +84,8 @@ pub struct Record {
     pub held_on: BTreeSet<SegmentId>,
     /// The segments on which a member acknowledged this incarnation, at most [`MAX_SEGMENTS`].
     pub confirmed_on: BTreeSet<SegmentId>,
+    /// The counter that sets the node's MED, if `fastFailover.routes` is on.
+    pub med_counter: Option<MedCounter>,
     /// The input to the election.
     pub facts: MemberRecord,
 }
@@ -193,7 +197,7 @@ impl Record {
         Ok(Encoded { bytes, omitted })
     }
 
-    /// Everything but the interfaces: at most 573 bytes.
+    /// Everything but the interfaces: at most 774 bytes.
     fn fixed_part(&self) -> Vec<u8> {
         let (holding, flaps) = match self.hold_down {
             HoldDown::Free => (0, 0),
@@ -224,6 +228,9 @@ impl Record {
             if !ids.is_empty() {
                 put_section(&mut out, tag, ids.as_flattened());
             }
+        }
+        if let Some(counter) = self.med_counter {
+            put_section(&mut out, MED_COUNTER, &counter.0.to_be_bytes());
         }
         out
     }
@@ -336,6 +343,7 @@ pub enum Section {
     Interface,
     Confirmed,
     Held,
+    MedCounter,
 }
 
 /// Why bytes are not a valid record.
@@ -394,6 +402,7 @@ struct Sections {
     interfaces: Vec<Interface>,
     confirmed_on: Option<BTreeSet<SegmentId>>,
     held_on: Option<BTreeSet<SegmentId>>,
+    med_counter: Option<MedCounter>,
 }
 
 #[derive(Default)]
@@ -435,6 +444,7 @@ impl Sections {
             CONFIGURATION => put(&mut self.configuration, Section::Configuration, bytes.u64().zip(bytes.u32())),
             CONFIRMED => put(&mut self.confirmed_on, Section::Confirmed, segments(contents)),
             HELD => put(&mut self.held_on, Section::Held, segments(contents)),
+            MED_COUNTER => put(&mut self.med_counter, Section::MedCounter, bytes.u32().map(MedCounter)),
             INTERFACE => {
                 let read = interface(&mut bytes).ok_or(RecordError::Malformed(Section::Interface))?;
                 self.interfaces.push(read);
@@ -459,6 +469,7 @@ impl Sections {
             hold_down,
             held_on: self.held_on.unwrap_or_default(),
             confirmed_on: self.confirmed_on.unwrap_or_default(),
+            med_counter: self.med_counter,
             facts: MemberRecord {
                 interfaces: self.interfaces,
                 draining,

@@ -223,6 +223,11 @@ impl Records {
         }
     }
 
+    /// A node's latest record.
+    pub(super) fn get(&self, node: NodeId) -> Option<&Record> {
+        Some(&self.read.get(&node)?.record)
+    }
+
     /// A node's address on a segment.
     pub(super) fn address(&self, node: NodeId, segment: SegmentId) -> Option<IpAddr> {
         self.read.get(&node)?.addresses.get(&segment).copied()

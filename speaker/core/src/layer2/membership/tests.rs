@@ -10,5 +10,6 @@ mod addresses;
 mod keys;
 mod network;
 mod node_network;
+mod outbid;
 mod scenarios;
 mod two_networks;

@@ -40,6 +40,7 @@ fn record() -> Record {
         hold_down: HoldDown::Holding { flaps: 3 },
         held_on: [].into(),
         confirmed_on: [].into(),
+        med_counter: None,
         facts: MemberRecord {
             interfaces: vec![uplink, interface("br-lan", 2, &[])],
             draining: true,
@@ -98,6 +99,15 @@ fn sections_missing_from_an_older_release_have_defaults() {
         ..record
     };
     assert_eq!(Record::decode(OLDER), Ok(expected));
+}
+
+#[test]
+fn med_counter_is_a_section_of_its_own() {
+    assert_eq!(with(10, &[0, 0, 1, 2]).unwrap().med_counter, Some(MedCounter(258)));
+    assert_eq!(with(10, &[0, 0, 1]), Err(RecordError::Malformed(Section::MedCounter)));
+    let written = bytes(&Record { med_counter: Some(MedCounter(258)), ..record() });
+    let (section, start) = ([10, 0, 4, 0, 0, 1, 2], record().fixed_part().len());
+    assert_eq!(written, [&RELEASE_1[..start], &section, &RELEASE_1[start..]].concat());
 }
 
 #[test]

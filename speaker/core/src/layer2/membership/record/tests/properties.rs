@@ -44,6 +44,7 @@ fn any_record() -> impl Strategy<Value = Record> {
             hold_down,
             held_on: [].into(),
             confirmed_on: [].into(),
+            med_counter: facts.1[0].then_some(MedCounter(facts.4)),
             facts: MemberRecord {
                 interfaces: facts.0,
                 draining: facts.1[0],
