@@ -55,6 +55,8 @@ string_enum! {
         PreflightFailed = "PreflightFailed",
         /// Abnormal-true, on the stack and on a `Speaker`: some ready speakers cannot reach each other.
         MembershipPartial = "MembershipPartial",
+        /// Abnormal-true: `fastFailover.pods` is on, but the operator could not mark the pods of a dead node.
+        FastFailoverUnavailable = "FastFailoverUnavailable",
         /// On a Service: whether it has its addresses.
         ServiceAllocated = "lbstack.dev/Allocated",
         /// On a Service: whether a speaker announces its addresses.
@@ -127,6 +129,12 @@ string_enum! {
         NotAdvertised = "NotAdvertised",
         /// `requireApproval` holds back a change, or the removal of a deleted stack's speakers.
         ApprovalRequired = "ApprovalRequired",
+        /// The operator may not patch `pods/status`.
+        PermissionMissing = "PermissionMissing",
+        /// Fewer than three speakers run, so no majority can confirm a death.
+        TooFewSpeakers = "TooFewSpeakers",
+        /// The operator cannot connect to the kubelets, so it cannot tell a dead node from a live one.
+        KubeletsUnreachable = "KubeletsUnreachable",
     }
 }
 

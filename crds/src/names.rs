@@ -84,6 +84,8 @@ pub mod annotation {
     pub const ALLOW_SHARED_IP: &str = "lbstack.dev/allow-shared-ip";
     /// On a Service, with the value `true`: announce its addresses even if it has no endpoint.
     pub const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
+    /// On a Service: `true` lets `fastFailover.pods` mark all its pods, and `false` exempts them.
+    pub const FAST_FAILOVER: &str = "lbstack.dev/fast-failover";
     /// MetalLB's current and former prefixes, in order of precedence. Both rank below [`PREFIX`].
     pub const METALLB_PREFIXES: [&str; 2] = ["metallb.io/", "metallb.universe.tf/"];
     /// Set by MetalLB, under its current or former prefix, on a Service whose address it allocated.

@@ -78,6 +78,10 @@ pub struct SpeakerStatus {
     /// The node's own addresses and its gateways. lbstack neither allocates nor announces them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_addresses: Vec<NodeAddress>,
+    /// The first 200 nodes whose speakers this one considers dead, sorted by name. It is set only with
+    /// `fastFailover.pods`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dead_nodes: Vec<String>,
 }
 
 /// Addresses that one protocol announces from this node, or withholds for one reason.

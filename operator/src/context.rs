@@ -5,6 +5,7 @@ use crate::leader::Fence;
 use crate::metrics::Metrics;
 use crds::Configuration;
 use operator_core::address::Holdings;
+use operator_core::stack::status::ConditionUpdate;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -31,7 +32,7 @@ pub(crate) struct Context {
     pub(crate) shutdown: CancellationToken,
 }
 
-/// The values that the stack controller and the Service controller publish to each other.
+/// The values that the controllers publish to each other.
 #[derive(Default)]
 pub(crate) struct Links {
     /// The active configuration, from the stack controller. `None` until the stored configuration has been read. Its
@@ -41,4 +42,13 @@ pub(crate) struct Links {
     pub(crate) has_stack: AtomicBool,
     /// The allocated addresses, from the Service controller. `None` until its initial sync is complete.
     pub(crate) holdings: watch::Sender<Option<Arc<Holdings>>>,
+    /// The stack's condition `FastFailoverUnavailable`, from `dead_pods`. `None` until it has read the configuration.
+    pub(crate) fast_failover: watch::Sender<Option<ConditionUpdate>>,
+}
+
+impl Links {
+    /// Publishes the condition. An unchanged value wakes nobody.
+    pub(crate) fn set_fast_failover(&self, update: ConditionUpdate) {
+        self.fast_failover.send_if_modified(|current| current.replace(update.clone()) != Some(update));
+    }
 }

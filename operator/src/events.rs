@@ -1,4 +1,4 @@
-//! Writes Kubernetes Events (events.k8s.io) in the background, on the leader only.
+//! Writes Kubernetes Events (events.k8s.io) in the background.
 //!
 //! Conditions are authoritative and events only explain them. So an event is dropped and counted if the queue is full
 //! or the API server rejects it, and shutdown waits for the queue only briefly.
@@ -34,8 +34,8 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Starts the task that writes events as the controller `lbstack-operator`.
-    pub(crate) fn start(client: kube::Client, instance: String, fence: Fence, dropped: Counter) -> Self {
+    /// Starts the task that writes events as the controller `lbstack-operator`. With a fence, only the leader writes.
+    pub(crate) fn start(client: kube::Client, instance: String, fence: Option<Fence>, dropped: Counter) -> Self {
         let (queue, receiver) = mpsc::channel(QUEUE);
         let reporter =
             Reporter { controller: crds::names::field_manager::OPERATOR.to_owned(), instance: Some(instance) };
@@ -111,7 +111,12 @@ impl Deduplicator {
     }
 }
 
-async fn write(mut queue: mpsc::Receiver<Entry>, mut deduplicator: Deduplicator, fence: Fence, dropped: Counter) {
+async fn write(
+    mut queue: mpsc::Receiver<Entry>,
+    mut deduplicator: Deduplicator,
+    fence: Option<Fence>,
+    dropped: Counter,
+) {
     while let Some(entry) = queue.recv().await {
         let (event, object) = match entry {
             Entry::Publish(entry) => *entry,
@@ -121,7 +126,12 @@ async fn write(mut queue: mpsc::Receiver<Entry>, mut deduplicator: Deduplicator,
                 continue;
             }
         };
-        let lost: String = match fence.report(deduplicator.recorder(&event, &object).publish(&event, &object)).await {
+        let request = deduplicator.recorder(&event, &object).publish(&event, &object);
+        let response = match &fence {
+            Some(fence) => fence.report(request).await,
+            None => Ok(request.await),
+        };
+        let lost: String = match response {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => error.to_string(),
             Err(error) => error.to_string(),

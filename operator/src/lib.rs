@@ -2,11 +2,12 @@
 //!
 //! `leader` holds the Lease. The leader runs three controllers, each the only writer of its objects: `stack` reconciles
 //! the LoadBalancerStack, `service` allocates addresses to Services, and `speakers` keeps one `Speaker` per Node. The
-//! process exits when it loses the Lease, so no state of a former leader survives.
+//! process exits when it loses the Lease, so no state of a former leader survives. `dead_pods` runs on every replica.
 
 mod args;
 mod connect;
 mod context;
+mod dead_pods;
 mod events;
 mod leader;
 mod log_limit;
@@ -35,6 +36,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// The instance name of a process that has neither a pod name nor a host name.
 const FALLBACK_NAME: &str = "lbstack-operator";
@@ -66,12 +68,19 @@ async fn work(args: Args, pod_name: Option<String>, stop: &CancellationToken) ->
 
     let instance = pod_name.clone().unwrap_or_else(host_name);
     let recorder =
-        events::Recorder::start(client.clone(), instance.clone(), fence.clone(), metrics.events_dropped.clone());
+        events::Recorder::start(client.clone(), instance.clone(), Some(fence.clone()), metrics.events_dropped.clone());
     let shutdown = CancellationToken::new();
     let adoption = Duration::from_secs(adoption_seconds.into());
     let context =
         Context { client, namespace, pod_name, load_balancer_class, adoption, fence, metrics, recorder, shutdown };
-    let outcome = lead(context, &instance, &started, stop).await;
+    let links = Arc::new(Links::default());
+    // A task of its own, so that it never delays a renewal of the Lease.
+    let dead_pods =
+        AbortOnDropHandle::new(tokio::spawn(dead_pods::run(context.clone(), links.clone(), instance.clone())));
+    let outcome = tokio::select! {
+        outcome = lead(context, links, &instance, &started, stop) => outcome,
+        ended = dead_pods => Err(ended.unwrap_or_else(Into::into)),
+    };
     stop.cancel();
     let _ = server.await;
     if let Err(error) = &outcome {
@@ -88,7 +97,13 @@ fn host_name() -> String {
 
 /// Waits for the preconditions and the Lease. Then runs the controllers until one fails, the Lease is lost, or `stop`
 /// is cancelled.
-async fn lead(context: Context, instance: &str, started: &Part, stop: &CancellationToken) -> anyhow::Result<()> {
+async fn lead(
+    context: Context,
+    links: Arc<Links>,
+    instance: &str,
+    started: &Part,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
     let Some(checked) = stop.run_until_cancelled(preconditions::check(&context.client, &context.namespace)).await
     else {
         return Ok(());
@@ -107,7 +122,7 @@ async fn lead(context: Context, instance: &str, started: &Part, stop: &Cancellat
     }
     tracing::info!("leading");
     context.metrics.leading.set(1);
-    let mut controllers = spawn_controllers(&context);
+    let mut controllers = spawn_controllers(&context, links);
     let outcome = tokio::select! {
         kept = leader.keep(stop) => kept,
         ended = controllers.join_next() => match ended {
@@ -123,8 +138,7 @@ async fn lead(context: Context, instance: &str, started: &Part, stop: &Cancellat
     outcome
 }
 
-fn spawn_controllers(context: &Context) -> JoinSet<anyhow::Result<()>> {
-    let links = Arc::new(Links::default());
+fn spawn_controllers(context: &Context, links: Arc<Links>) -> JoinSet<anyhow::Result<()>> {
     let (shared, reflectors) = SharedWatches::new(context);
     let mut controllers = JoinSet::new();
     controllers.spawn(reflectors);

@@ -1,5 +1,6 @@
 //! The operator's metrics. They use MetalLB's suffixes and labels where MetalLB has the same metric.
 
+mod dead_pods;
 mod service;
 mod stack;
 
@@ -14,6 +15,7 @@ pub struct Metrics {
     /// Events that were lost because the queue was full or the API server rejected them.
     pub(crate) events_dropped: Counter,
     pub(crate) services: service::Metrics,
+    pub(crate) dead_pods: dead_pods::Metrics,
 }
 
 impl Metrics {
@@ -25,6 +27,7 @@ impl Metrics {
             leading: add(registry, "operator_leading", "1 while this replica leads"),
             events_dropped: add(registry, "operator_events_dropped", "Events that could not be written"),
             services: service::Metrics::register(registry),
+            dead_pods: dead_pods::Metrics::register(registry),
         }
     }
 }

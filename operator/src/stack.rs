@@ -32,6 +32,7 @@ const DEBOUNCE: Duration = Duration::from_millis(20);
 pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatches) -> anyhow::Result<()> {
     let (watches, mut events) = Watches::start(context.client.clone(), context.namespace.clone(), shared);
     let mut holdings = links.holdings.subscribe();
+    let mut fast_failover = links.fast_failover.subscribe();
     let shutdown = context.shutdown.clone();
     let durations = context.metrics.stack.reconcile_seconds.clone();
     let mut controller = Controller::new(context, links, watches);
@@ -54,6 +55,11 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatch
             changed = holdings.changed() => {
                 changed?;
                 span.get_or_insert_with(reconcile_span);
+                schedule.debounce();
+                continue;
+            }
+            changed = fast_failover.changed() => {
+                changed?;
                 schedule.debounce();
                 continue;
             }

@@ -23,7 +23,12 @@ pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(7);
 pub(crate) fn context(client: kube::Client, fence: Fence) -> Context {
     let metrics = Arc::new(Metrics::register(&mut prometheus_client::registry::Registry::default()));
     Context {
-        recorder: Recorder::start(client.clone(), "op-0".to_owned(), fence.clone(), metrics.events_dropped.clone()),
+        recorder: Recorder::start(
+            client.clone(),
+            "op-0".to_owned(),
+            Some(fence.clone()),
+            metrics.events_dropped.clone(),
+        ),
         client,
         namespace: "lb".to_owned(),
         pod_name: None,

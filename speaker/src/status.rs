@@ -74,7 +74,12 @@ pub(crate) fn status(
         bgp: None,
         address_groups: overflow(decision),
         node_addresses: decision.node_addresses.clone(),
+        dead_nodes: dead_nodes(decision),
     }
+}
+
+fn dead_nodes(decision: &Decision) -> Vec<String> {
+    decision.dead_nodes.iter().take(LIST_CAP).map(ToString::to_string).collect()
 }
 
 fn ready(decision: &Decision) -> Condition {

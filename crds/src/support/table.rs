@@ -324,4 +324,5 @@ const SPEAKER_STATUS: &[Row] = &[
     ("bgp.*", BGP_STATUS),
     ("addressGroups[].*", BGP_STATUS),
     ("nodeAddresses[].*", Proven("speaker: node_addresses_and_specific_messages_are_published")),
+    ("deadNodes", Proven("speaker: dead_nodes_are_published")),
 ];

@@ -10,7 +10,7 @@ fn recorder() -> (Recorder, Arc<Mutex<Vec<String>>>) {
         seen.lock().unwrap().push(method.to_owned());
         Some((200, body.clone()))
     });
-    (Recorder::start(client, "pod".into(), Fence::held_for_tests(), Counter::default()), requests)
+    (Recorder::start(client, "pod".into(), Some(Fence::held_for_tests()), Counter::default()), requests)
 }
 
 fn publish(recorder: &Recorder, service: usize) {

@@ -1,6 +1,6 @@
 //! Allows writes only while this replica holds the Lease, by the monotonic clock, and tracks the writes in flight.
 //!
-//! Every write except those of the Lease goes through [`Fence::send`] or [`Fence::report`]. After each
+//! Every write except those of the Lease and of `dead_pods` goes through [`Fence::send`] or [`Fence::report`]. After each
 //! [`WRITE_TIMEOUT`] without a response, the fence checks the Lease again, up to [`LONGEST_WRITE`]. An abandoned write
 //! may still take effect, so it counts as in flight until the Lease that last allowed it has expired.
 //!

@@ -28,7 +28,7 @@ use operator_core::stack::evaluate::{StackPresence, empty_configuration};
 use operator_core::stack::manifests::Stack;
 use operator_core::stack::object::{Kind, Owner, Ownership, is_leaving, is_ours};
 use operator_core::stack::plan::StepName;
-use operator_core::stack::status::Now;
+use operator_core::stack::status::{ConditionUpdate, Now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -155,6 +155,7 @@ impl Controller {
             active: self.active.as_ref(),
             has_written,
             holdings,
+            fast_failover: self.links.fast_failover.borrow().clone().unwrap_or(ConditionUpdate::Unchanged),
         };
         let now = Now { instant: Instant::now().into_std(), wall };
         wake.at(self.reporter.objects(&mut self.cache, &outcome, now).await.0);

@@ -64,6 +64,7 @@ pub(crate) struct Outcome<'a> {
     /// Every kind has been listed and the holdings are known.
     pub(crate) has_seen_all: bool,
     pub(crate) holdings: Option<Arc<Holdings>>,
+    pub(crate) fast_failover: ConditionUpdate,
 }
 
 /// The state that limits and debounces status writes.
@@ -415,6 +416,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     };
     let mut condition_updates = conclude::condition_updates(&outcome.applied, observed_state);
     condition_updates.push((ConditionType::NotYetSupported, not_yet_supported(stack, outcome)));
+    condition_updates.push((ConditionType::FastFailoverUnavailable, outcome.fast_failover.clone()));
     condition_updates.push((
         ConditionType::Suspended,
         match stack.is_suspended {

@@ -222,6 +222,7 @@ impl Announcer {
             configuration_error: snapshot.configuration_error.clone(),
             findings: host.map(|host| preflight::findings(&host, &planned, &report.elected)),
             unreachable: report.unreachable,
+            dead_nodes: if configuration.settings.fast_failover.pods { membership.dead_nodes() } else { Vec::new() },
             gossip_disabled: membership.disabled_reason().cloned(),
             own: snapshot.speakers.get(&self.node).cloned(),
         }));

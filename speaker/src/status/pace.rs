@@ -1,7 +1,8 @@
 //! The rate limit for status writes: one per second, with these exceptions.
 //!
 //! - A write that others wait for may borrow up to [`AHEAD`] future seconds. No node, including this one, acts on a
-//!   changed member record before it is written, and a stack is not Ready until each speaker reports its configuration.
+//!   changed member record before it is written, a stack is not Ready until each speaker reports its configuration,
+//!   and a dead node's pods stay endpoints until the speakers report it.
 //! - After a write that changed at least [`BURST`] addresses, routine changes wait for [`BURST_INTERVAL`]. That spares
 //!   the API server while thousands of Services get their addresses.
 //! - A graceful leave never waits.
@@ -28,7 +29,7 @@ const BURST: u64 = 16;
 pub(super) enum Urgency {
     /// This node leaves. That happens once, and its successors wait for it.
     Leave,
-    /// The member record or the active configuration has changed.
+    /// The member record, the active configuration or the list of dead nodes has changed.
     Election,
     /// Only users and the operator read the change.
     Routine,

@@ -154,6 +154,12 @@ fn of(decision: &Decision) -> SpeakerStatus {
     status(decision, PORT, Some(1), &SpeakerStatus::default(), Timestamp::from_second(1_000_000).unwrap())
 }
 
+#[test]
+fn dead_nodes_are_published() {
+    assert!(of(&decision()).dead_nodes.is_empty());
+    assert_eq!(of(&Decision { dead_nodes: vec!["b".into(), "c".into()], ..decision() }).dead_nodes, ["b", "c"]);
+}
+
 fn decision() -> Decision {
     Decision { informed: true, configuration: Some(4), record: record_of(&link(1)), ..Decision::nothing("a".into()) }
 }

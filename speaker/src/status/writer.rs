@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
 use super::pace::{Pace, Urgency};
-use super::{bgp, set_preflight, status};
+use super::{bgp, dead_nodes, set_preflight, status};
 use crate::bgp::advertiser::{Report, Reports};
 use crate::cluster::snapshot::{Identity, PublishedSpeaker};
 use crate::host::preflight::Finding;
@@ -130,7 +130,10 @@ impl Writer {
         let stored = known.status.member.as_ref();
         if decision.record.draining && !stored.is_some_and(|record| record.draining) {
             Urgency::Leave
-        } else if stored == Some(&decision.record) && known.status.configuration == decision.configuration {
+        } else if stored == Some(&decision.record)
+            && known.status.configuration == decision.configuration
+            && known.status.dead_nodes == dead_nodes(decision)
+        {
             Urgency::Routine
         } else {
             Urgency::Election

@@ -53,6 +53,14 @@ impl Firewall {
         Self::raise(netns, &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))])
     }
 
+    /// Drops all TCP segments for a port of the host, as a firewall without a rule for that port does.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn close_port(netns: &Netns, port: u16) -> Result<Self> {
+        Self::raise(netns, &[("input", &format!("tcp dport {port}"))])
+    }
+
     /// Drops every frame that comes in by an interface, ARP too.
     ///
     /// # Errors

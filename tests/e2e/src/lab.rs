@@ -120,6 +120,14 @@ impl Lab {
         Ok(node)
     }
 
+    /// Creates the Node object of an existing node again, after a test has deleted it.
+    ///
+    /// # Errors
+    /// There is no such node, or its object exists.
+    pub fn register_node(&self, options: &NodeOptions) -> Result<()> {
+        self.block_on(registration::create(&self.kube(), self.node(&options.name)?.host(), options))
+    }
+
     /// Takes a node away for good: its power, its object, its place in the lab.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //! manifests ship. What it does not do: assert anything beyond "it became so". Tests do.
 
 pub mod bystander;
+pub mod dead_pods;
 pub mod definitions;
 pub mod first_commit;
 pub mod installed;

@@ -7,6 +7,8 @@ use e2e::platform::installed::installed;
 
 #[path = "shared/accounts.rs"]
 mod accounts;
+#[path = "wire/dead_pods.rs"]
+mod dead_pods;
 #[path = "wire/failover.rs"]
 mod failover;
 #[path = "wire/families.rs"]
@@ -47,6 +49,7 @@ fn main() {
         ("unusual", unusual::TESTS),
         ("outages", outages::TESTS),
         ("interfaces", interfaces::TESTS),
+        ("dead_pods", dead_pods::TESTS),
         ("accounts", accounts::TESTS),
         // It is refused on purpose.
         ("policy", policy::TESTS),

@@ -36,6 +36,8 @@ pub(crate) struct Decision {
     pub(crate) findings: Option<Vec<Finding>>,
     /// The nodes whose speakers are ready but unreachable by gossip; `None` until that is known.
     pub(crate) unreachable: Option<Vec<NodeName>>,
+    /// The nodes whose deaths this speaker reports to the operator. Empty without `fastFailover.pods`.
+    pub(crate) dead_nodes: Vec<NodeName>,
     /// Why gossip is disabled on this speaker.
     pub(crate) gossip_disabled: Option<Arc<str>>,
     /// This node's `Speaker` as the API server shows it.
@@ -57,6 +59,7 @@ impl Decision {
             configuration_error: None,
             findings: None,
             unreachable: None,
+            dead_nodes: Vec::new(),
             gossip_disabled: None,
             own: None,
         }

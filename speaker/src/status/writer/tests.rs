@@ -194,6 +194,16 @@ struct Server {
     requests: Vec<Request>,
 }
 
+#[tokio::test(start_paused = true)]
+async fn death_is_reported_without_waiting_for_the_rate_limit() {
+    let mut world = World::start();
+    world.decide(|_| {});
+    assert_eq!(world.writes_within(Duration::from_millis(10)).await.len(), 1);
+    world.decide(|decision| decision.dead_nodes = vec!["c".into()]);
+    let writes = world.writes_within(Duration::from_millis(10)).await;
+    assert_eq!(writes[0]["status"]["deadNodes"], json!(["c"]));
+}
+
 struct World {
     server: Arc<Mutex<Server>>,
     decision: Decision,

@@ -248,6 +248,13 @@ spec:
                 format: int64
                 minimum: 0.0
                 type: integer
+              deadNodes:
+                description: >-
+                  The first 200 nodes whose speakers this one considers dead, sorted by name. It
+                  is set only with `fastFailover.pods`.
+                items:
+                  type: string
+                type: array
               member:
                 description: The facts about this node that all speakers use in elections.
                 properties:

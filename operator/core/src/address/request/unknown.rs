@@ -1,10 +1,12 @@
 //! Annotations that are meant for a load balancer but that lbstack does not read, and the right key for each.
 
 use super::{Annotations, NAMES, annotation, is_read};
+use crate::dead_pods::FastFailoverAnnotation;
 
 /// Keys under our prefix or MetalLB's that ask nothing of the allocator. MetalLB writes the last two itself.
-const HARMLESS: [&str; 4] = [
+const HARMLESS: [&str; 5] = [
     annotation::ALWAYS_ANNOUNCE,
+    annotation::FAST_FAILOVER,
     annotation::REVISION,
     "metallb.io/ip-allocated-from-pool",
     "metallb.universe.tf/ip-allocated-from-pool",
@@ -36,7 +38,14 @@ pub(crate) fn unknown_annotations(annotations: &Annotations) -> Vec<String> {
         Some(ours) => Some(format!("annotation {key} is ignored, use {ours}")),
         None => Some(format!("annotation {key} is unknown and ignored, the nearest known one is {}", nearest(key))),
     };
-    annotations.keys().filter(|key| is_unknown(key)).filter_map(explain).take(MOST_REPORTED).collect()
+    let unknown = annotations.keys().filter(|key| is_unknown(key)).filter_map(explain);
+    invalid_fast_failover(annotations).into_iter().chain(unknown).take(MOST_REPORTED).collect()
+}
+
+fn invalid_fast_failover(annotations: &Annotations) -> Option<String> {
+    let (key, value) = annotations.get_key_value(annotation::FAST_FAILOVER)?;
+    (FastFailoverAnnotation::parse(value) == FastFailoverAnnotation::Invalid)
+        .then(|| format!("annotation {key} has the value \"{value:.20}\" and counts as false, use true or false"))
 }
 
 fn equivalent(key: &str) -> Option<&'static str> {
@@ -48,7 +57,7 @@ fn nearest(key: &str) -> String {
     let (prefix, name) = key.split_once('/').unwrap_or(("", key));
     let name_of = |ours: &'static str| ours.trim_start_matches(annotation::PREFIX);
     let similarity = |ours| strsim::sorensen_dice(&name.to_lowercase(), &name_of(ours).to_lowercase());
-    let known = NAMES.into_iter().chain([annotation::ALWAYS_ANNOUNCE]);
+    let known = NAMES.into_iter().chain([annotation::ALWAYS_ANNOUNCE, annotation::FAST_FAILOVER]);
     let ours = known.max_by(|a, b| similarity(*a).total_cmp(&similarity(*b))).unwrap_or_default();
     let same_prefix = format!("{prefix}/{}", name_of(ours));
     if is_read(&same_prefix) { same_prefix } else { ours.to_owned() }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::snapshot::MembershipSnapshot;
-use crate::view::SegmentId;
+use crate::view::{Liveness, NodeName, SegmentId};
 
 /// The state of membership on this node.
 #[derive(Debug, Clone, Default)]
@@ -28,6 +28,13 @@ impl MembershipState {
             Self::Running(snapshot) => Some(snapshot),
             Self::Starting | Self::Disabled(_) => None,
         }
+    }
+
+    /// The members that were declared dead, sorted by name. An isolated node cannot know, and names none.
+    #[must_use]
+    pub fn dead_nodes(&self) -> Vec<NodeName> {
+        let members = self.snapshot().into_iter().flat_map(|snapshot| &snapshot.members);
+        members.filter(|(_, member)| member.liveness == Liveness::Dead).map(|(node, _)| node.clone()).collect()
     }
 
     /// Why gossip is disabled, if it is.

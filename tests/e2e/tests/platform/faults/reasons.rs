@@ -13,6 +13,7 @@ const TRUTH: &str = include_str!("../truth.rs");
 const GAPS: &str = include_str!("../gaps.rs");
 const MEMBERSHIP: &str = include_str!("../../wire/membership.rs");
 const SPEAKERS: &str = include_str!("../../wire/speakers.rs");
+const DEAD_PODS: &str = include_str!("../../wire/dead_pods.rs");
 const APPROVAL: &str = include_str!("../../changes/approval.rs");
 const DRAINING: &str = include_str!("../../changes/draining.rs");
 
@@ -44,6 +45,9 @@ fn row(reason: Reason) -> (&'static str, &'static str) {
         Reason::PoolExhausted => (FAULTS, "an_exhausted_pool_counts"),
         Reason::SpeakersNotReady => (TRUTH, "a_speaker_that_crashes"),
         Reason::SpeakersUnreachable => (MEMBERSHIP, "a_blocked_port"),
+        Reason::PermissionMissing => (DEAD_PODS, "power_cut"),
+        Reason::TooFewSpeakers => (DEAD_PODS, "two_nodes"),
+        Reason::KubeletsUnreachable => (DEAD_PODS, "kubelets_hidden"),
         Reason::NotAnnounced => (TRUTH, "an_address_that_nobody_announces"),
         Reason::NoPeers => (TRUTH, "tells_all_that_works"),
         Reason::PeersNotEstablished => (FAULTS, "a_peer_that_refuses"),

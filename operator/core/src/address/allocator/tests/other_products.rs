@@ -100,6 +100,13 @@ fn an_unknown_annotation_is_reported_with_the_nearest_right_one() {
 }
 
 #[test]
+fn fast_failover_annotation_is_reported_only_with_an_invalid_value() {
+    let report = |value| ignored(&run(annotated(service("web", 1), "lbstack.dev/fast-failover", value)));
+    assert_eq!([report("true"), report("False")], ["", ""]);
+    assert!(report("yes").contains("has the value \"yes\" and counts as false"), "{}", report("yes"));
+}
+
+#[test]
 fn annotations_that_ask_nothing_of_the_allocator_are_not_reported() {
     for key in ["metallb.io/ip-allocated-from-pool", "lbstack.dev/always-announce", "example.com/address-pool"] {
         assert_eq!(ignored(&run(annotated(service("web", 1), key, "a"))), "", "{key}");

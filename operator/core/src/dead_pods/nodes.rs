@@ -1,0 +1,93 @@
+//! Decides whether a node is dead: by the speakers' reports, and by a probe of its kubelet.
+
+use super::view::Cluster;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+/// One speaker cannot tell the other node's failure from its own.
+pub(super) const MIN_REPORTS: usize = 2;
+/// How many live nodes are probed beside a dead one.
+const CONTROLS: usize = 4;
+/// How many of them must answer. One may be the operator's own node, which a firewall treats differently.
+const MIN_CONTROL_ANSWERS: usize = 2;
+
+/// The nodes that look dead at one moment.
+#[derive(Debug)]
+pub(super) struct Deaths<'a> {
+    cluster: &'a Cluster,
+    /// The Nodes that a majority of the speakers report. Only the larger side of a partition can have a majority.
+    pub(super) reported: BTreeSet<&'a str>,
+}
+
+impl<'a> Deaths<'a> {
+    pub(super) fn of(cluster: &'a Cluster) -> Self {
+        let mut reports = BTreeMap::<&str, usize>::new();
+        for node in cluster.running_speakers().flat_map(|(_, dead_nodes)| dead_nodes) {
+            *reports.entry(node).or_default() += 1;
+        }
+        let needed = MIN_REPORTS.max(cluster.running_speakers().count() / 2 + 1);
+        reports.retain(|node, count| *count >= needed && cluster.nodes.contains_key(*node));
+        Self { cluster, reported: reports.into_keys().collect() }
+    }
+
+    /// Whether the speakers or Kubernetes consider the node dead.
+    pub(super) fn looks_dead(&self, node: &str) -> bool {
+        self.reported.contains(node) || self.cluster.nodes.get(node).is_none_or(|node| !node.is_ready)
+    }
+
+    /// Whether more than a third of the nodes look dead. A network failure is then more likely than their deaths.
+    pub(super) fn are_too_many(&self) -> bool {
+        let nodes = &self.cluster.nodes;
+        nodes.keys().filter(|node| self.looks_dead(node)).count() * 3 > nodes.len()
+    }
+
+    /// The kubelets of a few live nodes.
+    pub(super) fn controls(&self) -> Vec<Vec<SocketAddr>> {
+        let live = self.cluster.running_speakers().filter(|(node, _)| !self.looks_dead(node));
+        live.filter_map(|(node, _)| Some(self.cluster.nodes.get(node)?.kubelet.clone())).take(CONTROLS).collect()
+    }
+}
+
+impl Cluster {
+    /// The node of each running speaker, and the nodes that it reports as dead.
+    pub(super) fn running_speakers(&self) -> impl Iterator<Item = (&str, &[String])> {
+        let running = self.speakers.iter().filter(|(node, it)| it.is_running && self.nodes.contains_key(*node));
+        running.map(|(node, speaker)| (node.as_str(), speaker.dead_nodes.as_slice()))
+    }
+}
+
+/// A request to connect to kubelets. A dead speaker is not a dead node, so the node itself must be silent too.
+///
+/// A firewall between the operator and the kubelets makes every node look silent. The controls detect that.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// The addresses of the node that is reported as dead.
+    pub target: Vec<SocketAddr>,
+    /// The addresses of some live nodes.
+    pub controls: Vec<Vec<SocketAddr>>,
+}
+
+impl Probe {
+    /// A probe of the controls alone, which shows whether the operator reaches kubelets at all.
+    #[must_use]
+    pub fn of_controls(cluster: &Cluster) -> Self {
+        Self { target: Vec::new(), controls: Deaths::of(cluster).controls() }
+    }
+}
+
+/// The nodes that answered a [`Probe`]. A reset is an answer too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProbeResult {
+    /// Whether the target answered.
+    pub target: bool,
+    /// How many controls answered.
+    pub controls: usize,
+}
+
+impl ProbeResult {
+    /// Whether enough controls answered for the silence of a node to mean something.
+    #[must_use]
+    pub fn reaches_kubelets(self) -> bool {
+        self.controls >= MIN_CONTROL_ANSWERS
+    }
+}

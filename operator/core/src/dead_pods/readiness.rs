@@ -1,0 +1,54 @@
+//! Tells the user, before any node dies, that `fastFailover.pods` could not work.
+
+use super::nodes::MIN_REPORTS;
+use super::view::Cluster;
+use crate::stack::status::ConditionUpdate;
+use crds::condition::Reason;
+
+/// The results of the operator's periodic checks. `None` means not known yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Checks {
+    /// The operator may patch `pods/status`.
+    pub is_permitted: Option<bool>,
+    /// The operator reaches the kubelets' port.
+    pub reaches_kubelets: Option<bool>,
+}
+
+impl Checks {
+    /// Whether the cluster has enough speakers that the survivors of one death can confirm it.
+    #[must_use]
+    pub fn has_enough_speakers(cluster: &Cluster) -> bool {
+        cluster.running_speakers().count() > MIN_REPORTS
+    }
+}
+
+/// The condition `FastFailoverUnavailable` while the switch is on. It does not affect `Ready`: the load balancer
+/// works, and a dead node's pods stay endpoints for as long as they do without the switch.
+#[must_use]
+pub fn condition(checks: Checks, cluster: &Cluster) -> ConditionUpdate {
+    let unavailable = |reason, cause: &str| {
+        ConditionUpdate::Is(true, reason, format!("spec.fastFailover.pods has no effect: {cause}"))
+    };
+    if checks.is_permitted == Some(false) {
+        return unavailable(
+            Reason::PermissionMissing,
+            "the operator lacks the permission to patch pods/status; add kustomize/components/fast-failover to \
+             lbstack's kustomization, or set stack.fastFailover.pods in the chart's values",
+        );
+    }
+    if !Checks::has_enough_speakers(cluster) {
+        return unavailable(
+            Reason::TooFewSpeakers,
+            "fewer than three speakers run, and two must confirm the death of a third",
+        );
+    }
+    match (checks.is_permitted, checks.reaches_kubelets) {
+        (_, Some(false)) => unavailable(
+            Reason::KubeletsUnreachable,
+            "the operator cannot tell a dead node from a live one; allow TCP from its pods to the kubelet's port \
+             (10250 by default) on all nodes, in NetworkPolicies and firewalls",
+        ),
+        (Some(_), Some(true)) => ConditionUpdate::Absent,
+        (None, _) | (_, None) => ConditionUpdate::Unchanged,
+    }
+}

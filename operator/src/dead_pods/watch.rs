@@ -1,0 +1,87 @@
+//! Keeps a [`Cluster`] up to date. Each object is reduced to its facts as it arrives.
+
+use crate::context::Context;
+use crate::watch::{Slim, config, events};
+use futures::StreamExt as _;
+use futures::stream::{BoxStream, select_all};
+use k8s_openapi::api::{core::v1 as core, discovery::v1 as discovery};
+use kube::api::ApiResource;
+use kube::runtime::watcher::Event;
+use kube::{Api, Resource, ResourceExt as _};
+use operator_core::dead_pods::{Cluster, Key, Node, Service, Slice, Speaker};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of watched kinds.
+const KINDS: usize = 4;
+
+/// The cluster, and the kinds of which it holds a complete list.
+#[derive(Default)]
+pub(super) struct Cache {
+    cluster: Cluster,
+    listed: BTreeSet<&'static str>,
+}
+
+impl Cache {
+    /// The cluster, once every kind has been listed. A partial list could hide a Service that needs a pod.
+    pub(super) fn cluster(&self) -> Option<&Cluster> {
+        (self.listed.len() == KINDS).then_some(&self.cluster)
+    }
+}
+
+/// A change to apply to the cache.
+pub(super) type Change = Box<dyn FnOnce(&mut Cache) + Send>;
+
+pub(super) fn changes(context: &Context) -> BoxStream<'static, Change> {
+    let client = || context.client.clone();
+    let nodes = Api::all_with(client(), &kind::<core::Node>());
+    let speakers = Api::namespaced_with(client(), &context.namespace, &kind::<crds::Speaker>());
+    let services = Api::all_with(client(), &kind::<core::Service>());
+    let slices = Api::all_with(client(), &kind::<discovery::EndpointSlice>());
+    let key = |object: &Slim| -> Key { (object.namespace().unwrap_or_default(), object.name_any()) };
+    let watches: [_; KINDS] = [
+        mirror(nodes, "Node", Slim::name_any, Node::read, |cluster| &mut cluster.nodes),
+        mirror(speakers, "Speaker", Slim::name_any, Speaker::read, |cluster| &mut cluster.speakers),
+        mirror(services, "Service", key, Service::read, |cluster| &mut cluster.services),
+        mirror(slices, "EndpointSlice", key, Slice::read, |cluster| &mut cluster.slices),
+    ];
+    select_all(watches).boxed()
+}
+
+fn kind<K: Resource<DynamicType = ()>>() -> ApiResource {
+    ApiResource::erase::<K>(&())
+}
+
+/// Watches one kind for one map of the cluster. A list replaces the map only when it is complete.
+fn mirror<K: Ord + Send + 'static, T: Send + 'static>(
+    api: Api<Slim>,
+    kind: &'static str,
+    key: fn(&Slim) -> K,
+    read: fn(&Value) -> T,
+    map: fn(&mut Cluster) -> &mut BTreeMap<K, T>,
+) -> BoxStream<'static, Change> {
+    let mut list = BTreeMap::new();
+    let mut change = move |event: Event<Slim>| -> Option<Change> {
+        match event {
+            Event::Init => list.clear(),
+            Event::InitApply(object) => _ = list.insert(key(&object), read(&json!(object))),
+            Event::InitDone => {
+                let list = std::mem::take(&mut list);
+                return Some(Box::new(move |cache| {
+                    *map(&mut cache.cluster) = list;
+                    cache.listed.insert(kind);
+                }));
+            }
+            Event::Apply(object) => {
+                let (key, facts) = (key(&object), read(&json!(object)));
+                return Some(Box::new(move |cache| _ = map(&mut cache.cluster).insert(key, facts)));
+            }
+            Event::Delete(object) => {
+                let key = key(&object);
+                return Some(Box::new(move |cache| _ = map(&mut cache.cluster).remove(&key)));
+            }
+        }
+        None
+    };
+    events(api, config(), kind).filter_map(move |event| std::future::ready(change(event))).boxed()
+}
