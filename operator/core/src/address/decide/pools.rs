@@ -165,23 +165,23 @@ impl Chooser<'_> {
     }
 
     /// Explains for each pool why it has no address for this Service.
+    ///
+    /// The most temporary cause comes first and gives the reason: an exhausted pool, then a used-up quota, then a paused
+    /// pool. Pools that the Service cannot use come last, so they are the ones that a long list leaves out.
     fn why_none<'b>(&self, family: Family, pools: impl Iterator<Item = &'b Pool>) -> Refusal {
-        let (mut reasons, mut parts) = (Vec::new(), Vec::new());
-        for pool in pools {
-            let (rank, reason, text) = self.why_not(pool, family);
-            reasons.push((rank, reason));
-            let hosts =
-                if reason == WaitingReason::NoFreeAddress { self.hosts_in(pool, family) } else { String::new() };
-            parts.push(format!("{} {text}{hosts}", pool.name));
-        }
-        // The most temporary cause gives the reason: an exhausted pool, then a used-up quota, then a paused pool.
-        let Some((_, reason)) = reasons.into_iter().min() else {
+        let mut causes: Vec<_> = pools.map(|pool| (self.why_not(pool, family), pool)).collect();
+        causes.sort_by_key(|((rank, ..), _)| *rank);
+        let Some(&((_, reason, _), _)) = causes.first() else {
             return Refusal::new(WaitingReason::NoPoolOfFamily, format!("no pool has {family} addresses"));
         };
-        let shown = parts.len().min(NAMED_POOLS);
-        let more = if parts.len() > shown { ", and more pools" } else { "" };
-        let list = parts[..shown].join(", pool ");
-        Refusal::new(reason, format!("no {family} address: pool {list}{more}"))
+        let parts = causes.iter().take(NAMED_POOLS).map(|((_, reason, text), pool)| {
+            let hosts =
+                if *reason == WaitingReason::NoFreeAddress { self.hosts_in(pool, family) } else { String::new() };
+            format!("pool {} {text}{hosts}", pool.name)
+        });
+        let list = parts.collect::<Vec<_>>().join(", ");
+        let more = if causes.len() > NAMED_POOLS { ", and more pools" } else { "" };
+        Refusal::new(reason, format!("no {family} address: {list}{more}"))
     }
 
     /// The addresses of a full pool that nodes and gateways use, as a parenthesis; empty if there are none.

@@ -96,8 +96,8 @@ fn the_most_temporary_reason_is_reported_and_every_pool_is_named() {
     assert_eq!(reason, WaitingReason::NoFreeAddress);
     assert_eq!(
         message,
-        "no IPv4 address: pool z-pinned does not serve this Service (serviceAllocation), pool a-manual has autoAssign: \
-         false and must be named by the Service, pool full has no free address"
+        "no IPv4 address: pool full has no free address, pool z-pinned does not serve this Service (serviceAllocation), \
+         pool a-manual has autoAssign: false and must be named by the Service"
     );
 }
 
@@ -203,4 +203,17 @@ fn infrequent_overwrites_are_always_reverted() {
         world.run();
         assert_eq!(world.addresses("s"), ["192.0.2.0"]);
     }
+}
+
+#[test]
+fn full_pool_comes_first_among_more_pools_than_a_message_names() {
+    let tenant = |number: u8| {
+        let mut pool = pool(&format!("tenant-{number}"), &[&format!("198.51.100.{number}/32")]);
+        pool.spec.service_allocation = serde_json::from_str(r#"{"namespaces":["other"]}"#).unwrap();
+        pool
+    };
+    let pools: Vec<_> = (1..=8).map(tenant).chain([pool("web", &["192.0.2.0/32"])]).collect();
+    let (_, message) = refused(&pools, service("asks", 9));
+    assert!(message.starts_with("no IPv4 address: pool web has no free address, pool tenant-1 "), "{message}");
+    assert!(message.ends_with(", and more pools"), "{message}");
 }
