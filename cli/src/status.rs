@@ -1,5 +1,6 @@
 //! `lbstack status`: the state of the load balancer on one screen.
 
+use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::speaker::SessionStatus;
 use crds::stack_status::PoolStatus;
@@ -8,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
 use operator_core::address::request::is_ours;
 use operator_core::address::view::ServiceView;
+use operator_core::address::warnings;
 use serde::{Deserialize as _, Serialize};
 
 use crate::cluster::ClusterArgs;
@@ -17,8 +19,10 @@ use crate::output::Format;
 mod render;
 
 /// Conditions that report a problem or a change when they are true. All others do when they are not.
-const ABNORMAL_WHEN_TRUE: [ConditionType; 5] = [
+const ABNORMAL_WHEN_TRUE: &[ConditionType] = &[
+    ConditionType::Degraded,
     ConditionType::Draining,
+    ConditionType::FastFailoverUnavailable,
     ConditionType::Suspended,
     ConditionType::NotYetSupported,
     ConditionType::MembershipPartial,
@@ -55,6 +59,8 @@ struct Status {
     revision: Option<String>,
     /// `Ready`, and the conditions that need attention.
     conditions: Vec<Condition>,
+    /// The speakers' remarks that affect no condition.
+    notes: Vec<String>,
     pools: Vec<PoolStatus>,
     nodes: Vec<Node>,
     sessions: Vec<Session>,
@@ -116,7 +122,11 @@ fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
         }
     }
     let ready_nodes = live.ready_nodes()?;
-    for speaker in live.speakers()? {
+    let speakers = live.speakers()?;
+    let reports = speakers.iter().filter_map(|it| Some((it.metadata.name.as_deref()?, it.status.as_ref()?)));
+    let found = warnings::collect(reports.filter(|(node, _)| ready_nodes.contains(*node)));
+    status.notes = found.iter().filter(|warning| !warning.degrades()).map(ToString::to_string).collect();
+    for speaker in speakers {
         let is_ready = ready_nodes.contains(&speaker.name_any());
         status.add_speaker(speaker, is_ready);
     }
@@ -168,7 +178,9 @@ fn waiting(service: &ServiceView) -> Option<Waiting> {
             (allocated.reason, allocated.message)
         }
         Some(_) => {
-            shown.announced.filter(|found| found.reason != "Announced").map(|found| (found.reason, found.message))?
+            let conflict = AnnouncementReason::AddressConflict.as_str();
+            let failed = shown.announced.filter(|found| found.status != "True" || found.reason == conflict)?;
+            (failed.reason, failed.message)
         }
     };
     Some(Waiting { service: service.key().to_string(), reason, message })

@@ -4,8 +4,11 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use anyhow::{anyhow, bail};
+use crds::LoadBalancerStackStatus;
+use crds::condition::{self, ConditionType};
 use kube::ResourceExt as _;
 use operator_core::address::view::ServiceView;
+use serde::Deserialize as _;
 
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
@@ -16,14 +19,15 @@ use crate::output::{Format, Tone, list, safe};
 
 mod blame;
 mod chain;
-mod fixes;
+mod connect;
 mod nodes;
 mod trace;
+mod warnings;
 
 const EXAMPLES: &str = "\
 Examples:
   lbstack why web -n shop
-  lbstack why shop/web
+  lbstack why shop/web --connect
   lbstack why 192.0.2.240 --path clusters/prod
 
 Inside a clone of the cluster's repository, each rule is shown with its file, line, commit and author.";
@@ -34,6 +38,9 @@ pub(crate) struct Args {
     /// A Service, as NAME or NAMESPACE/NAME, or an IP address
     #[arg(value_name = "SERVICE|ADDRESS")]
     subject: String,
+    /// Also open one TCP connection from this machine to each port of the Service's addresses
+    #[arg(long)]
+    connect: bool,
     /// The directory that holds the manifests of the cluster
     #[arg(long, value_name = "DIR", default_value = ".")]
     path: PathBuf,
@@ -58,7 +65,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
         (node, status)
     });
     let content = live.configuration.clone().unwrap_or_default().content;
-    let facts = Facts { content: &content, speakers: speakers.collect(), ledger: live.ledger()? };
+    let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
+    let partial = stack.and_then(|stack| condition::get(&stack.conditions, ConditionType::MembershipPartial).cloned());
+    let facts = Facts { content: &content, speakers: speakers.collect(), ledger: live.ledger()?, partial };
     let mut chain = match args.subject.parse::<IpAddr>() {
         Ok(address) => trace::address(&facts, address, &services),
         Err(_) => {
@@ -66,6 +75,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
             trace::service(&facts, find(&services, &args.subject, namespace, cluster.default_namespace())?)
         }
     };
+    if args.connect {
+        connect::check(&facts, &mut chain);
+    }
     if let Some(blamer) = Blamer::open(&args.path, &args.vars.load()?) {
         chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));
     }
@@ -99,7 +111,13 @@ fn find<'a>(
 }
 
 fn text(chain: &Chain) -> String {
-    let state = if chain.announced { Tone::Good.paint("is announced") } else { Tone::Bad.paint("is not announced") };
+    let has_warning = chain.links.iter().any(|link| link.state == State::Warning);
+    let state = match (chain.announced, chain.reachable) {
+        (false, _) => Tone::Bad.paint("is not announced"),
+        (true, Some(false)) => Tone::Bad.paint("is announced, but this machine cannot connect"),
+        (true, _) if has_warning => Tone::Warning.paint("is announced, with warnings"),
+        (true, _) => Tone::Good.paint("is announced"),
+    };
     format!("{} {state}\n\n{}", safe(&chain.subject), chain.links.iter().map(link_text).collect::<String>())
 }
 
@@ -107,6 +125,7 @@ fn link_text(link: &Link) -> String {
     let mark = match link.state {
         State::Ok => Tone::Good.paint("✔"),
         State::Info => "·".to_owned(),
+        State::Warning => Tone::Warning.paint("!"),
         State::Broken => Tone::Bad.paint("✗"),
     };
     let mut text = format!("{mark} {:<15}{}\n", link.step, safe(&link.message));

@@ -11,8 +11,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use crds::announcement::{AnnouncementReason, Severity};
 use crds::condition::{AllocatedReason, ConditionType, PreflightReason, Reason, WaitingReason};
-use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::DropReason;
 
 #[test]
@@ -42,20 +42,22 @@ fn every_condition_of_the_stack_is_explained() {
 }
 
 #[test]
-fn every_preflight_reason_is_explained_and_no_other() {
-    let wanted = PreflightReason::ALL.iter().map(|reason| reason.as_str());
-    assert_eq!(explained("docs/conditions.md", "## Preflight reasons"), set(wanted));
+fn every_preflight_reason_is_explained() {
+    let mut explained = explained("docs/conditions.md", "## Announcement reasons");
+    explained.extend(self::explained("docs/conditions.md", "## Preflight reasons"));
+    missing(&explained, PreflightReason::ALL.iter().map(|reason| reason.as_str()));
 }
 
 #[test]
-fn every_reason_to_withhold_an_address_is_explained_and_no_other() {
-    let wanted = Withheld::ALL.iter().map(|reason| reason.as_str());
-    let mut explained = explained("docs/conditions.md", "## Announcement reasons");
-    // The second table has the reasons of the operator and of BGP.
-    for word in ["Announced", "AddressConflict", "NotYetAnnounced", "NoSpeaker", "NoPeer", "NoSession"] {
-        assert!(explained.remove(word), "{word} is not explained");
+fn every_announcement_reason_is_explained_with_its_effect_and_no_other() {
+    let wanted = AnnouncementReason::ALL.iter().map(|reason| reason.as_str());
+    assert_eq!(explained("docs/conditions.md", "## Announcement reasons"), set(wanted));
+    let page = read("docs/conditions.md");
+    for reason in AnnouncementReason::ALL {
+        let effects = [(Severity::Error, "not Ready"), (Severity::Warning, "Degraded"), (Severity::Info, "none")];
+        let (_, effect) = effects.into_iter().find(|(severity, _)| *severity == reason.severity()).unwrap();
+        assert!(page.contains(&format!("| `{reason}` | {effect} |")), "the effect of {reason} is: {effect}");
     }
-    assert_eq!(explained, set(wanted));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The condition types and reasons that statuses, events and metrics use.
 //!
 //! Conditions follow kstatus, as Flux's do. An abnormal-true condition such as `Reconciling` or `Stalled` is removed
-//! instead of being set to False. The reasons for withholding an address are defined in `speaker-core`.
+//! instead of being set to False. [`crate::announcement`] has the reasons that concern announcements.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
@@ -27,7 +27,7 @@ macro_rules! string_enum {
 string_enum! {
     /// The condition types of lbstack's kinds and of Services.
     ConditionType {
-        /// On a stack: the load balancer works. On other objects: the object is active.
+        /// On a stack: speakers, sessions and announcements are in place. On other objects: the object is active.
         Ready = "Ready",
         /// A change is being rolled out.
         Reconciling = "Reconciling",
@@ -61,6 +61,8 @@ string_enum! {
         ServiceAllocated = "lbstack.dev/Allocated",
         /// On a Service: whether a speaker announces its addresses.
         ServiceAnnounced = "lbstack.dev/Announced",
+        /// Abnormal-true, on the stack and on a pool: a check found something that stops or weakens traffic.
+        Degraded = "Degraded",
     }
 }
 
@@ -135,6 +137,8 @@ string_enum! {
         TooFewSpeakers = "TooFewSpeakers",
         /// The operator cannot connect to the kubelets, so it cannot tell a dead node from a live one.
         KubeletsUnreachable = "KubeletsUnreachable",
+        /// Speakers report warnings.
+        TrafficAtRisk = "TrafficAtRisk",
     }
 }
 
@@ -159,6 +163,8 @@ string_enum! {
         AnotherResponder = "AnotherResponder",
         /// The reverse path filter drops packets from clients behind a router.
         ReversePathFilter = "ReversePathFilter",
+        /// An announcing interface has no route back to the clients.
+        NoReturnRoute = "NoReturnRoute",
     }
 }
 

@@ -12,6 +12,8 @@ use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::announcement::AnnouncementReason;
+
 /// Identifies the node of a speaker.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
@@ -82,6 +84,65 @@ pub struct SpeakerStatus {
     /// `fastFailover.pods`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_nodes: Vec<String>,
+    /// What may stop or weaken traffic although this node announces. The stack's condition `Degraded` collects them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
+}
+
+/// A problem that a speaker has found. It concerns some addresses, one peer, or else the whole node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Warning {
+    /// The kind of problem, as one CamelCase word.
+    pub reason: String,
+    /// What the speaker found.
+    pub message: String,
+    /// What the user can do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fix: Option<String>,
+    /// The affected addresses, in the format of `addressGroups[].addresses`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub addresses: Option<String>,
+    /// The name of the affected peer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
+}
+
+impl Warning {
+    /// A warning about the whole node, with the reason's usual fix.
+    #[must_use]
+    pub fn new(reason: AnnouncementReason, message: impl Into<String>) -> Self {
+        let (fix, message) = (reason.fix().map(str::to_owned), message.into());
+        Self { reason: reason.to_string(), message, fix, addresses: None, peer: None }
+    }
+
+    /// Replaces the fix with a more specific one.
+    #[must_use]
+    pub fn with_fix(self, fix: impl Into<String>) -> Self {
+        Self { fix: Some(fix.into()), ..self }
+    }
+
+    /// Limits the warning to these ascending addresses.
+    #[must_use]
+    pub fn for_addresses(self, addresses: &[IpAddr]) -> Self {
+        Self { addresses: Some(AddressGroup::format(addresses)), ..self }
+    }
+
+    /// Limits the warning to one peer.
+    #[must_use]
+    pub fn for_peer(self, peer: &str) -> Self {
+        Self { peer: Some(peer.to_owned()), ..self }
+    }
+
+    /// The ranges in the field `addresses`. Malformed entries are skipped.
+    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+        self.addresses.iter().flat_map(|addresses| parse_ranges(addresses))
+    }
+}
+
+fn parse_ranges(addresses: &str) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+    addresses.split(',').filter_map(|entry| crate::range::parse(entry).ok())
 }
 
 /// Addresses that one protocol announces from this node, or withholds for one reason.
@@ -118,7 +179,7 @@ impl AddressGroup {
 
     /// The ranges in the field `addresses`. Malformed entries are skipped.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-        self.addresses.split(',').filter_map(|entry| crate::range::parse(entry).ok())
+        parse_ranges(&self.addresses)
     }
 }
 
@@ -200,6 +261,28 @@ pub struct SessionStatus {
     /// The reason why the session last failed, or the problem that currently limits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
+    /// The address families that the established session can send: both sides have enabled them, and the node has a
+    /// next hop for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub families: Vec<AddressFamily>,
+}
+
+/// An address family.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum AddressFamily {
+    /// IPv4 unicast.
+    IPv4,
+    /// IPv6 unicast.
+    IPv6,
+}
+
+impl AddressFamily {
+    /// The family of an address.
+    #[must_use]
+    pub const fn of(address: IpAddr) -> Self {
+        if address.is_ipv4() { Self::IPv4 } else { Self::IPv6 }
+    }
 }
 
 /// State of a BGP session (RFC 4271).

@@ -157,6 +157,15 @@ spec:
                           - Init
                           - Up
                           type: string
+                        families:
+                          description: "The address families that the established session can send: both sides have enabled them, and the node has a next hop for them."
+                          items:
+                            description: An address family.
+                            enum:
+                            - IPv4
+                            - IPv6
+                            type: string
+                          type: array
                         lastError:
                           description: The reason why the session last failed, or the problem that currently limits it.
                           type: string
@@ -344,6 +353,35 @@ spec:
                   The number of BGP sessions, as `established/desired`. It is absent if the node
                   has no peers.
                 type: string
+              warnings:
+                description: >-
+                  What may stop or weaken traffic although this node announces. The stack's
+                  condition `Degraded` collects them.
+                items:
+                  description: >-
+                    A problem that a speaker has found. It concerns some addresses, one peer, or
+                    else the whole node.
+                  properties:
+                    addresses:
+                      description: The affected addresses, in the format of `addressGroups[].addresses`.
+                      type: string
+                    fix:
+                      description: What the user can do.
+                      type: string
+                    message:
+                      description: What the speaker found.
+                      type: string
+                    peer:
+                      description: The name of the affected peer.
+                      type: string
+                    reason:
+                      description: The kind of problem, as one CamelCase word.
+                      type: string
+                  required:
+                  - message
+                  - reason
+                  type: object
+                type: array
               withheld:
                 description: >-
                   The first 200 addresses that this node withholds although no other node

@@ -12,6 +12,7 @@ pub(crate) mod packet_socket;
 pub(crate) mod preflight;
 pub(crate) mod readable;
 pub(crate) mod router_discovery;
+mod routes;
 pub(crate) mod settings;
 pub(crate) mod socket_options;
 

@@ -22,6 +22,7 @@ use crate::cluster::metrics::WatchMetrics;
 use crate::layer2::announcer::{Decision, Takeovers};
 use crate::layer2::driver::{FramesCollector, Layer2Metrics};
 use crate::layer2::membership::MembershipMetrics;
+use crate::status::reasons;
 use crate::status::writer::StatusMetrics;
 
 /// The metrics of each part.
@@ -79,7 +80,7 @@ impl Collector for AnnouncementsCollector {
         let help = "Addresses that this node does not announce, by reason";
         let mut withheld = encoder.encode_descriptor("speaker_withheld", help, None, MetricType::Gauge)?;
         for (reason, count) in decision.announcements.withheld_counts() {
-            let labels = [("reason", reason.as_str().to_owned())];
+            let labels = [("reason", reasons::of_withheld(reason).to_string())];
             ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX)).encode(withheld.encode_family(&labels)?)?;
         }
         Ok(())

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use crds::announcement::AnnouncementReason;
 use crds::condition::{self, ConditionType, Reason};
 use crds::names::object::CONFIGURATION;
 use crds::speaker::{AddressGroup, AnnouncedAddress, Protocol, SpeakerStatus, WithheldAddress, WithheldCount};
 use crds::status::LIST_CAP;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
-use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::{AddressDecision, Announcements, Outcome};
 use speaker_core::view::{NodeName, ServiceName};
 
@@ -25,6 +25,8 @@ mod bgp;
 mod groups;
 pub(crate) mod http;
 mod pace;
+pub(crate) mod reasons;
+mod warnings;
 pub(crate) mod writer;
 
 /// The maximum number of Services listed for one address.
@@ -68,13 +70,14 @@ pub(crate) fn status(
         announcing_count: Some(count(announcing)),
         announcing: announced(decision).take(LIST_CAP).collect(),
         withheld_count: Some(count(announcements.addresses.len() - announcing)),
-        withheld_reasons: reasons(announcements),
+        withheld_reasons: withheld_counts(announcements),
         withheld: withheld(decision).take(LIST_CAP).collect(),
         sessions: None,
         bgp: None,
         address_groups: overflow(decision),
         node_addresses: decision.node_addresses.clone(),
         dead_nodes: dead_nodes(decision),
+        warnings: warnings::of_layer2(decision, present),
     }
 }
 
@@ -107,7 +110,7 @@ fn set_preflight(conditions: &mut Vec<Condition>, findings: &[Finding], generati
         condition::remove(conditions, type_);
         return;
     };
-    let messages: Vec<_> = findings.iter().map(|finding| finding.message.as_str()).collect();
+    let messages: Vec<_> = findings.iter().map(Finding::message).collect();
     let failed = condition::condition(type_, true, worst.reason.as_str(), messages.join("; "));
     condition::set(conditions, Condition { observed_generation: generation, ..failed }, now);
 }
@@ -137,7 +140,7 @@ fn announced(decision: &Decision) -> impl Iterator<Item = AnnouncedAddress> {
             address: address.to_string(),
             services: services(entry),
             interfaces: interfaces.iter().map(ToString::to_string).collect(),
-            note: off_subnet.then(|| "OffSubnet".to_owned()),
+            note: off_subnet.then(|| AnnouncementReason::OffSubnet.to_string()),
             claimed_by: decision.foreign_hosts.get(address).map(ToString::to_string),
         }),
         Outcome::Withheld(_) => None,
@@ -145,9 +148,9 @@ fn announced(decision: &Decision) -> impl Iterator<Item = AnnouncedAddress> {
 }
 
 /// The addresses that no node answers for, and why.
-fn unanswered(decision: &Decision) -> impl Iterator<Item = (&IpAddr, &AddressDecision, Withheld)> {
+fn unanswered(decision: &Decision) -> impl Iterator<Item = (&IpAddr, &AddressDecision, AnnouncementReason)> {
     let unanswered = decision.announcements.addresses.iter().filter(|(_, entry)| entry.owner.is_none());
-    unanswered.filter_map(|(address, entry)| Some((address, entry, entry.outcome.withheld()?)))
+    unanswered.filter_map(|(address, entry)| Some((address, entry, reasons::of_withheld(entry.outcome.withheld()?))))
 }
 
 fn withheld(decision: &Decision) -> impl Iterator<Item = WithheldAddress> {
@@ -162,7 +165,7 @@ fn withheld(decision: &Decision) -> impl Iterator<Item = WithheldAddress> {
     })
 }
 
-fn message<'a>(decision: &'a Decision, address: &IpAddr, reason: Withheld) -> &'a str {
+fn message<'a>(decision: &'a Decision, address: &IpAddr, reason: AnnouncementReason) -> &'a str {
     decision.explanations.get(address).map_or(reason.message(), |message| message)
 }
 
@@ -177,9 +180,10 @@ fn overflow(decision: &Decision) -> Vec<AddressGroup> {
     groups.finish(Protocol::Layer2)
 }
 
-fn reasons(announcements: &Announcements) -> Vec<WithheldCount> {
+fn withheld_counts(announcements: &Announcements) -> Vec<WithheldCount> {
     let counts = announcements.withheld_counts();
-    let by_name: BTreeMap<&str, usize> = counts.into_iter().map(|(reason, number)| (reason.as_str(), number)).collect();
+    let by_name: BTreeMap<&str, usize> =
+        counts.into_iter().map(|(reason, number)| (reasons::of_withheld(reason).as_str(), number)).collect();
     by_name
         .into_iter()
         .map(|(reason, number)| WithheldCount { reason: reason.to_owned(), count: count(number) })

@@ -58,6 +58,7 @@ pub(crate) fn link(byte: u8) -> Link {
         default_route: true,
         bound: [IpAddr::from([192, 0, 2, byte])].into(),
         gateways: [].into(),
+        routes: ["0.0.0.0/0", "192.0.2.0/24"].map(|prefix| prefix.parse().unwrap()).into(),
     }
 }
 

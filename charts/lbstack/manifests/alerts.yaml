@@ -27,7 +27,19 @@ spec:
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: No node announces an address that a Service holds. The stack's condition Announced names it.
+            summary: No node announces an address that a Service holds. The stack's condition Announced names it and the fix.
+        - alert: LbstackDegraded
+          expr: max by (reason, fix) (lbstack_stack_warning) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "Traffic is at risk ({{ $labels.reason }}). `lbstack status` has the details. Fix: {{ $labels.fix }}."
+        - alert: LbstackSlowFailover
+          expr: max by (condition) (lbstack_stack_condition{condition=~"MembershipPartial|FastFailoverUnavailable"}) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "Failover would be slow ({{ $labels.condition }}). `lbstack status` has the cause and the fix."
         - alert: LbstackStackStalled
           expr: max(lbstack_stack_condition{condition="Stalled"}) == 1
           for: 5m

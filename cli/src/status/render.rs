@@ -60,6 +60,7 @@ fn heading(status: &Status) -> String {
     lines.extend(
         others.map(|found| ("Attention", format!("{}: {}", Tone::Warning.paint(&found.reason), safe(&found.message)))),
     );
+    lines.extend(status.notes.iter().map(|note| ("Note", safe(note).into_owned())));
     lines.push(("Services", format!("{} served, {} waiting", status.services, status.waiting.len())));
     lines.into_iter().map(|(label, text)| format!("{:<11}{text}\n", format!("{label}:"))).collect()
 }

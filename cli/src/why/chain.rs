@@ -1,11 +1,14 @@
 //! The answer of `why`, and the state of the cluster from which it is made.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
 
 use crds::SpeakerStatus;
 use crds::configuration::{Content, Origin};
-use operator_core::address::{Ledger, ServiceKey};
+use crds::speaker::{NodeAddress, NodeAddressRole, Protocol};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use operator_core::address::{Ledger, ServiceKey, ServicePort};
 use serde::Serialize;
 
 use crate::input::Place;
@@ -15,13 +18,48 @@ pub(super) struct Facts<'a> {
     /// By node; `None` if the speaker is not ready.
     pub(super) speakers: BTreeMap<String, Option<SpeakerStatus>>,
     pub(super) ledger: Ledger,
+    /// The stack's condition `MembershipPartial`.
+    pub(super) partial: Option<Condition>,
+}
+
+impl Facts<'_> {
+    pub(super) fn ready_speakers(&self) -> impl Iterator<Item = (&str, &SpeakerStatus)> {
+        self.speakers.iter().filter_map(|(node, status)| Some((node.as_str(), status.as_ref()?)))
+    }
+
+    /// The node that has this address on an interface.
+    pub(super) fn node_with(&self, address: IpAddr) -> Option<&str> {
+        let is_it = |it: &NodeAddress| it.role == NodeAddressRole::Interface && it.address.parse() == Ok(address);
+        self.ready_speakers().find(|(_, status)| status.node_addresses.iter().any(is_it)).map(|(node, _)| node)
+    }
 }
 
 #[derive(Debug, Serialize)]
 pub(super) struct Chain {
     pub(super) subject: String,
     pub(super) announced: bool,
+    /// Whether every connection of `--connect` succeeded; `None` if none was checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) reachable: Option<bool>,
     pub(super) links: Vec<Link>,
+    #[serde(skip)]
+    pub(super) targets: Vec<Target>,
+}
+
+impl Chain {
+    pub(super) fn new(subject: String, links: Vec<Link>, targets: Vec<Target>) -> Self {
+        let announced = !targets.is_empty() && targets.iter().all(|target| !target.protocols.is_empty());
+        Self { subject, announced, reachable: None, links, targets }
+    }
+}
+
+/// An address that lbstack has given to the subject.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) address: IpAddr,
+    pub(super) ports: BTreeSet<ServicePort>,
+    /// The protocols that announce it.
+    pub(super) protocols: BTreeSet<Protocol>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -30,6 +68,8 @@ pub(super) enum State {
     Ok,
     /// Neither required nor a problem, such as a standby node.
     Info,
+    /// Traffic may be lost although the address is announced.
+    Warning,
     Broken,
 }
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use crds::announcement::AnnouncementReason;
 use crds::configuration::Accepted;
 use crds::speaker::{Protocol, SessionState};
 use crds::{BGPPeerSpec, SpeakerStatus};
 
 use super::chain::{Facts, Link, PEER, Rule, State};
-use super::fixes;
 use crate::output::list;
 
 /// How many nodes a link names.
@@ -33,23 +33,20 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
     }
     let is_announced = groups.keys().any(|report| matches!(report, Report::Announces { .. }));
     if groups.is_empty() {
-        let reason = if facts.speakers.is_empty() { "NoSpeaker" } else { "NotYetAnnounced" };
-        links.push(Link::broken("Node", format!("no speaker reports {address}"), fixes::of(reason)));
+        let reason =
+            if facts.speakers.is_empty() { AnnouncementReason::NoSpeaker } else { AnnouncementReason::NotYetAnnounced };
+        links.push(Link::broken("Node", format!("no speaker reports {address}"), reason.fix()));
     }
     for (report, nodes) in groups {
         let nodes = named(&nodes);
-        let silent = |message: String, reason: &str| {
-            if is_announced {
-                Link::new("Node", State::Info, message)
-            } else {
-                Link::broken("Node", message, fixes::of(reason))
-            }
+        let silent = |message: String, fix: Option<&str>| {
+            if is_announced { Link::new("Node", State::Info, message) } else { Link::broken("Node", message, fix) }
         };
         links.push(match report {
             Report::Announces { claimed_by: Some(mac), .. } => Link::broken(
                 "Node",
                 format!("{nodes}: answering, but the host {mac} answers too"),
-                fixes::of("AddressInUse"),
+                AnnouncementReason::AddressConflict.fix(),
             ),
             Report::Announces { .. } if protocol == Protocol::Bgp => {
                 Link::new("Node", State::Ok, format!("{nodes}: sending the route"))
@@ -59,11 +56,23 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
                 let on = if interfaces.is_empty() { String::new() } else { format!(" on {}", list(interfaces)) };
                 Link::new("Node", State::Ok, format!("{nodes}: answering {packets}{on}"))
             }
-            Report::Withholds { reason, message } => silent(format!("{nodes}: {reason}: {message}"), reason),
-            Report::NotReady => silent(format!("{nodes}: the speaker is not ready"), "NoSpeaker"),
+            Report::Withholds { reason, message } => {
+                let known = AnnouncementReason::parse(reason);
+                // The link shows the fix on a line of its own.
+                let message = known.filter(|it| it.message() == message).map_or(message, |it| it.meaning());
+                silent(format!("{nodes}: {reason}: {message}"), known.and_then(AnnouncementReason::fix))
+            }
+            Report::NotReady => {
+                silent(format!("{nodes}: the speaker is not ready"), AnnouncementReason::NoSpeaker.fix())
+            }
         });
     }
     is_announced
+}
+
+pub(super) fn announces(facts: &Facts<'_>, node: &str, address: IpAddr, protocol: Protocol) -> bool {
+    let status = facts.speakers.get(node).and_then(Option::as_ref);
+    matches!(status.and_then(|status| report(status, address, protocol)), Some(Report::Announces { .. }))
 }
 
 fn report(status: &SpeakerStatus, address: IpAddr, protocol: Protocol) -> Option<Report<'_>> {
@@ -93,7 +102,11 @@ pub(super) fn add_peers<'a>(
 ) {
     let peers: BTreeMap<_, _> = peers.map(|peer| (&peer.name, peer)).collect();
     if peers.is_empty() {
-        links.push(Link::broken("Peer", "no peer is selected that carries this address family", fixes::of("NoPeer")));
+        links.push(Link::broken(
+            "Peer",
+            "no peer is selected that carries this address family",
+            AnnouncementReason::NoPeer.fix(),
+        ));
     }
     for (name, peer) in peers {
         let mut groups: BTreeMap<Option<String>, Vec<&str>> = BTreeMap::new();
@@ -114,7 +127,7 @@ pub(super) fn add_peers<'a>(
                 Some(error) => Link::broken(
                     "Peer",
                     format!("{title}: no session with {}: {error}", named(&nodes)),
-                    fixes::of("NoSession"),
+                    AnnouncementReason::NoSession.fix(),
                 ),
             })
             .collect();
@@ -122,7 +135,7 @@ pub(super) fn add_peers<'a>(
             own.push(Link::broken(
                 "Peer",
                 format!("{title}: no ready speaker has a session with it"),
-                fixes::of("NoPeer"),
+                AnnouncementReason::NoPeer.fix(),
             ));
         }
         own[0].rule = Some(Rule::object(PEER, name, peer.origin, ""));

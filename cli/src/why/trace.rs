@@ -1,7 +1,10 @@
 //! Builds the chain from a Service or address to its pool and advertisements.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use crds::announcement::AnnouncementReason;
+use crds::condition::WaitingReason;
 use crds::configuration::AcceptedPool;
 use crds::ip_address_pool::Advertise;
 use crds::names::LOAD_BALANCER_CLASS;
@@ -10,21 +13,16 @@ use operator_core::address::AddressRange;
 use operator_core::address::request::is_ours;
 use operator_core::address::view::ServiceView;
 
-use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, Kind, L2_ADVERTISEMENT, Link, POOL, Rule, State};
-use super::{fixes, nodes};
+use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, Kind, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
+use super::{nodes, warnings};
 use crate::coverage::{self, Coverage};
 use crate::output::list;
 
 pub(super) fn service(facts: &Facts<'_>, service: &ServiceView) -> Chain {
     let mut links = Vec::new();
     let addresses = allocation(facts, service, &mut links);
-    let announced = addresses.iter().map(|address| announcement(facts, *address, &[service], &mut links));
-    let announced = announced.filter(|is_announced| *is_announced).count();
-    Chain {
-        subject: format!("Service {}", service.key()),
-        announced: announced > 0 && announced == addresses.len(),
-        links,
-    }
+    let targets = addresses.iter().map(|address| target(facts, *address, &[service], &mut links)).collect();
+    Chain::new(format!("Service {}", service.key()), links, targets)
 }
 
 pub(super) fn address(facts: &Facts<'_>, address: IpAddr, services: &[ServiceView]) -> Chain {
@@ -36,8 +34,13 @@ pub(super) fn address(facts: &Facts<'_>, address: IpAddr, services: &[ServiceVie
     }
     let served: Vec<_> =
         holders.into_iter().filter(|holder| !allocation(facts, holder, &mut links).is_empty()).collect();
-    let announced = !served.is_empty() && announcement(facts, address, &served, &mut links);
-    Chain { subject: address.to_string(), announced, links }
+    let target = (!served.is_empty()).then(|| target(facts, address, &served, &mut links));
+    Chain::new(address.to_string(), links, Vec::from_iter(target))
+}
+
+fn target(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], links: &mut Vec<Link>) -> Target {
+    let ports = holders.iter().flat_map(|holder| holder.ports()).collect();
+    Target { address, ports, protocols: announcement(facts, address, holders, links) }
 }
 
 /// Adds the links of a Service and its allocation. Returns the addresses that it has from lbstack.
@@ -68,11 +71,11 @@ fn allocation(facts: &Facts<'_>, view: &ServiceView, links: &mut Vec<Link>) -> V
         return Vec::new();
     };
     if allocated.status != "True" {
-        links.push(Link::broken(
-            "Address",
-            format!("{}: {}", allocated.reason, allocated.message),
-            fixes::of(&allocated.reason),
-        ));
+        // The messages of the other reasons name their fix.
+        let full = [WaitingReason::NoFreeAddress, WaitingReason::PoolExhausted];
+        let is_full = full.iter().any(|reason| reason.as_str() == allocated.reason);
+        let fix = is_full.then_some("add addresses to a pool that the Service may use, or delete a Service");
+        links.push(Link::broken("Address", format!("{}: {}", allocated.reason, allocated.message), fix));
         return Vec::new();
     }
     let state = if allocated.reason == "KeptOldAddress" { State::Broken } else { State::Ok };
@@ -80,12 +83,17 @@ fn allocation(facts: &Facts<'_>, view: &ServiceView, links: &mut Vec<Link>) -> V
     shown.addresses
 }
 
-/// Adds the links from the pool of an address to the network. Returns whether some node announces the address.
-fn announcement(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], links: &mut Vec<Link>) -> bool {
+/// Adds the links from the pool of an address to the network. Returns the protocols that announce it.
+fn announcement(
+    facts: &Facts<'_>,
+    address: IpAddr,
+    holders: &[&ServiceView],
+    links: &mut Vec<Link>,
+) -> BTreeSet<Protocol> {
     let coverage = Coverage::new(facts.content);
     let Some(pool) = coverage.pool(address) else {
         links.push(no_pool(address));
-        return false;
+        return BTreeSet::new();
     };
     links.push(pool_link(pool, address));
     let labels: Vec<_> = holders.iter().map(|holder| holder.metadata.labels.clone().unwrap_or_default()).collect();
@@ -98,21 +106,25 @@ fn announcement(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], li
     if layer2.is_empty() && bgp.is_empty() {
         links.push(no_advertisement(pool));
     }
-    let mut is_announced = false;
+    let (mut protocols, mut peers) = (BTreeSet::new(), Vec::new());
     if !layer2.is_empty() {
         links.extend(layer2.iter().map(|found| {
             advertisement_link(L2_ADVERTISEMENT, "layer 2", found.implicit.as_deref(), (&found.name, found.origin))
         }));
-        is_announced |= nodes::add_nodes(facts, address, Protocol::Layer2, links);
+        protocols.extend(nodes::add_nodes(facts, address, Protocol::Layer2, links).then_some(Protocol::Layer2));
+        let partial = facts.partial.iter().map(|found| format!("{}: {}", found.reason, found.message));
+        links.extend(partial.map(|message| Link::new("Warning", State::Warning, message)));
     }
     if !bgp.is_empty() {
         links.extend(bgp.iter().map(|found| {
             advertisement_link(BGP_ADVERTISEMENT, "BGP", found.implicit.as_deref(), (&found.name, found.origin))
         }));
-        is_announced |= nodes::add_nodes(facts, address, Protocol::Bgp, links);
-        nodes::add_peers(facts, bgp.iter().flat_map(|found| coverage.peers(found, address)), links);
+        protocols.extend(nodes::add_nodes(facts, address, Protocol::Bgp, links).then_some(Protocol::Bgp));
+        peers.extend(bgp.iter().flat_map(|found| coverage.peers(found, address)));
+        nodes::add_peers(facts, peers.iter().copied(), links);
     }
-    is_announced
+    warnings::add(facts, address, &Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())), links);
+    protocols
 }
 
 fn advertisement_link(
@@ -142,16 +154,24 @@ fn pool_link(pool: &AcceptedPool, address: IpAddr) -> Link {
 }
 
 fn no_pool(address: IpAddr) -> Link {
-    Link::broken("Pool", format!("no pool has {address}"), fixes::of("NotInAnyPool"))
+    Link::broken("Pool", format!("no pool has {address}"), AnnouncementReason::NotInAnyPool.fix())
 }
 
 fn no_advertisement(pool: &AcceptedPool) -> Link {
     let name = &pool.name;
     if pool.spec.advertise == Some(Advertise::None) {
-        let link = Link::broken("Advertisement", format!("pool {name} has advertise: None"), fixes::of("PoolSilenced"));
+        let link = Link::broken(
+            "Advertisement",
+            format!("pool {name} has advertise: None"),
+            AnnouncementReason::PoolSilenced.fix(),
+        );
         return link.by(Rule::object(POOL, name, pool.origin, ".advertise"));
     }
-    Link::broken("Advertisement", format!("none selects pool {name} and this Service"), fixes::of("NoAdvertisement"))
+    Link::broken(
+        "Advertisement",
+        format!("none selects pool {name} and this Service"),
+        AnnouncementReason::NoAdvertisement.fix(),
+    )
 }
 
 /// The links of an address that no Service holds.
@@ -168,7 +188,7 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
         .values()
         .flat_map(|text| text.lines())
         .find_map(|line| line.strip_prefix(&format!("{address} "))?.split(' ').next());
-    let mut speakers = facts.speakers.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
+    let mut speakers = facts.ready_speakers();
     let node = speakers.find(|(_, status)| status.node_addresses.iter().any(|found| contains(&found.address)));
     let link = if let Some(index) = pool.spec.exclude.iter().position(contains) {
         info(format!("the pool excludes {}", pool.spec.exclude[index])).by(rule(format!(".exclude[{index}]")))

@@ -42,7 +42,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No node announces an address that a Service holds. The stack's condition Announced names it.
+              summary: No node announces an address that a Service holds. The stack's condition Announced names it and the fix.
       - eval_time: 6m
         alertname: LbstackStackStalled
         exp_alerts:
@@ -51,6 +51,24 @@ tests:
               summary: The stack was refused, and the previous configuration stays active. `kubectl get lbs -A` shows the fix.
       - {eval_time: 8m, alertname: LbstackAddressNotAnnounced, exp_alerts: []}
       - {eval_time: 8m, alertname: LbstackStackStalled, exp_alerts: []}
+  - name: a warning that stays fires with its fix, and a short one does not
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_stack_warning{reason="BFDDown", fix="enable BFD"}', values: 1x10}
+      - {series: 'lbstack_stack_warning{reason="NoSession", fix="check the router"}', values: _ _ _ _ 1x10}
+      - {series: 'lbstack_stack_condition{condition="MembershipPartial"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: LbstackDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: BFDDown, fix: enable BFD}
+            exp_annotations: {summary: "Traffic is at risk (BFDDown). `lbstack status` has the details. Fix: enable BFD."}
+      - eval_time: 6m
+        alertname: LbstackSlowFailover
+        exp_alerts:
+          - exp_labels: {severity: warning, condition: MembershipPartial}
+            exp_annotations:
+              summary: Failover would be slow (MembershipPartial). `lbstack status` has the cause and the fix.
   - name: operators that disappear leave no leader
     interval: 1m
     input_series:

@@ -25,6 +25,7 @@ pub mod service_key;
 pub mod settle;
 mod sharing;
 pub mod view;
+pub mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -12,3 +12,4 @@ pub mod digest;
 pub mod stack;
 #[cfg(test)]
 mod testing;
+mod text;

@@ -6,6 +6,7 @@ pub mod approval;
 pub mod children;
 pub mod conclude;
 pub mod debounce;
+pub mod degraded;
 pub mod diff;
 pub mod draining;
 pub mod election;

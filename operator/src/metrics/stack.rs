@@ -1,7 +1,9 @@
 //! Metrics of the stack controller. `config_loaded_bool` and `config_stale_bool` are named after MetalLB's.
 
 use super::add;
+use crds::announcement::AnnouncementReason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use operator_core::address::warnings::Warning;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -19,6 +21,8 @@ pub(crate) struct Metrics {
     pub(crate) config_stale: Gauge,
     pub(crate) config_number: Gauge,
     conditions: Family<[(&'static str, String); 1], Gauge>,
+    /// By reason and fix. The fix depends only on the reason; as a label, it reaches the text of an alert.
+    warnings: Family<[(&'static str, &'static str); 2], Gauge>,
 }
 
 impl Metrics {
@@ -36,6 +40,17 @@ impl Metrics {
             config_stale: add(registry, "k8s_client_config_stale_bool", stale),
             config_number: add(registry, "config_number", "Number of the active configuration"),
             conditions: add(registry, "stack_condition", "1 while a condition of the stack is True"),
+            warnings: add(registry, "stack_warning", "1 for each reason that makes the stack Degraded"),
+        }
+    }
+
+    /// Replaces the reasons of `Degraded`. A reason of a newer release counts as `Unknown`, which bounds the series.
+    pub(crate) fn set_warnings(&self, warnings: &[Warning]) {
+        self.warnings.clear();
+        for known in warnings.iter().map(|warning| AnnouncementReason::parse(&warning.reason)) {
+            let reason = known.map_or("Unknown", AnnouncementReason::as_str);
+            let fix = known.and_then(AnnouncementReason::fix).unwrap_or("run `lbstack status`");
+            self.warnings.get_or_create(&[("reason", reason), ("fix", fix)]).set(1);
         }
     }
 

@@ -3,12 +3,12 @@
 //! An event uses the same reason as the condition. A warning means that someone may have to fix something.
 
 use crate::context::Context;
-use crate::service::status::{Change, NOT_YET_ANNOUNCED};
+use crate::service::status::Change;
+use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, ConditionType, WaitingReason};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
-use operator_core::address::announced::{ADDRESS_CONFLICT, NO_SPEAKER, SPEAKER_NOT_ALIVE};
 use operator_core::address::view::ObservedStatus;
 use operator_core::address::{Allocation, ServiceKey, Yielded};
 use std::net::IpAddr;
@@ -75,13 +75,13 @@ fn announced(condition: &Condition, is_new: bool, before: &ObservedStatus) -> Op
     if condition.status != "True" {
         // It is normal that a new address is not announced yet. An announcement that stops deserves a warning.
         let was_announced = before.announced.as_ref().is_some_and(|known| known.status == "True");
-        let is_notable = condition.reason != NOT_YET_ANNOUNCED || (was_announced && !is_new);
+        let is_notable = condition.reason != AnnouncementReason::NotYetAnnounced.as_str() || (was_announced && !is_new);
         return is_notable.then(|| event(EventType::Warning, &condition.reason));
     }
-    if condition.reason == ADDRESS_CONFLICT {
-        return Some(event(EventType::Warning, ADDRESS_CONFLICT));
+    if condition.reason != AnnouncementReason::Announced.as_str() {
+        return Some(event(EventType::Warning, &condition.reason));
     }
-    // Conflicts are appended to the message. If only they are gone, the announcing node is the same.
+    // Warnings are appended to the message. If only they are gone, the announcing node is the same.
     let known = before.announced.as_ref().filter(|known| known.status == "True");
     let is_notable = known.is_none_or(|known| !known.message.starts_with(&condition.message));
     is_notable.then(|| event(EventType::Normal, ANNOUNCING))
@@ -127,8 +127,8 @@ impl ServiceEvent {
         let starts = [
             WaitingReason::NoConfiguration.as_str(),
             WaitingReason::WaitingForSpeakers.as_str(),
-            NO_SPEAKER,
-            SPEAKER_NOT_ALIVE,
+            AnnouncementReason::NoSpeaker.as_str(),
+            AnnouncementReason::SpeakerNotAlive.as_str(),
         ];
         self.severity == EventType::Warning && starts.contains(&self.reason.as_str())
     }

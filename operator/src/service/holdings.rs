@@ -4,6 +4,7 @@ use crate::context::Links;
 use crate::metrics::Metrics;
 use crate::service::record::Records;
 use crate::wake::Wake;
+use crds::announcement::Severity;
 use operator_core::address::{Allocator, Announcements, Holdings};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -87,7 +88,7 @@ impl HoldingsPublisher {
     /// Marks the unannounced addresses that are in their grace period, and schedules a snapshot for its end.
     fn mark_new_addresses(&mut self, holdings: &mut Holdings, previous: &Holdings, now: Instant) {
         let known = std::mem::take(&mut self.new_addresses);
-        for unannounced in holdings.unannounced.iter_mut().filter(|unannounced| unannounced.ours) {
+        for unannounced in holdings.unannounced.iter_mut().filter(|unannounced| unannounced.severity > Severity::Info) {
             let is_new = !previous.by_address.contains_key(&unannounced.address);
             let since = known.get(&unannounced.address).copied().or_else(|| is_new.then_some(now));
             if let Some(since) = since.filter(|since| now < *since + ANNOUNCE_GRACE) {

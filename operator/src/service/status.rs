@@ -4,6 +4,7 @@
 //! stay. The address list is atomic, and `null` clears it regardless of who wrote it; server-side apply could remove
 //! only our own entries. The patch carries the `resourceVersion` of the decision, so any change in between rejects it.
 
+use crds::announcement::AnnouncementReason;
 use crds::condition::{ConditionType, condition, set};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
@@ -13,9 +14,6 @@ use operator_core::address::view::ObservedStatus;
 use operator_core::address::{Allocation, ServiceKey};
 use serde_json::{Map, Value, json};
 use std::net::IpAddr;
-
-/// The reason of the `Announced` condition while no speaker has reported on an address.
-pub(crate) const NOT_YET_ANNOUNCED: &str = "NotYetAnnounced";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DesiredStatus {
@@ -109,7 +107,7 @@ fn not_yet(addresses: &[IpAddr]) -> AnnouncedCondition {
     let addresses = addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
     AnnouncedCondition {
         announced: false,
-        reason: NOT_YET_ANNOUNCED.to_owned(),
+        reason: AnnouncementReason::NotYetAnnounced.to_string(),
         message: format!("{addresses}: no speaker has answered for it yet"),
         is_handover: false,
     }

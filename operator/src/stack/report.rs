@@ -25,6 +25,7 @@ use operator_core::stack::approval;
 use operator_core::stack::children::daemonset::{GOSSIP_PORT, gossip_port};
 use operator_core::stack::conclude::{self, ApplyResults, ObservedState};
 use operator_core::stack::debounce::{CROSS_OBJECT_DEBOUNCE, Cause, Debouncer, Ready, StackState};
+use operator_core::stack::degraded;
 use operator_core::stack::evaluate::Evaluation;
 use operator_core::stack::fleet::{self, Fleet, Node};
 use operator_core::stack::inventory::Inventory;
@@ -174,6 +175,7 @@ impl Reporter {
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
         let (wanted, look_again) = status::status(&stack.status, &report, &mut self.debounce, now);
         self.context.metrics.stack.set_conditions(&wanted.conditions);
+        self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
         wake.at(look_again.map(Instant::from_std));
         if let Some(until) = self.hold_back(&report.stack_state) {
             wake.at(until);
@@ -214,7 +216,7 @@ impl Reporter {
             | StackState::Suspended(_)
             | StackState::Invalid(..)
             | StackState::Failed(_)
-            | StackState::Degraded(_) => {
+            | StackState::Broken(_) => {
                 self.progress_since = None;
                 None
             }

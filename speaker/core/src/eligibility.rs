@@ -95,6 +95,25 @@ pub(crate) fn covers<'s>(
     resolved::covers(advertisement, pool, services.map(|service| &service.labels))
 }
 
+/// The addresses for which `is_wanted` holds and that no layer-2 advertisement covers, ascending.
+pub fn without_layer2(
+    configuration: &Configuration,
+    services: &[Arc<Service>],
+    is_wanted: impl Fn(IpAddr) -> bool,
+) -> Vec<IpAddr> {
+    let pools = Pools::new(configuration);
+    let is_covered = |holding: &Holding<'_>| {
+        let mut advertisements = configuration.l2_advertisements.iter();
+        pools.announcing(holding.address).is_ok_and(|pool| {
+            advertisements.any(|it| covers((&it.pools, &it.service_selectors), pool, holding.services()))
+        })
+    };
+    let wanted = services.iter().filter(|service| service.addresses.iter().copied().any(&is_wanted));
+    let wanted: Vec<_> = wanted.cloned().collect();
+    let uncovered = holdings(&wanted).filter(|holding| is_wanted(holding.address) && !is_covered(holding));
+    uncovered.map(|holding| holding.address).collect()
+}
+
 /// Whether the exclude label (KEP-1143) keeps the node from announcing.
 pub(crate) fn is_excluded(node: &Node, settings: &Settings) -> bool {
     !settings.ignore_exclude_label && node.labels.contains(EXCLUDE_LABEL)

@@ -24,6 +24,7 @@ use crate::host::links::Links;
 mod passwords;
 mod report;
 mod shutdown;
+mod warnings;
 
 pub(crate) use passwords::PasswordGate;
 pub(crate) use report::{Report, Reports};
@@ -118,6 +119,7 @@ impl Advertiser {
         // The driver lags behind a changed list of peers, and reports nothing while it takes over from an older pod.
         if sessions.iter().map(|session| &session.peer).eq(admitted.peers.iter().map(|peer| &peer.config.name)) {
             let report = Report::new(routes.addresses, &node_addresses, sessions, admitted.problems);
+            let report = report.check_subnets(&accepted.facts, &services, &self.inputs.links.borrow());
             publish(&self.outputs.reports, Arc::new(report));
         }
         publish(&self.outputs.desired, admitted.peers.into());

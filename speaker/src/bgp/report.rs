@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use crds::speaker::{BFDState, SessionState, SessionStatus};
+use crds::speaker::{AddressFamily, BFDState, SessionState, SessionStatus};
 use speaker_core::bfd::State as Bfd;
-use speaker_core::bgp::{Counters, State};
+use speaker_core::bgp::{Counters, Family, Session, State};
 use tokio::sync::watch;
 
 use crate::bfd;
@@ -40,4 +40,9 @@ pub(super) fn bfd_state(state: Bfd) -> BFDState {
         Bfd::Init => BFDState::Init,
         Bfd::Up => BFDState::Up,
     }
+}
+
+pub(super) fn families(session: &Session) -> Vec<AddressFamily> {
+    let all = [(Family::V4, AddressFamily::IPv4), (Family::V6, AddressFamily::IPv6)];
+    all.into_iter().filter(|(family, _)| session.sends(*family)).map(|(_, public)| public).collect()
 }

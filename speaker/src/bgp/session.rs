@@ -277,6 +277,7 @@ impl Task {
             since: if unchanged { self.status.since.clone() } else { whole_seconds_now() },
             prefixes_sent: i64::try_from(self.session.prefixes_sent()).unwrap_or(i64::MAX),
             bfd: config.bfd.map(|_| report::bfd_state(bfd.state)),
+            families: report::families(&self.session),
             last_error: problems.into_iter().flatten().reduce(|first, second| format!("{first}; {second}")),
         }
     }

@@ -1,7 +1,7 @@
 //! Reads and watches this host's network interfaces (rtnetlink(7)).
 //!
 //! Notifications can be lost or contradict each other, so each one only triggers a full reread. Of the route
-//! notifications, only those for default routes count. An interface that cannot be parsed is skipped.
+//! notifications, only those for default and configured routes count. An interface that cannot be parsed is skipped.
 //!
 //! Other nodes contact this one at the first address of an interface. The node address therefore sorts first, and a
 //! floating address, which may move to another node, never represents a subnet in which the interface has its own.
@@ -18,12 +18,14 @@ use rtnetlink::packet_core::NetlinkPayload;
 use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage};
 use rtnetlink::packet_route::link::{InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage};
-use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage};
+use rtnetlink::packet_route::route::{RouteAttribute, RouteHeader, RouteMessage};
 use rtnetlink::{Handle, MulticastGroup, RouteMessageBuilder, new_connection, new_multicast_connection};
 use speaker_core::Mac;
 use tokio::sync::watch;
 use tokio::time;
 use tokio_util::task::AbortOnDropHandle;
+
+use super::routes;
 
 /// How long to collect notifications before rereading. Bringing an interface up sends a dozen.
 const DEBOUNCE: Duration = Duration::from_millis(20);
@@ -62,6 +64,8 @@ pub(crate) struct Link {
     pub(crate) bound: BTreeSet<IpAddr>,
     /// The next hops of the default routes through it, in any table, except link-local ones.
     pub(crate) gateways: BTreeSet<IpAddr>,
+    /// The destinations of the default and configured routes through it, in any table.
+    pub(crate) routes: BTreeSet<IpNet>,
 }
 
 /// All Ethernet interfaces of this host, in the order of their names.
@@ -135,12 +139,12 @@ fn replace<T: PartialEq>(known: &watch::Sender<T>, now: T) {
     }
 }
 
-/// Ignores changes of routes other than the default route: some hosts have thousands.
+/// Ignores changes of the routes that are not followed.
 fn is_relevant(payload: &NetlinkPayload<RouteNetlinkMessage>) -> bool {
     if let NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewRoute(route) | RouteNetlinkMessage::DelRoute(route)) =
         payload
     {
-        return route.header.destination_prefix_length == 0;
+        return routes::is_followed(route);
     }
     true
 }
@@ -151,16 +155,31 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
     let v4 = RouteMessageBuilder::<std::net::Ipv4Addr>::new().build();
     let v6 = RouteMessageBuilder::<std::net::Ipv6Addr>::new().build();
     let answering: BTreeSet<u32> = links.iter().filter(|link| can_answer(link)).map(|link| link.header.index).collect();
-    let v4 = default_routes("IPv4 routes", handle.route().get(v4).execute()).await?;
-    let v6 = default_routes("IPv6 routes", handle.route().get(v6).execute()).await?;
+    let mut v4 = followed_routes("IPv4 routes", handle.route().get(v4).execute()).await?;
+    let mut v6 = followed_routes("IPv6 routes", handle.route().get(v6).execute()).await?;
+    let mut destinations = destinations(v4.iter().chain(&v6));
+    v4.retain(routes::is_default);
+    v6.retain(routes::is_default);
     let through = &preferred(&v4, &answering) | &preferred(&v6, &answering);
     let mut found = assemble(&links, one_per_subnet(&addresses, host), &through);
     let bound = addresses.iter().filter_map(|message| Some((message.header.index, own_address(message)?)));
     let (bound, gateways): (Vec<_>, Vec<_>) = (bound.collect(), v4.iter().chain(&v6).flat_map(gateways).collect());
     for link in &mut found {
         (link.bound, link.gateways) = (routable_on(link.index, &bound), routable_on(link.index, &gateways));
+        link.routes = destinations.remove(&link.index).unwrap_or_default();
     }
     Ok((found.into(), all_addresses(&links, &addresses)))
+}
+
+/// The destinations of the routes through each interface index.
+fn destinations<'a>(all: impl Iterator<Item = &'a RouteMessage>) -> BTreeMap<u32, BTreeSet<IpNet>> {
+    let mut found: BTreeMap<u32, BTreeSet<IpNet>> = BTreeMap::new();
+    for route in all {
+        outgoing(route)
+            .into_iter()
+            .for_each(|index| found.entry(index).or_default().extend(routes::destination(route)));
+    }
+    found
 }
 
 /// The addresses that are paired with this interface index, except link-local ones.
@@ -181,10 +200,7 @@ pub(crate) fn gateways(route: &RouteMessage) -> Vec<(u32, IpAddr)> {
     let gateway = |attributes: &[RouteAttribute]| {
         attributes.iter().find_map(|attribute| {
             let RouteAttribute::Gateway(gateway) = attribute else { return None };
-            if let RouteAddress::Inet(address) = gateway {
-                return Some(IpAddr::V4(*address));
-            }
-            if let RouteAddress::Inet6(address) = gateway { Some(IpAddr::V6(*address)) } else { None }
+            routes::ip(gateway)
         })
     };
     let mut found = Vec::new();
@@ -236,12 +252,12 @@ async fn collect<T>(
     answers.try_collect().await.map_err(|source| LinksError::Read { what, source })
 }
 
-/// The default routes of all tables. Other routes are discarded as they stream in.
-async fn default_routes(
+/// The followed routes of all tables. Other routes are discarded as they stream in.
+async fn followed_routes(
     what: &'static str,
     answers: impl Stream<Item = Result<RouteMessage, rtnetlink::Error>>,
 ) -> Result<Vec<RouteMessage>, LinksError> {
-    collect(what, answers.try_filter(|route| std::future::ready(route.header.destination_prefix_length == 0))).await
+    collect(what, answers.try_filter(|route| std::future::ready(routes::is_followed(route)))).await
 }
 
 /// The interfaces of the lowest-metric default route that uses an interface that can answer. A tunnel is ignored
@@ -318,6 +334,7 @@ fn assemble(
                 default_route: default_routes.contains(&index),
                 bound: BTreeSet::new(),
                 gateways: BTreeSet::new(),
+                routes: BTreeSet::new(),
             })
         })
         .collect();

@@ -6,6 +6,7 @@
 //! - Another process that listens for ARP on one of our interfaces is probably another load balancer.
 //! - A strict reverse-path filter drops packets from clients that are routed back through another interface. On an
 //!   interface without an IPv4 address, a loose filter drops them too (`__fib_validate_source` in Linux).
+//! - Without a route through the announcing interface, replies to its clients leave elsewhere, or not at all.
 //! - Without the `NET_RAW` capability, the speaker cannot receive ARP or NDP.
 //!
 //! A finding is reported in the status, with its fix, and withdraws no address. Only the missing capability is fatal.
@@ -15,7 +16,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
+use ipnet::IpNet;
 use speaker_core::layer2::election::{Announcements, Outcome};
 use tokio::sync::watch;
 use tokio::time;
@@ -35,8 +38,21 @@ const MAX_NAMED: usize = 3;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) reason: PreflightReason,
+    pub(crate) problem: String,
+    pub(crate) fix: Option<String>,
+    /// The affected addresses, ascending; empty if the finding concerns the whole node.
+    pub(crate) addresses: Vec<IpAddr>,
+}
+
+impl Finding {
+    pub(crate) fn new(reason: PreflightReason, problem: impl Into<String>) -> Self {
+        Self { reason, problem: problem.into(), fix: None, addresses: Vec::new() }
+    }
+
     /// The problem and its fix.
-    pub(crate) message: String,
+    pub(crate) fn message(&self) -> String {
+        self.fix.as_ref().map_or_else(|| self.problem.clone(), |fix| format!("{}: {fix}", self.problem))
+    }
 }
 
 /// Reads the host's settings periodically. The published value stays `None` until the result is conclusive, so that a
@@ -76,13 +92,13 @@ pub(crate) fn findings(host: &Host, links: &[&Link], announcements: &Announcemen
         another_responder(host, links),
         reverse_path(host, links, announcements),
     ];
-    findings.into_iter().flatten().collect()
+    findings.into_iter().flatten().chain(links.iter().filter_map(|link| return_route(link, announcements))).collect()
 }
 
 /// Returns the finding for a packet socket that could not be opened because `NET_RAW` is missing.
 pub(crate) fn missing_capability(error: &PacketSocketError) -> Option<Finding> {
     matches!(error, PacketSocketError::CapabilityMissing(_))
-        .then(|| Finding { reason: PreflightReason::MissingCapability, message: error.to_string() })
+        .then(|| Finding::new(PreflightReason::MissingCapability, error.to_string()))
 }
 
 fn kernel_answers(host: &Host, links: &[&Link], announcements: &Announcements) -> Option<Finding> {
@@ -95,13 +111,16 @@ fn kernel_answers(host: &Host, links: &[&Link], announcements: &Announcements) -
         })
         .collect();
     let (_, on, receiving) = answered.first()?;
-    let message = format!(
-        "the kernel answers for {} on {receiving} because the address is bound to {on}, so two nodes may answer. \
-         With kube-proxy in IPVS mode, set ipvs.strictARP: true; otherwise remove the address from {on}, or set \
-         net.ipv4.conf.all.arp_ignore to 1",
-        named(answered.iter().map(|(address, _, _)| *address))
+    let addresses: Vec<_> = answered.iter().map(|(address, _, _)| *address).collect();
+    let problem = format!(
+        "the kernel answers for {} on {receiving} because the address is bound to {on}, so two nodes may answer",
+        named(addresses.iter().copied())
     );
-    Some(Finding { reason: PreflightReason::KernelAnswers, message })
+    let fix = format!(
+        "with kube-proxy in IPVS mode, set ipvs.strictARP: true; otherwise remove the address from {on}, or set \
+         net.ipv4.conf.all.arp_ignore to 1"
+    );
+    Some(Finding { reason: PreflightReason::KernelAnswers, problem, fix: Some(fix), addresses })
 }
 
 /// Whether the kernel answers a request that arrives on `link` for an address bound to the interfaces `on`.
@@ -118,22 +137,29 @@ fn kernel_answers_on(address: IpAddr, on: &BTreeSet<String>, link: &Link, settin
 fn another_responder(host: &Host, links: &[&Link]) -> Option<Finding> {
     let all = host.listeners.contains(&0);
     let link = links.iter().find(|link| all || host.listeners.contains(&link.index))?;
-    let message = format!(
-        "another process listens for ARP on {} and may answer for the same addresses: remove MetalLB, OpenELB, \
-         kube-vip or keepalived, or give them other addresses (`ss -0lp` on the node shows the process)",
-        link.name
-    );
-    Some(Finding { reason: PreflightReason::AnotherResponder, message })
+    let problem = format!("another process listens for ARP on {} and may answer for the same addresses", link.name);
+    let fix = AnnouncementReason::AnotherResponder.fix().map(str::to_owned);
+    Some(Finding { fix, ..Finding::new(PreflightReason::AnotherResponder, problem) })
+}
+
+/// The addresses that this node announces on an interface, ascending.
+fn announced_on(link: &Link, announcements: &Announcements) -> impl Iterator<Item = IpAddr> {
+    let on_link = announcements.addresses.iter().filter(|(_, decision)| match &decision.outcome {
+        Outcome::Announce { interfaces, .. } => interfaces.iter().any(|name| name.as_str() == link.name),
+        Outcome::Withheld(_) => false,
+    });
+    on_link.map(|(address, _)| *address)
 }
 
 fn reverse_path(host: &Host, links: &[&Link], announcements: &Announcements) -> Option<Finding> {
-    let answering = |link: &Link| {
-        // IPv6 has no such filter.
-        let mut addresses = announcements.addresses.iter().filter(|(address, _)| address.is_ipv4());
-        addresses.any(|(_, decision)| match &decision.outcome {
-            Outcome::Announce { interfaces, .. } => interfaces.iter().any(|name| name.as_str() == link.name),
-            Outcome::Withheld(_) => false,
-        })
+    // IPv6 has no such filter.
+    let filtered = |link: &Link| announced_on(link, announcements).filter(IpAddr::is_ipv4).collect::<Vec<_>>();
+    let answering = |link: &Link| !filtered(link).is_empty();
+    let finding = |link: &Link, problem, fix| Finding {
+        reason: PreflightReason::ReversePathFilter,
+        problem,
+        fix: Some(fix),
+        addresses: filtered(link),
     };
     let filter = |link: &Link| host.settings.get(&link.name).map_or(0, |settings| settings.rp_filter);
     let has_ipv4 = |link: &Link| {
@@ -142,24 +168,44 @@ fn reverse_path(host: &Host, links: &[&Link], announcements: &Announcements) -> 
     };
     let drops_all = |link: &Link| !link.default_route && filter(link) != 0 && !has_ipv4(link) && answering(link);
     if let Some(link) = links.iter().find(|link| drops_all(link)) {
-        let message = format!(
-            "{0} has no IPv4 address and its rp_filter is {1}: the kernel drops packets to addresses announced on \
-             {0}. Give {0} an address in the clients' subnet, or set both \
-             net/ipv4/conf/all/rp_filter and net/ipv4/conf/{0}/rp_filter to 0",
-            link.name,
-            filter(link)
+        let (name, filter) = (&link.name, filter(link));
+        let problem = format!(
+            "{name} has no IPv4 address and its rp_filter is {filter}, so the kernel drops packets to addresses \
+             announced on {name}"
         );
-        return Some(Finding { reason: PreflightReason::ReversePathFilter, message });
+        let fix = format!(
+            "give {name} an address in the clients' subnet; or give it a route to that subnet, and set both \
+             net/ipv4/conf/all/rp_filter and net/ipv4/conf/{name}/rp_filter to 0"
+        );
+        return Some(finding(link, problem, fix));
     }
     let strict = |link: &Link| filter(link) == 1;
     let elsewhere = links.iter().find(|link| link.default_route)?;
     let link = links.iter().find(|link| !link.default_route && strict(link) && answering(link))?;
-    let message = format!(
-        "net/ipv4/conf/{0}/rp_filter is 1, and the default route leaves through {1}: the kernel drops packets from \
-         routed clients to addresses announced on {0}. Set it to 2, or give {0} a route to those clients",
-        link.name, elsewhere.name
+    let (name, elsewhere) = (&link.name, &elsewhere.name);
+    let problem = format!(
+        "net/ipv4/conf/{name}/rp_filter is 1, and the default route leaves through {elsewhere}, so the kernel drops \
+         packets from routed clients to addresses announced on {name}"
     );
-    Some(Finding { reason: PreflightReason::ReversePathFilter, message })
+    Some(finding(link, problem, format!("set it to 2, or give {name} a route to those clients")))
+}
+
+/// Clients that ask for an address by ARP or NDP are in its subnet, so the interface needs a route to that subnet.
+fn return_route(link: &Link, announcements: &Announcements) -> Option<Finding> {
+    let has_route = |address: &IpAddr| link.subnets.iter().chain(&link.routes).any(|prefix| prefix.contains(address));
+    let addresses: Vec<_> = announced_on(link, announcements).filter(|address| !has_route(address)).collect();
+    let first = *addresses.first()?;
+    // Only the user knows the real prefix length.
+    let (name, example) = (&link.name, IpNet::new(first, if first.is_ipv4() { 24 } else { 64 }).ok()?.trunc());
+    let problem = format!(
+        "{name} has no route to the subnet of addresses announced on it, so replies to its clients leave through \
+         another interface, or not at all"
+    );
+    let fix = format!(
+        "add a route to the clients' subnet on each node, such as `ip route add {example} dev {name}`, or give {name} \
+         an address in that subnet"
+    );
+    Some(Finding { reason: PreflightReason::NoReturnRoute, problem, fix: Some(fix), addresses })
 }
 
 fn named(addresses: impl ExactSizeIterator<Item = IpAddr>) -> String {

@@ -4,6 +4,7 @@ use crds::speaker::{BGPStatus, Protocol, SpeakerStatus};
 use speaker_core::bgp::routes::Reason;
 
 use super::groups::Groups;
+use super::{reasons, warnings};
 use crate::bgp::advertiser::Report;
 
 /// Adds sessions and BGP addresses to a status. Without a report it keeps what the API server has (`present`), so that
@@ -13,6 +14,7 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, present: 
         (status.sessions, status.bgp) = (present.sessions.clone(), present.bgp.clone());
         let groups = present.address_groups.iter().filter(|group| group.protocol == Protocol::Bgp);
         status.address_groups.extend(groups.cloned());
+        status.warnings.extend(warnings::kept(present, &Report::WARNINGS));
         return;
     };
     if !report.sessions.is_empty() {
@@ -20,13 +22,15 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, present: 
         status.sessions = Some(format!("{}/{}", report.established(), report.sessions.len()));
         status.bgp = Some(BGPStatus { announcing_count, sessions: report.sessions.clone() });
     }
+    status.warnings.extend(report.warnings.iter().cloned());
     let mut groups = Groups::default();
     for decision in &report.addresses {
         match decision.peers {
             Ok(_) => groups.announced(decision.address),
             // The other node reports the address. With `Local` Services, this is the case for most addresses.
-            Err(reason) if decision.has_other_node && reason != Reason::NoSession => {}
+            Err(reason) if decision.has_other_node && !matches!(reason, Reason::NoSession | Reason::FamilyNotSent) => {}
             Err(reason) => {
+                let reason = reasons::of_route(reason);
                 let message = report.explanations.get(&decision.address).map_or(reason.message(), String::as_str);
                 groups.withheld(decision.address, reason.as_str(), message);
             }
@@ -37,7 +41,8 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, present: 
 
 #[cfg(test)]
 mod tests {
-    use crds::speaker::{SessionState, SessionStatus};
+    use crds::announcement::AnnouncementReason;
+    use crds::speaker::{SessionState, SessionStatus, Warning};
     use serde_json::json;
     use speaker_core::bgp::routes::Decision;
     use speaker_core::eligibility::Withheld;
@@ -61,6 +66,7 @@ mod tests {
                 decision(3, Some(Withheld::NoLocalEndpoints), true),
                 decision(4, Some(Withheld::NoEndpoints), false),
             ],
+            warnings: vec![Warning::new(AnnouncementReason::BfdDown, "no packet arrived").for_peer("left")],
             ..Report::default()
         };
         let mut status = SpeakerStatus::default();
@@ -70,6 +76,7 @@ mod tests {
         let groups: Vec<_> =
             status.address_groups.iter().map(|it| json!([it.protocol, it.reason, it.addresses])).collect();
         assert_eq!(groups, [json!(["bgp", null, "192.0.2.1-192.0.2.2"]), json!(["bgp", "NoEndpoints", "192.0.2.4"])]);
+        assert_eq!(status.warnings, report.warnings);
         let mut after_a_start = SpeakerStatus::default();
         add(&mut after_a_start, None, &status);
         assert_eq!(after_a_start, status);

@@ -9,6 +9,7 @@ use runtime::http::{Router, routing};
 use speaker_core::layer2::election::Outcome;
 use tokio::sync::watch;
 
+use super::reasons;
 use crate::bgp::advertiser::{Report, Reports};
 use crate::layer2::announcer::Decision;
 
@@ -30,7 +31,7 @@ fn bgp_rows(report: &Report) -> String {
     let rows = report.addresses.iter().map(|decision| {
         let (outcome, peers) = match &decision.peers {
             Ok(peers) => ("Announced", peers.join(",")),
-            Err(reason) => (reason.as_str(), "-".to_owned()),
+            Err(reason) => (reasons::of_route(*reason).as_str(), "-".to_owned()),
         };
         let services: Vec<&str> = decision.services.iter().map(|service| service.as_str()).collect();
         format!("{}\t{outcome} (BGP)\t-\t{peers}\t{}\n", decision.address, services.join(","))
@@ -48,7 +49,7 @@ fn table(decision: &Decision) -> String {
                 let names: Vec<&str> = interfaces.iter().map(|interface| interface.as_str()).collect();
                 (if *off_subnet { "Announced (OffSubnet)" } else { "Announced" }, names.join(","))
             }
-            Outcome::Withheld(reason) => (reason.as_str(), "-".to_owned()),
+            Outcome::Withheld(reason) => (reasons::of_withheld(*reason).as_str(), "-".to_owned()),
         };
         let services: Vec<&str> = entry.services.iter().map(|service| service.as_str()).collect();
         // Writing to a String cannot fail.

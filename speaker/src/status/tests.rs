@@ -76,10 +76,9 @@ fn node_addresses_and_specific_messages_are_published() {
 
 #[test]
 fn preflight_failure_survives_a_restart_and_clears_when_fixed() {
-    let finding = |reason, message: &str| Finding { reason, message: message.to_owned() };
     let findings = vec![
-        finding(PreflightReason::KernelAnswers, "the kernel answers"),
-        finding(PreflightReason::AnotherResponder, "another listens"),
+        Finding::new(PreflightReason::KernelAnswers, "the kernel answers"),
+        Finding::new(PreflightReason::AnotherResponder, "another listens"),
     ];
     let failed = of(&Decision { findings: Some(findings), ..decision() });
     let condition = condition::get(&failed.conditions, ConditionType::PreflightFailed).unwrap();
@@ -89,6 +88,32 @@ fn preflight_failure_survives_a_restart_and_clears_when_fixed() {
     assert_eq!(status(&decision(), PORT, Some(1), &failed, later).conditions, failed.conditions, "after a restart");
     let fixed = status(&Decision { findings: Some(vec![]), ..decision() }, PORT, Some(1), &failed, later);
     assert!(condition::get(&fixed.conditions, ConditionType::PreflightFailed).is_none());
+}
+
+#[test]
+fn warnings_name_their_addresses_and_survive_a_restart() {
+    let finding = Finding::new(PreflightReason::NoReturnRoute, "no route");
+    let finding = Finding { fix: Some("add one".to_owned()), addresses: vec![addr(7), addr(8)], ..finding };
+    let mut far = decision();
+    far.insert(addr(7), announced_on(&["ext0"], true));
+    let warned = of(&Decision { findings: Some(vec![finding]), ..far.clone() });
+    let expected =
+        json!({"reason": "NoReturnRoute", "message": "no route", "fix": "add one", "addresses": "192.0.2.7-192.0.2.8"});
+    assert_eq!(json!(warned.warnings[0]), expected);
+    assert_eq!(
+        (&*warned.warnings[1].reason, warned.warnings[1].addresses.as_deref()),
+        ("OffSubnet", Some("192.0.2.7"))
+    );
+    assert_eq!(status(&far, PORT, Some(1), &warned, Timestamp::UNIX_EPOCH).warnings, warned.warnings);
+}
+
+#[test]
+fn unhealthy_kube_proxy_is_a_warning_only_while_the_node_announces() {
+    let mut unhealthy = decision();
+    unhealthy.record.kube_proxy = crds::speaker::KubeProxyHealth::Unhealthy;
+    assert_eq!(warnings::of_kube_proxy(&of(&unhealthy)), None);
+    unhealthy.insert(addr(7), announced_on(&["eth0"], false));
+    assert_eq!(warnings::of_kube_proxy(&of(&unhealthy)).unwrap().reason, "KubeProxySick");
 }
 
 #[test]

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
 use super::pace::{Pace, Urgency};
-use super::{bgp, dead_nodes, set_preflight, status};
+use super::{bgp, dead_nodes, set_preflight, status, warnings};
 use crate::bgp::advertiser::{Report, Reports};
 use crate::cluster::snapshot::{Identity, PublishedSpeaker};
 use crate::host::preflight::Finding;
@@ -165,6 +165,7 @@ impl Writer {
         let Some(known) = &self.known else { return Ok(()) };
         let mut wanted = status(decision, self.gossip_port, own.identity.generation, &known.status, Timestamp::now());
         bgp::add(&mut wanted, report, &known.status);
+        wanted.warnings.extend(warnings::of_kube_proxy(&wanted));
         if wanted == known.status {
             return Ok(());
         }

@@ -4,8 +4,10 @@
 //! layer 2 one by one, and all others as ranges. An address is announced if any protocol announces it, unless layer 2
 //! should announce it and lbstack fails to. Messages are stable while nothing changes.
 
+use super::warnings::{self, Warning};
 use super::{Holdings, Unannounced};
 use crds::SpeakerStatus;
+use crds::announcement::{AnnouncementReason, Severity};
 use crds::speaker::Protocol;
 use crds::status::LIST_CAP;
 use std::collections::BTreeMap;
@@ -17,8 +19,7 @@ use std::ops::RangeInclusive;
 pub struct Announcements {
     /// Sorted by node name.
     groups: Vec<Group>,
-    /// The announced addresses that a foreign host also claims, with that host's MAC address.
-    claimed: BTreeMap<IpAddr, String>,
+    warnings: Vec<Warning>,
     /// A speaker of an older release truncated its lists and does not report the remaining addresses.
     is_incomplete: bool,
     live_speakers: usize,
@@ -57,48 +58,23 @@ enum Outcome<'a> {
 #[derive(Debug)]
 struct Outcomes<'a>(Vec<(Protocol, Outcome<'a>)>);
 
-/// The reasons that the Service or the user's configuration causes. They are not failures of the load balancer.
-const NOT_OURS: &[&str] = &[
-    "NoEndpoints",
-    "NoLocalEndpoints",
-    "NoCommonNode",
-    "PoolSilenced",
-    "NoAdvertisement",
-    "AllNodesExcluded",
-    "AddressInUse",
-    // The condition `PeersEstablished` reports this, and knows which peers are optional.
-    NO_SESSION,
-];
-/// The reason when every address is announced.
-pub const ANNOUNCED: &str = "Announced";
-/// The reason when every address is announced, but a foreign host claims one too.
-pub const ADDRESS_CONFLICT: &str = "AddressConflict";
 /// The reasons that concern only the reporting node and do not explain why no other node announces the address.
-const OF_ONE_NODE: &[&str] = &["NodeExcluded", "NodeNotSelected", "NoPeer"];
-/// A node would announce the address if a BGP session were established.
-const NO_SESSION: &str = "NoSession";
+const OF_ONE_NODE: [AnnouncementReason; 3] =
+    [AnnouncementReason::NodeExcluded, AnnouncementReason::NodeNotSelected, AnnouncementReason::NoPeer];
+/// The reasons of a node that would announce the address if its BGP sessions worked.
+const OF_SESSIONS: [AnnouncementReason; 2] = [AnnouncementReason::FamilyNotSent, AnnouncementReason::NoSession];
 /// How many nodes a message names. Nodes beyond these come and go without a write to every Service.
 const NAMED_NODES: usize = 5;
-/// No speaker has reported the address yet.
-const PENDING: &str = "NotYetAnnounced";
-/// No speaker is alive.
-pub const NO_SPEAKER: &str = "NoSpeaker";
-/// The reason that a speaker reports while it is not a member yet.
-pub const SPEAKER_NOT_ALIVE: &str = "SpeakerNotAlive";
 
 impl Announcements {
     /// Reads the status of each live speaker, with its node name.
     pub fn of<'a>(speakers: impl IntoIterator<Item = (&'a str, &'a SpeakerStatus)>) -> Self {
-        let mut all = Self::default();
+        let speakers: Vec<_> = speakers.into_iter().collect();
+        let mut all = Self { warnings: warnings::collect(speakers.iter().copied()), ..Self::default() };
         for (node, status) in speakers {
             all.live_speakers += 1;
             all.is_incomplete |= is_incomplete(status);
             all.groups.extend(groups(node, status));
-            let claims = status
-                .announcing
-                .iter()
-                .filter_map(|it| Some((it.address.parse::<IpAddr>().ok()?, it.claimed_by.clone()?)));
-            all.claimed.extend(claims);
         }
         all
     }
@@ -111,22 +87,23 @@ impl Announcements {
         if !reported.is_empty() {
             return Some(Outcomes(reported));
         }
-        let (reason, message) = match self.live_speakers {
-            0 => (NO_SPEAKER, "no speaker is alive"),
-            _ => (PENDING, "no speaker has answered for it yet"),
-        };
+        let reason =
+            if self.live_speakers == 0 { AnnouncementReason::NoSpeaker } else { AnnouncementReason::NotYetAnnounced };
+        let (reason, message) = (reason.as_str(), reason.meaning());
         (!self.is_incomplete).then(|| Outcomes(vec![(Protocol::Layer2, Outcome::Withheld { reason, message })]))
     }
 
     fn outcome(&self, protocol: Protocol, address: IpAddr) -> Option<Outcome<'_>> {
-        let groups = || self.groups.iter().filter(move |group| group.protocol == protocol && group.contains(address));
+        let contains = |group: &Group| warnings::overlaps(&group.ranges, &(address..=address));
+        let groups = || self.groups.iter().filter(move |group| group.protocol == protocol && contains(group));
         let announcing = groups().filter(|group| group.withheld.is_none()).map(|group| group.node.as_str());
         let nodes: Vec<_> = announcing.take(NAMED_NODES + 1).collect();
         if !nodes.is_empty() {
             return Some(Outcome::By(nodes));
         }
         // Quote the first node, unless another node's reason is more informative.
-        let rank = |why: &&Why| (why.reason != NO_SESSION, OF_ONE_NODE.contains(&why.reason.as_str()));
+        let is_in = |reasons: &[AnnouncementReason], why: &Why| reasons.iter().any(|it| it.as_str() == why.reason);
+        let rank = |why: &&Why| (!is_in(&OF_SESSIONS, why), is_in(&OF_ONE_NODE, why));
         let why = groups().filter_map(|group| group.withheld.as_ref()).min_by_key(rank)?;
         Some(Outcome::Withheld { reason: &why.reason, message: &why.message })
     }
@@ -145,20 +122,22 @@ impl Announcements {
                 service: service.clone(),
                 address: *address,
                 reason: reason.to_owned(),
-                ours: is_ours(reason),
+                severity: Severity::of(reason),
                 is_new: false,
             }));
         }
         unannounced.sort_by(|a, b| (&a.service, a.address).cmp(&(&b.service, b.address)));
         holdings.announced = announced;
         holdings.unannounced = unannounced;
+        holdings.warnings.clone_from(&self.warnings);
     }
-}
 
-impl Group {
-    fn contains(&self, address: IpAddr) -> bool {
-        let index = self.ranges.partition_point(|range| *range.end() < address);
-        self.ranges.get(index).is_some_and(|range| range.contains(&address))
+    /// The warnings that name one of these addresses, each with that address, the most severe first.
+    fn warnings_for(&self, addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, &Warning)> {
+        self.warnings.iter().flat_map(move |warning| {
+            let named = addresses.iter().filter(|address| warning.names(&(**address..=**address)));
+            named.map(move |address| (*address, warning))
+        })
     }
 }
 
@@ -168,7 +147,8 @@ impl<'a> Outcomes<'a> {
         let is_announced = self.0.iter().any(|(_, outcome)| matches!(outcome, Outcome::By(_)));
         self.0.iter().find_map(|(protocol, outcome)| {
             let Outcome::Withheld { reason, .. } = outcome else { return None };
-            (!is_announced || (*protocol == Protocol::Layer2 && is_ours(reason))).then_some(*reason)
+            (!is_announced || (*protocol == Protocol::Layer2 && Severity::of(reason) == Severity::Error))
+                .then_some(*reason)
         })
     }
 
@@ -198,10 +178,6 @@ fn name(nodes: &[&str]) -> String {
         _ if nodes.len() > NAMED_NODES => format!("nodes {} and others", nodes[..NAMED_NODES].join(", ")),
         _ => format!("nodes {}", nodes.join(", ")),
     }
-}
-
-fn is_ours(reason: &str) -> bool {
-    !NOT_OURS.contains(&reason)
 }
 
 /// The lists and the address groups of one status, in one form.
@@ -257,12 +233,13 @@ pub fn announced_condition(announcements: &Announcements, addresses: &[IpAddr]) 
     let reported = addresses.iter().map(|address| Some((*address, announcements.outcomes(*address)?)));
     let reported: Vec<_> = reported.collect::<Option<_>>()?;
     let first_withheld = reported.iter().find_map(|(_, outcomes)| outcomes.failure());
-    let claimed = addresses.iter().filter_map(|address| Some((address, announcements.claimed.get(address)?)));
-    // Conflicts come last, so that they do not change the beginning of the message.
-    let conflicts: Vec<String> = claimed.map(|(address, mac)| conflict(*address, mac)).collect();
     let parts = reported.iter().flat_map(|(address, outcomes)| outcomes.describe(*address));
-    let message = parts.chain(conflicts.iter().cloned()).collect::<Vec<_>>().join("; ");
-    let good = if conflicts.is_empty() { ANNOUNCED } else { ADDRESS_CONFLICT };
+    // Warnings come last, so that they do not change the beginning of the message.
+    let mut parts: Vec<_> = parts.chain(announcements.warnings_for(addresses).map(describe_warning)).collect();
+    parts.dedup();
+    let message = parts.join("; ");
+    let worst = announcements.warnings_for(addresses).find(|(_, warning)| warning.degrades());
+    let good = worst.map_or(AnnouncementReason::Announced.as_str(), |(_, warning)| &warning.reason);
     (!reported.is_empty()).then(|| AnnouncedCondition {
         announced: first_withheld.is_none(),
         reason: first_withheld.unwrap_or(good).to_owned(),
@@ -271,10 +248,17 @@ pub fn announced_condition(announcements: &Announcements, addresses: &[IpAddr]) 
     })
 }
 
-fn conflict(address: IpAddr, mac: &str) -> String {
-    format!(
-        "{mac}, a host without a speaker, claims {address} too: remove it from that host, or exclude it from the pool"
-    )
+/// Uses the reason's fixed message where it can: the speaker's may count addresses, and each change of it would cause a
+/// write to every Service.
+fn describe_warning((address, warning): (IpAddr, &Warning)) -> String {
+    let fixed = AnnouncementReason::parse(&warning.reason).filter(|it| *it != AnnouncementReason::AddressConflict);
+    let text = match (fixed, &warning.fix) {
+        (Some(reason), _) if warning.degrades() => reason.message().to_owned(),
+        (Some(reason), _) => reason.meaning().to_owned(),
+        (None, Some(fix)) => format!("{}: {fix}", warning.message),
+        (None, None) => warning.message.clone(),
+    };
+    format!("{} for {address}: {text}", warning.reason)
 }
 
 #[cfg(test)]

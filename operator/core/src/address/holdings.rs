@@ -4,7 +4,9 @@
 //! published only after all claims have been adopted, so it is always complete.
 
 use super::ServiceKey;
-use std::collections::BTreeMap;
+use super::warnings::Warning;
+use crds::announcement::{AnnouncementReason, Severity};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// A snapshot of all held addresses.
@@ -20,6 +22,32 @@ pub struct Holdings {
     pub unannounced: Vec<Unannounced>,
     /// The number of held addresses that are announced.
     pub announced: usize,
+    /// The warnings of the live speakers.
+    pub warnings: Vec<Warning>,
+}
+
+impl Holdings {
+    /// Everything that makes the stack `Degraded`: the addresses that no node announces for a reason that does not
+    /// affect `Ready`, then the speakers' warnings.
+    #[must_use]
+    pub fn degrading(&self) -> Vec<Warning> {
+        let mut withheld: BTreeMap<_, BTreeSet<IpAddr>> = BTreeMap::new();
+        for it in self.unannounced.iter().filter(|it| it.severity == Severity::Warning && !it.is_new) {
+            withheld.entry(it.reason.as_str()).or_default().insert(it.address);
+        }
+        let withheld = withheld.into_iter().filter_map(|(reason, addresses)| {
+            let reason = AnnouncementReason::parse(reason)?;
+            Some(Warning {
+                reason: reason.to_string(),
+                message: format!("not announced, because {}", reason.meaning()),
+                fix: reason.fix().map(str::to_owned),
+                peer: None,
+                nodes: Vec::new(),
+                addresses: addresses.into_iter().map(|address| address..=address).collect(),
+            })
+        });
+        withheld.chain(self.warnings.iter().filter(|warning| warning.degrades()).cloned()).collect()
+    }
 }
 
 /// The usage of a pool. Every count is capped at 2^63-1.
@@ -56,9 +84,8 @@ pub struct Unannounced {
     pub address: IpAddr,
     /// The reason, as one CamelCase word.
     pub reason: String,
-    /// The cause is a failure of lbstack, which affects the stack's `Announced` condition. Causes in the Service or the
-    /// configuration, such as missing endpoints or `advertise: None`, are not.
-    pub ours: bool,
+    /// How the reason affects the stack.
+    pub severity: Severity,
     /// The address was allocated so recently that the speakers may not have announced it yet.
     pub is_new: bool,
 }

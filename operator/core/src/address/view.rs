@@ -87,6 +87,11 @@ impl ServiceView {
         ServiceKey::new(self.namespace().unwrap_or_default(), self.name_any())
     }
 
+    /// Its ports.
+    pub fn ports(&self) -> impl Iterator<Item = ServicePort> {
+        self.spec.ports.iter().map(port)
+    }
+
     /// Extracts the facts for the allocator.
     pub fn facts(&self) -> ServiceFacts {
         let spec = &self.spec;
@@ -113,7 +118,7 @@ impl ServiceView {
                 Some(_) | None => FamilyPolicy::SingleStack,
             },
             external_ips: addresses(&spec.external_ips),
-            ports: if shares { spec.ports.iter().map(port).collect() } else { BTreeSet::new() },
+            ports: if shares { self.ports().collect() } else { BTreeSet::new() },
             local: shares && spec.external_traffic_policy.as_deref() == Some("Local"),
             selector: if shares { spec.selector.clone() } else { BTreeMap::new() },
             status: self.status_facts(),

@@ -4,9 +4,9 @@
 //! compute them without a cluster, and an approval cannot expire because a Service was created in the meantime.
 
 use super::accept::without_holders;
-use super::status::listed_with;
 use super::validation::{Scope, ValidationError};
 use crate::digest::digest_of;
+use crate::text::listed_with;
 use crds::condition::Reason;
 use crds::configuration::Content;
 use serde_json::json;

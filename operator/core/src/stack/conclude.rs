@@ -1,17 +1,19 @@
 //! Derives the stack's steps, conditions and overall state from the apply results and the observed cluster state.
 //!
-//! `Ready=True` means that the load balancer works: the CRDs are served, the configuration is accepted, the speaker of
-//! every counted Node is ready and uses that configuration, every required BGP session is established, and every
-//! address that can be announced is announced.
+//! `Ready=True` means that the CRDs are served, the configuration is accepted, the speaker of every counted Node is ready
+//! and uses that configuration, every required BGP session is established, and every address that can be announced is
+//! announced. Other problems make the stack `Degraded`.
 
 use crate::address::{Holdings, PoolCounters};
 use crate::stack::debounce::{Cause, StackState};
-use crate::stack::draining;
 use crate::stack::fleet::Fleet;
 use crate::stack::plan::StepName;
 use crate::stack::sessions::Sessions;
-use crate::stack::status::{ConditionUpdate, StepOutcome, StepState, listed, listed_with};
+use crate::stack::status::{ConditionUpdate, StepOutcome, StepState};
 use crate::stack::validation::{Scope, ValidationError};
+use crate::stack::{degraded, draining};
+use crate::text::{listed, listed_with};
+use crds::announcement::{AnnouncementReason, Severity};
 use crds::condition::{ConditionType, Reason};
 use crds::configuration::{Configuration, Content};
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
@@ -172,14 +174,12 @@ fn unconverged(observed: &ObservedState<'_>, with_new: bool) -> Option<Cause> {
         let message = "waiting until the addresses that Services hold are known";
         return Some(Cause::new(Reason::NotAnnounced, message));
     };
-    let unannounced: Vec<_> = holdings
-        .unannounced
-        .iter()
-        .filter(|u| u.ours && (with_new || !u.is_new))
-        .map(|u| format!("{} of {} ({})", u.address, u.service, u.reason))
-        .collect();
+    let failed = || holdings.unannounced.iter().filter(|u| u.severity == Severity::Error && (with_new || !u.is_new));
+    let unannounced: Vec<_> = failed().map(|u| format!("{} of {} ({})", u.address, u.service, u.reason)).collect();
     if !unannounced.is_empty() {
-        let message = format!("no speaker announces {}", listed(&unannounced));
+        let reasons: BTreeSet<_> = failed().filter_map(|u| AnnouncementReason::parse(&u.reason)).collect();
+        let fixes = reasons.into_iter().filter_map(|reason| Some(format!(". Fix for {reason}: {}", reason.fix()?)));
+        let message = format!("no speaker announces {}{}", listed(&unannounced), fixes.collect::<String>());
         return Some(Cause::new(Reason::NotAnnounced, message));
     }
     exhausted(observed.policy, holdings)
@@ -230,8 +230,9 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
         let (number, pools) = observed.configuration.map_or((0, 0), |c| (c.number, c.content.pools.len()));
         let (pools, speakers) = (counted(pools, "pool"), observed.fleet.summary());
         let sessions = observed.sessions.summary().map(|ratio| format!(", {ratio} BGP sessions")).unwrap_or_default();
+        let warnings = degraded::summary(observed);
         return StackState::Good(format!(
-            "Configuration {number} is active: {pools}, {speakers} speakers ready{sessions}"
+            "Configuration {number} is active: {pools}, {speakers} speakers ready{sessions}{warnings}"
         ));
     };
     let broken = broken(observed);
@@ -239,7 +240,7 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
         let message = format!("Applying step {} ({}): {}", next.name.position(), next.name, next.message);
         return StackState::Progressing(message, broken);
     }
-    StackState::Degraded(
+    StackState::Broken(
         broken.unwrap_or_else(|| Cause::new(Reason::Progressing, format!("{}: {}", next.name, next.message))),
     )
 }
@@ -249,7 +250,7 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
 pub fn suspended_stack_state(observed: &ObservedState<'_>) -> StackState {
     let number = observed.configuration.map_or(0, |c| c.number);
     match broken(observed) {
-        Some(cause) => StackState::Degraded(cause),
+        Some(cause) => StackState::Broken(cause),
         None => StackState::Good(format!(
             "Configuration {number} is active, and later changes are not evaluated: {} speakers ready",
             observed.fleet.summary()
@@ -274,6 +275,7 @@ pub fn condition_updates(
         (ConditionType::Announced, from_problem(unconverged(observed, observed.awaits_new), announced)),
         (ConditionType::Draining, draining_condition(observed)),
         (ConditionType::MembershipPartial, membership_partial(observed)),
+        (ConditionType::Degraded, degraded::of_stack(observed)),
     ]
 }
 

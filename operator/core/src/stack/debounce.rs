@@ -9,7 +9,7 @@ use crds::condition::Reason;
 use std::time::{Duration, Instant};
 
 /// How long a failure of the load balancer must last before `Ready` becomes False.
-pub const DEGRADED_DEBOUNCE: Duration = Duration::from_secs(5);
+pub const FAILURE_DEBOUNCE: Duration = Duration::from_secs(5);
 /// How long an error between objects must last before the stack is `Stalled`.
 pub const CROSS_OBJECT_DEBOUNCE: Duration = Duration::from_secs(2);
 
@@ -44,7 +44,7 @@ pub enum StackState {
     /// A change is in progress. The cause describes what is broken meanwhile, if anything.
     Progressing(String, Option<Cause>),
     /// All objects match the plan, but the load balancer does not work.
-    Degraded(Cause),
+    Broken(Cause),
     /// All steps succeeded.
     Good(String),
 }
@@ -131,7 +131,7 @@ impl Debouncer {
                     Some(_) | None => update,
                 }
             }
-            StackState::Degraded(cause) => match before {
+            StackState::Broken(cause) => match before {
                 // Without any Ready, kstatus would call the stack healthy.
                 Ready::Unknown => working(before, Cause::new(Reason::Progressing, cause.message.clone()), None),
                 Ready::True | Ready::False => self.debounce_failure(settled(None), cause, now),
@@ -140,10 +140,8 @@ impl Debouncer {
     }
 
     fn remember(&mut self, stack_state: &StackState, now: Instant) {
-        let is_failing = matches!(
-            stack_state,
-            StackState::Failed(_) | StackState::Degraded(_) | StackState::Progressing(_, Some(_))
-        );
+        let is_failing =
+            matches!(stack_state, StackState::Failed(_) | StackState::Broken(_) | StackState::Progressing(_, Some(_)));
         let is_conflicting = matches!(stack_state, StackState::Invalid(_, Scope::BetweenObjects));
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
         self.conflicting_since = is_conflicting.then(|| self.conflicting_since.unwrap_or(now));
@@ -151,7 +149,7 @@ impl Debouncer {
 
     /// Sets `Ready` to False if the failure has lasted long enough, and otherwise schedules another evaluation.
     fn debounce_failure(&self, mut update: KstatusUpdate, cause: &Cause, now: Instant) -> KstatusUpdate {
-        match remaining(self.failing_since, DEGRADED_DEBOUNCE, now) {
+        match remaining(self.failing_since, FAILURE_DEBOUNCE, now) {
             Some(until) => update.look_again = Some(until),
             None => update.ready = Some((Ready::False, cause.clone())),
         }

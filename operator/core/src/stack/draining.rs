@@ -5,7 +5,7 @@
 
 use crate::address::{AddressRange, Holdings, ServiceKey};
 use crate::stack::duration;
-use crate::stack::status::listed;
+use crate::text::listed;
 use crds::configuration::{AcceptedPool, Content};
 use crds::stack::OnRemoval;
 use std::collections::BTreeSet;

@@ -6,9 +6,9 @@
 
 use crate::address::{Holdings, PoolCounters, notation};
 use crate::stack::accept::DirectResult;
-use crate::stack::draining;
 use crate::stack::object::{Kind, ObjectId};
 use crate::stack::validation::{Scope, ValidationError};
+use crate::stack::{degraded, draining};
 use crds::condition::{self, ConditionType, Reason, condition};
 use crds::configuration::Content;
 use crds::ip_address_pool::{IPAddressPoolStatus, PoolSummary};
@@ -49,8 +49,8 @@ pub fn status(known: Known<'_>, wall: Timestamp) -> Option<Value> {
     let mut wanted = wanted(known.result, known.has_stood);
     if known.id.kind == Kind::IPAddressPool {
         note_host_bits(&known.object["spec"], &mut wanted);
+        wanted.extend(pool_conditions(known, &before.conditions));
     }
-    wanted.extend(draining(known, &before.conditions));
     let conditions = conditions(&before.conditions, wanted, generation, wall);
     let wanted = if known.id.kind == Kind::IPAddressPool {
         json!(pool_status(known, conditions, generation))
@@ -125,16 +125,19 @@ fn short(number: i64) -> String {
     if number > MOST_SHOWN { format!(">{MOST_SHOWN}") } else { number.to_string() }
 }
 
-/// The `Draining` condition of a pool. It stays unchanged while the held addresses are unknown.
-fn draining(known: Known<'_>, before: &[Condition]) -> Option<Condition> {
-    if known.id.kind != Kind::IPAddressPool {
-        return None;
-    }
-    let (Some(content), Some(holdings)) = (known.content, known.holdings) else {
-        return condition::get(before, ConditionType::Draining).cloned();
-    };
-    let message = draining::of_pool(content, holdings, &known.id.name)?;
-    Some(condition(ConditionType::Draining, true, Reason::HoldersRemain.as_str(), message))
+/// `Draining` and `Degraded`. They stay unchanged while the held addresses are unknown.
+fn pool_conditions(known: Known<'_>, before: &[Condition]) -> impl Iterator<Item = Condition> {
+    type Message = fn(&Content, &Holdings, &str) -> Option<String>;
+    let all: [(_, _, Message); 2] = [
+        (ConditionType::Draining, Reason::HoldersRemain, draining::of_pool),
+        (ConditionType::Degraded, Reason::TrafficAtRisk, degraded::of_pool),
+    ];
+    all.into_iter().filter_map(move |(type_, reason, message)| {
+        let (Some(content), Some(holdings)) = (known.content, known.holdings) else {
+            return condition::get(before, type_).cloned();
+        };
+        Some(condition(type_, true, reason.as_str(), message(content, holdings, &known.id.name)?))
+    })
 }
 
 fn conditions(before: &[Condition], wanted: Vec<Condition>, generation: i64, wall: Timestamp) -> Vec<Condition> {

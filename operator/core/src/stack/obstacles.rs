@@ -1,6 +1,6 @@
 //! Explains why speaker pods do not start, from their status and from the events of their DaemonSet.
 
-use crate::stack::status::listed;
+use crate::text::listed;
 use crds::names::object::SPEAKER;
 use serde_json::Value;
 use std::collections::BTreeMap;

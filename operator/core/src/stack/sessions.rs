@@ -4,6 +4,7 @@
 //! from the configuration, so a speaker that reports nothing cannot make the stack look healthy.
 
 use crate::stack::fleet::{Fleet, Node};
+use crate::text::named;
 use crds::configuration::Content;
 use crds::selector;
 use crds::speaker::{SessionState, SessionStatus};
@@ -22,8 +23,28 @@ struct Peer {
     name: String,
     is_optional: bool,
     established: usize,
-    /// One description for each session that is wanted and not established.
-    down: Vec<String>,
+    /// The node and the cause of each session that is wanted and not established.
+    down: Vec<(String, Cause)>,
+}
+
+/// Why a session is down, the most informative first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Error(String),
+    SpeakerNotReady,
+    Connecting,
+    NotReported,
+}
+
+impl Cause {
+    fn as_str(&self) -> &str {
+        match self {
+            Self::Error(error) => error,
+            Self::SpeakerNotReady => "the speaker is not ready",
+            Self::Connecting => "connecting",
+            Self::NotReported => "the speaker has not reported the session yet",
+        }
+    }
 }
 
 impl Sessions {
@@ -36,7 +57,7 @@ impl Sessions {
             let mut sessions = Peer { name, is_optional, established: 0, down: Vec::new() };
             for node in counted.iter().filter(|node| selector::any_matches(&peer.spec.node_selectors, &node.labels)) {
                 match why_down(&peer.name, &node.name, fleet, reported) {
-                    Some(why) => sessions.down.push(format!("peer {} on node {}: {why}", peer.name, node.name)),
+                    Some(cause) => sessions.down.push((node.name.clone(), cause)),
                     None => sessions.established += 1,
                 }
             }
@@ -58,9 +79,19 @@ impl Sessions {
         self.0.iter().map(status).collect()
     }
 
-    /// Describes the sessions that are down, of the optional peers or of the required ones.
+    /// Describes the sessions that are down, of the optional peers or of the required ones. Peers and nodes with the same
+    /// cause share one description.
     pub(crate) fn down(&self, optional: bool) -> Vec<String> {
-        self.0.iter().filter(|peer| peer.is_optional == optional).flat_map(|peer| peer.down.clone()).collect()
+        let mut peers: BTreeMap<(&Cause, Vec<String>), Vec<String>> = BTreeMap::new();
+        for peer in self.0.iter().filter(|peer| peer.is_optional == optional) {
+            let mut nodes: BTreeMap<&Cause, Vec<String>> = BTreeMap::new();
+            peer.down.iter().for_each(|(node, cause)| nodes.entry(cause).or_default().push(node.clone()));
+            nodes.into_iter().for_each(|group| peers.entry(group).or_default().push(peer.name.clone()));
+        }
+        let described = peers.into_iter().map(|((cause, nodes), peers)| {
+            format!("{} on {}: {}", named("peer", &peers), named("node", &nodes), cause.as_str())
+        });
+        described.collect()
     }
 
     /// The names of the peers that select no counted Node.
@@ -70,15 +101,15 @@ impl Sessions {
     }
 }
 
-fn why_down(peer: &str, node: &str, fleet: &Fleet, reported: &Reported) -> Option<String> {
+fn why_down(peer: &str, node: &str, fleet: &Fleet, reported: &Reported) -> Option<Cause> {
     // The status of a speaker that is not ready may be stale.
     if fleet.missing.iter().any(|missing| missing == node) {
-        return Some("the speaker is not ready".to_owned());
+        return Some(Cause::SpeakerNotReady);
     }
     match reported.get(node).into_iter().flatten().find(|session| session.peer == peer) {
-        None => Some("the speaker has not reported the session yet".to_owned()),
+        None => Some(Cause::NotReported),
         Some(session) if session.state == SessionState::Established => None,
-        Some(session) => Some(session.last_error.clone().unwrap_or_else(|| "connecting".to_owned())),
+        Some(session) => Some(session.last_error.clone().map_or(Cause::Connecting, Cause::Error)),
     }
 }
 

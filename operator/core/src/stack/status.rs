@@ -21,8 +21,6 @@ use std::time::Instant;
 const HISTORY: usize = 5;
 /// The maximum length of a condition's message, in bytes. The API allows 32 KiB.
 const LONGEST_MESSAGE: usize = 8_192;
-/// The maximum number of names in a message. Further ones are only counted.
-const NAMED: usize = 5;
 
 /// The state of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,18 +189,6 @@ fn conditions(
         conditions.append(&mut one);
     }
     conditions
-}
-
-/// `a, b and 3 more`.
-pub(super) fn listed(names: &[String]) -> String {
-    listed_with(names, ", ")
-}
-
-pub(super) fn listed_with(items: &[String], separator: &str) -> String {
-    match items.len().checked_sub(NAMED) {
-        None | Some(0) => items.join(separator),
-        Some(more) => format!("{} and {more} more", items[..NAMED].join(separator)),
-    }
 }
 
 fn cut(mut message: String) -> String {

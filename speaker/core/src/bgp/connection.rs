@@ -328,6 +328,10 @@ impl Connection {
         ribs.values().map(RibOut::sent_count).sum()
     }
 
+    pub(super) fn sends(&self, family: Family) -> bool {
+        matches!(&self.phase, Phase::Established { ribs, .. } if ribs.contains_key(&family))
+    }
+
     pub(super) fn limitation(&self, config: &PeerConfig, routes: &RouteTable) -> Option<Limitation> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         let mut wanted = Family::ALL.into_iter().filter(|it| config.offers(*it) && !routes.of_family(*it).is_empty());

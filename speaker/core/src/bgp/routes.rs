@@ -78,36 +78,8 @@ pub enum Reason {
     NoPeer,
     /// No session that would carry the route is established.
     NoSession,
-}
-
-impl Reason {
-    /// The reason as one word.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Shared(reason) => reason.as_str(),
-            Self::NoPeer => "NoPeer",
-            Self::NoSession => "NoSession",
-        }
-    }
-
-    /// The reason in words, with its fix.
-    #[must_use]
-    pub const fn message(self) -> &'static str {
-        match self {
-            Self::Shared(Withheld::NoEndpoints) => {
-                "no Service that holds the address has a ready endpoint: check its selector and its pods"
-            }
-            Self::Shared(reason) => reason.message(),
-            Self::NoPeer => {
-                "no peer of this node gets the route: check the advertisement's peers and the peers' nodeSelectors, and \
-                 set dualStackAddressFamily on a peer of the other address family"
-            }
-            Self::NoSession => {
-                "no BGP session that would carry the route is established: see `kubectl get speakers -o yaml`"
-            }
-        }
-    }
+    /// Such sessions are established, but none of them can send the address's family.
+    FamilyNotSent,
 }
 
 /// Computes the routes of every peer of this node.

@@ -254,6 +254,11 @@ impl Session {
         self.connection()?.limitation(&self.config, &self.routes)
     }
 
+    /// Whether the session is established and can send routes of this family.
+    pub fn sends(&self, family: Family) -> bool {
+        self.connection().is_some_and(|connection| connection.sends(family))
+    }
+
     /// The number of prefixes announced on this connection.
     pub fn prefixes_sent(&self) -> usize {
         self.connection().map_or(0, Connection::prefixes_sent)

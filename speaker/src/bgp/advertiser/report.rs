@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crds::speaker::{SessionState, SessionStatus};
+use crds::announcement::AnnouncementReason;
+use crds::speaker::{AddressFamily, SessionState, SessionStatus, Warning};
 use speaker_core::bgp::routes::{Decision, Reason};
 use speaker_core::eligibility::explain_node_address;
-use speaker_core::view::NodeAddresses;
+use speaker_core::view::{Configuration, NodeAddresses, Service};
 use tokio::sync::watch;
+
+use super::warnings;
+use crate::host::links::Link;
 
 /// The latest report; `None` while the sessions' state is unknown.
 pub(crate) type Reports = watch::Receiver<Option<Arc<Report>>>;
@@ -18,13 +22,22 @@ pub(crate) type Reports = watch::Receiver<Option<Arc<Report>>>;
 pub(crate) struct Report {
     /// One for each peer that selects this node, sorted by peer.
     pub(crate) sessions: Vec<SessionStatus>,
-    /// Every address of BGP, ascending. An address has `Ok` peers only if one of their sessions is established.
+    /// Every address of BGP, ascending. An address has `Ok` peers only if one of their sessions sends its family.
     pub(crate) addresses: Vec<Decision>,
     /// Detailed messages for some withheld addresses.
     pub(crate) explanations: BTreeMap<IpAddr, String>,
+    pub(crate) warnings: Vec<Warning>,
 }
 
 impl Report {
+    /// The reasons that [`Report::warnings`] can have.
+    pub(crate) const WARNINGS: [AnnouncementReason; 4] = [
+        AnnouncementReason::FamilyNotSent,
+        AnnouncementReason::BfdDown,
+        AnnouncementReason::SessionLimited,
+        AnnouncementReason::OnLinkWithoutLayer2,
+    ];
+
     /// `problems` are those with passwords, by peer; the driver does not know all of these peers.
     pub(super) fn new(
         mut addresses: Vec<Decision>,
@@ -39,18 +52,29 @@ impl Report {
             });
             sessions[index].last_error = Some(problem);
         }
-        let sending = sessions.iter().filter(|it| it.state == SessionState::Established && it.prefixes_sent > 0);
-        let sending: Vec<_> = sending.map(|session| &session.peer).collect();
+        let warnings = sessions.iter().filter_map(|session| warnings::of_session(session, &addresses)).collect();
         let mut explanations = BTreeMap::new();
         for decision in &mut addresses {
-            if decision.peers.as_ref().is_ok_and(|peers| !peers.iter().any(|peer| sending.contains(&peer))) {
-                decision.peers = Err(Reason::NoSession);
+            if let Some(reason) = why_not_sent(decision, &sessions) {
+                decision.peers = Err(reason);
             }
             if let Some(description) = node_addresses.get(&decision.address) {
                 explanations.insert(decision.address, explain_node_address(description));
             }
         }
-        Self { sessions, addresses, explanations }
+        Self { sessions, addresses, explanations, warnings }
+    }
+
+    /// Adds a warning for the announced addresses that clients in this node's subnets cannot reach.
+    pub(super) fn check_subnets(
+        mut self,
+        configuration: &Configuration,
+        services: &[Arc<Service>],
+        links: &[Link],
+    ) -> Self {
+        let routed: Vec<_> = self.announced().map(|decision| decision.address).collect();
+        self.warnings.extend(warnings::on_link_without_layer2(&routed, configuration, services, links));
+        self
     }
 
     /// The addresses that a router was sent a route to.
@@ -62,3 +86,17 @@ impl Report {
         self.sessions.iter().filter(|session| session.state == SessionState::Established).count()
     }
 }
+
+/// Why no session sends a route that some peers should have. Each address is judged by its own family.
+fn why_not_sent(decision: &Decision, sessions: &[SessionStatus]) -> Option<Reason> {
+    let (peers, family) = (decision.peers.as_ref().ok()?, AddressFamily::of(decision.address));
+    let established = || sessions.iter().filter(|it| it.state == SessionState::Established && peers.contains(&it.peer));
+    let capable = || established().filter(|session| session.families.contains(&family));
+    if established().next().is_some() && capable().next().is_none() {
+        return Some(Reason::FamilyNotSent);
+    }
+    capable().all(|session| session.prefixes_sent == 0).then_some(Reason::NoSession)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 use std::sync::Mutex;
 
-use crds::speaker::SessionState;
+use crds::speaker::{AddressFamily, SessionState};
 use futures::StreamExt;
 use futures::channel::mpsc::{UnboundedSender, unbounded};
 use runtime::health::Readiness;
@@ -66,7 +66,13 @@ impl World {
     }
 
     async fn session(&self, state: Option<SessionState>) {
-        let session = |state| SessionStatus { peer: "tor".to_owned(), state, prefixes_sent: 1, ..Default::default() };
+        let session = |state| SessionStatus {
+            peer: "tor".to_owned(),
+            state,
+            prefixes_sent: 1,
+            families: vec![AddressFamily::IPv4],
+            ..Default::default()
+        };
         self.sessions.send_replace(state.map(session).into_iter().collect());
         settle().await;
     }

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
-use speaker_core::eligibility::Withheld;
 use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, TrafficPolicy};
 
 use super::record;
@@ -60,7 +60,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
             Some(_) | None => TrafficPolicy::Cluster,
         },
         class: object.spec.load_balancer_class.clone(),
-        in_use: announced.is_some_and(|condition| condition.reason == Withheld::AddressInUse.as_str()),
+        in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),

@@ -116,6 +116,9 @@ fn changes_are_followed() {
         until(&mut links, |links| !find(links, "uplink").subnets.is_empty()).await;
         let is_there = addresses.wait_for(|addresses| addresses.contains_key(&IpAddr::from([192, 0, 2, 7])));
         time::timeout(Duration::from_secs(10), is_there).await.expect("the address is seen").unwrap();
+        let route = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix([198, 51, 100, 0].into(), 24);
+        handle.route().add(route.output_interface(uplink).build()).execute().await.unwrap();
+        until(&mut links, |links| find(links, "uplink").routes.contains(&"198.51.100.0/24".parse().unwrap())).await;
         let mac = vec![2, 0, 0, 0, 0, 9];
         handle.link().set(LinkUnspec::new_with_index(uplink).address(mac).build()).execute().await.unwrap();
         until(&mut links, |links| find(links, "uplink").mac == Mac([2, 0, 0, 0, 0, 9])).await;

@@ -2,7 +2,12 @@ use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::AddressDecision;
 
 use super::*;
-use crate::testing::link;
+use crate::testing;
+
+/// eth0, with a route to every address of [`announcements`].
+fn link(byte: u8) -> Link {
+    Link { routes: ["2001:db8::/64".parse().unwrap()].into(), ..testing::link(byte) }
+}
 
 /// 192.0.2.100 is announced on eth0, 192.0.2.101 by another node.
 fn announcements() -> Announcements {
@@ -55,7 +60,7 @@ fn finding_names_addresses_interface_and_fix() {
     let bound = [("192.0.2.100", "kube-ipvs0"), ("192.0.2.101", "kube-ipvs0")];
     let findings = findings(&host(&bound, 0), &[&link(1)], &announcements());
     for part in ["192.0.2.100, 192.0.2.101 on eth0", "bound to kube-ipvs0", "strictARP: true"] {
-        assert!(findings[0].message.contains(part), "{part} in {}", findings[0].message);
+        assert!(findings[0].message().contains(part), "{part} in {findings:?}");
     }
 }
 
@@ -105,7 +110,24 @@ fn any_filter_matters_on_an_announcing_interface_without_an_ipv4_address() {
     };
     assert_eq!(found(0), []);
     for rp_filter in [1, 2] {
-        let message = &found(rp_filter)[0].message;
+        let message = found(rp_filter)[0].message();
         assert!(message.starts_with("eth0 has no IPv4 address") && message.ends_with("rp_filter to 0"), "{message}");
+    }
+}
+
+#[test]
+fn each_announced_address_needs_a_route_of_its_own_family_through_the_interface() {
+    let found = |routes: &[&str]| {
+        let routes = routes.iter().map(|prefix| prefix.parse().unwrap()).collect();
+        findings(&Host::default(), &[&Link { subnets: Vec::new(), routes, ..link(1) }], &announcements())
+    };
+    assert_eq!(found(&["192.0.2.0/24", "::/0"]), []);
+    for (route, address, advice) in
+        [("::/0", "192.0.2.100", "192.0.2.0/24"), ("0.0.0.0/0", "2001:db8::100", "2001:db8::/64")]
+    {
+        let [finding] = &found(&[route])[..] else { panic!("expected one finding with only {route}") };
+        assert_eq!(finding.reason, PreflightReason::NoReturnRoute);
+        assert_eq!(finding.addresses, [address.parse::<IpAddr>().unwrap()]);
+        assert!(finding.message().contains(&format!("`ip route add {advice} dev eth0`")), "{finding:?}");
     }
 }

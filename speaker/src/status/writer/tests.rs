@@ -155,7 +155,7 @@ async fn startup_failure_is_reported_once_and_cleared_by_a_running_speaker() {
     let well = world.server.lock().unwrap().status.clone();
     let failing = World::writer(&world.server, &world.metrics);
     for writes in [1, 0] {
-        let finding = Finding { reason: PreflightReason::MissingCapability, message: "no NET_RAW".to_owned() };
+        let finding = Finding::new(PreflightReason::MissingCapability, "no NET_RAW");
         failing.report_startup_failure(&"a".into(), finding).await.unwrap();
         assert_eq!(world.writes_within(Duration::ZERO).await.len(), writes);
     }

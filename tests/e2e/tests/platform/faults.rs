@@ -317,7 +317,7 @@ fn a_peer_that_refuses(lab: &Lab) -> Result<()> {
     peer["optional"] = json!(false);
     platform.replace_spec(&with("bgpPeers", json!([peer])))?;
     let message = platform.wait_condition(("Ready", "False", "PeersNotEstablished"), GENEROUS)?;
-    ensure!(message.contains("peer tor on node a"), "{message}");
+    ensure!(message.contains("peer tor on nodes a, b, c"), "{message}");
     let table = lab.kubectl(&["get", "lbs", "-n", NAMESPACE])?;
     ensure!(table.contains(" 0/3 "), "{table}");
 

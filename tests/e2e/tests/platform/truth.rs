@@ -1,4 +1,4 @@
-//! `Ready=True` means that the network works: what breaks it, what does not, and how soon it says so.
+//! `Ready=True` means that every address is announced: what breaks it, what does not, and how soon it says so.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

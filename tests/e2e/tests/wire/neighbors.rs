@@ -182,7 +182,8 @@ fn interface_problems(lab: &Lab) -> Result<()> {
     let (_, message) = platform.wait_reason((WORLD, "web"), ANNOUNCED, "NoInterface")?;
     ensure!(message.contains("L2Advertisement vlan needs interface bare0, but node a has eth0"), "{message}");
     let client = Netns::create("vlan")?;
-    let outcome = filtered_until_it_has_an_address(lab, &client);
+    let outcome =
+        filtered_until_it_has_an_address(lab, &client).and_then(|()| dead_until_it_has_a_route(&platform, &client));
     let _gone = client.run("ip", &["link", "delete", "eth0"]);
     client.delete()?;
     outcome?;
@@ -208,6 +209,29 @@ fn filtered_until_it_has_an_address(lab: &Lab, client: &Netns) -> Result<()> {
     node.run("ip", &["address", "add", "10.78.0.1/24", "dev", "bare0"])?;
     until("a page after following the advice", GENEROUS, page)?;
     until("the finding to go", GENEROUS, || finding("")).map(drop)
+}
+
+/// Without `rp_filter` the requests arrive, but the replies follow the default route.
+fn dead_until_it_has_a_route(platform: &Platform<'_>, client: &Netns) -> Result<()> {
+    let (lab, advice) = (platform.lab, "`ip route add 10.78.0.0/24 dev bare0`");
+    let node = lab.node("a")?.netns()?;
+    node.run("sysctl", &["-w", "net.ipv4.conf.bare0.rp_filter=0"])?;
+    node.run("ip", &["address", "delete", "10.78.0.1/24", "dev", "bare0"])?;
+    platform.wait_reason((WORLD, "web"), ANNOUNCED, "NoReturnRoute")?;
+    let degraded = platform.wait_condition(("Degraded", "True", "TrafficAtRisk"), GENEROUS)?;
+    ensure!(degraded.contains(advice) && platform.condition("Ready")?.0 == "True", "{degraded}");
+    let page = || client.run("curl", &["-sf", "-m", "2", "http://10.78.0.10/"]);
+    ensure!(page().is_err(), "the replies were expected to get lost");
+    for arguments in [&["status"][..], &["why", "web", "-n", WORLD]] {
+        let text = e2e::command::output(lab.command("lbstack").args(arguments))?;
+        ensure!(text.contains(advice) && text.contains("OffSubnet"), "{text}");
+    }
+    node.run("ip", &["route", "add", "10.78.0.0/24", "dev", "bare0"])?;
+    until("a page after following the advice", GENEROUS, page)?;
+    platform.wait_condition(("Degraded", "", ""), GENEROUS)?;
+    let (_, message) = platform.wait_reason((WORLD, "web"), ANNOUNCED, "Announced")?;
+    ensure!(message.contains("OffSubnet"), "{message}");
+    Ok(())
 }
 
 fn many_addresses(lab: &Lab) -> Result<()> {

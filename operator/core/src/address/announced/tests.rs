@@ -48,9 +48,9 @@ fn a_foreign_host_that_claims_an_announced_address_is_named_at_the_end() {
     let condition_from =
         |status| announced_condition(&Announcements::of([("a", status)]), &[ip("192.0.2.1"), ip("192.0.2.2")]).unwrap();
     let (before, after) = (condition_from(&quiet), condition_from(&claimed));
-    assert_eq!((after.announced, after.reason.as_str()), (true, ADDRESS_CONFLICT));
+    assert_eq!((after.announced, after.reason.as_str()), (true, "AddressConflict"));
     let added = after.message.strip_prefix(&before.message).unwrap();
-    assert!(added.starts_with("; 02:00:00:00:00:09, a host without a speaker, claims 192.0.2.1 too"), "{added}");
+    assert!(added.starts_with("; AddressConflict for 192.0.2.1: 02:00:00:00:00:09, a host without"), "{added}");
 }
 
 #[test]
@@ -147,6 +147,25 @@ fn holdings_distinguish_our_failures_from_causes_in_the_service() {
     }
     Announcements::of([("a", &a)]).fill(&mut holdings);
     assert_eq!(holdings.announced, 1);
-    let reported: Vec<_> = holdings.unannounced.iter().map(|u| (u.service.name(), u.reason.as_str(), u.ours)).collect();
-    assert_eq!(reported, [("a", "NoInterface", true), ("b", "NoEndpoints", false)]);
+    let reported: Vec<_> =
+        holdings.unannounced.iter().map(|u| (u.service.name(), u.reason.as_str(), u.severity)).collect();
+    assert_eq!(reported, [("a", "NoInterface", Severity::Error), ("b", "NoEndpoints", Severity::Info)]);
+}
+
+#[test]
+fn warning_about_an_announced_address_becomes_its_reason_and_a_note_does_not() {
+    let mut status = terms(&["192.0.2.1", "192.0.2.2", "192.0.2.3"], &[]);
+    let warning = |reason, address| crds::speaker::Warning::new(reason, "details").for_addresses(&[ip(address)]);
+    status.warnings = vec![
+        warning(AnnouncementReason::OffSubnet, "192.0.2.1"),
+        warning(AnnouncementReason::NoReturnRoute, "192.0.2.2"),
+    ];
+    for (address, reason, end) in [
+        ("192.0.2.1", "Announced", AnnouncementReason::OffSubnet.meaning()),
+        ("192.0.2.2", "NoReturnRoute", AnnouncementReason::NoReturnRoute.message()),
+        ("192.0.2.3", "Announced", "protocol layer2"),
+    ] {
+        let found = condition(&[&status], address).unwrap();
+        assert!(found.announced && found.reason == reason && found.message.ends_with(end), "{found:?}");
+    }
 }

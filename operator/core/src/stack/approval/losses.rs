@@ -4,7 +4,7 @@
 
 use crate::address::{AddressRange, difference, offered_ranges};
 use crate::stack::accept::reaches;
-use crate::stack::status::listed;
+use crate::text::listed;
 use crds::BGPPeerSpec;
 use crds::configuration::{AcceptedPool, Content};
 use crds::ip_address_pool::Advertise;

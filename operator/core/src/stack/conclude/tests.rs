@@ -76,7 +76,7 @@ fn unannounced(ours: bool) -> Holdings {
         service: ServiceKey::new("web", "shop"),
         address: "192.0.2.1".parse().unwrap(),
         reason: "NoCandidate".to_owned(),
-        ours,
+        severity: if ours { Severity::Error } else { Severity::Info },
         is_new: false,
     };
     Holdings { unannounced: vec![one], ..Holdings::default() }
@@ -118,7 +118,7 @@ fn a_step_is_pending_until_those_before_it_have_passed() {
 fn a_missing_speaker_degrades_and_is_named() {
     let mut world = World::good();
     world.fleet.missing = vec!["b".to_owned()];
-    let StackState::Degraded(cause) = world.stack_state() else { panic!("{:?}", world.stack_state()) };
+    let StackState::Broken(cause) = world.stack_state() else { panic!("{:?}", world.stack_state()) };
     assert_eq!(cause.reason, Reason::SpeakersNotReady);
     assert!(cause.message.contains("1/2") && cause.message.ends_with("on b"), "{}", cause.message);
     assert_eq!(holds(&world.condition_update(ConditionType::SpeakersReady)), Some((false, Reason::SpeakersNotReady)));
@@ -165,7 +165,7 @@ fn speakers_must_act_on_this_very_configuration() {
             panic!()
         };
         assert!(message.contains("on b use configuration 7"), "{message}");
-        assert!(matches!(world.stack_state(), StackState::Degraded(_)));
+        assert!(matches!(world.stack_state(), StackState::Broken(_)));
     }
 }
 
@@ -208,7 +208,7 @@ fn exhausted_pools_count_only_under_the_strict_policy() {
     world.holdings = Some(Holdings { pools, ..Holdings::default() });
     assert!(matches!(world.stack_state(), StackState::Good(_)));
     world.policy = ReadyPolicy::Strict;
-    let StackState::Degraded(cause) = world.stack_state() else { panic!() };
+    let StackState::Broken(cause) = world.stack_state() else { panic!() };
     assert_eq!(cause.reason, Reason::PoolExhausted);
     assert!(cause.message.ends_with(": full"), "{}", cause.message);
 }
@@ -274,7 +274,7 @@ fn peers_without_sessions_are_not_called_established() {
         holds(&world.condition_update(ConditionType::PeersEstablished)),
         Some((false, Reason::PeersNotEstablished))
     );
-    assert!(matches!(world.stack_state(), StackState::Degraded(cause) if cause.reason == Reason::PeersNotEstablished));
+    assert!(matches!(world.stack_state(), StackState::Broken(cause) if cause.reason == Reason::PeersNotEstablished));
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn stack_with_bgp_only_reports_gossip_trouble_only_with_fast_failover() {
 fn without_any_node_for_a_speaker_the_settings_to_look_at_are_named() {
     let mut world = World::good();
     world.fleet = Fleet { is_rolled_out: true, ..Fleet::default() };
-    let StackState::Degraded(cause) = world.stack_state() else { panic!() };
+    let StackState::Broken(cause) = world.stack_state() else { panic!() };
     assert!(cause.message.contains("spec.speakers.nodeSelector"), "{}", cause.message);
 }
 
@@ -299,7 +299,7 @@ fn without_any_node_for_a_speaker_the_settings_to_look_at_are_named() {
 fn where_every_node_is_excluded_the_network_does_not_work() {
     let mut world = World::good();
     world.fleet.is_excluded = true;
-    let StackState::Degraded(cause) = world.stack_state() else { panic!() };
+    let StackState::Broken(cause) = world.stack_state() else { panic!() };
     assert_eq!(cause.reason, Reason::NotAnnounced);
     assert!(cause.message.contains("spec.speakers.ignoreExcludeLabel"), "{}", cause.message);
     world.configuration.as_mut().unwrap().content.speakers.ignore_exclude_label = true;
@@ -372,4 +372,34 @@ fn a_taint_that_keeps_a_speaker_off_a_node_is_named() {
         };
         assert!(holds == is_ready && message.ends_with("keep speakers off gpu (gpu:NoSchedule)"), "{message}");
     }
+}
+
+#[test]
+fn severity_of_an_unannounced_address_decides_between_ready_and_degraded() {
+    for (reason, is_ready, degraded) in [
+        ("NoEndpoints", true, None),
+        ("AddressInUse", true, Some((true, Reason::TrafficAtRisk))),
+        ("FamilyNotSent", false, None),
+    ] {
+        let mut holdings = unannounced(true);
+        (holdings.unannounced[0].reason, holdings.unannounced[0].severity) = (reason.to_owned(), Severity::of(reason));
+        let world = World { holdings: Some(holdings), ..World::good() };
+        assert_eq!(holds(&world.condition_update(ConditionType::Degraded)), degraded, "{reason}");
+        if let StackState::Broken(cause) = world.stack_state() {
+            assert!(!is_ready && cause.message.contains("Fix for FamilyNotSent: enable the family"), "{cause:?}");
+        } else {
+            assert!(is_ready, "{reason}");
+        }
+    }
+}
+
+#[test]
+fn warning_makes_the_stack_degraded_and_shows_in_the_message_of_ready() {
+    let warning = crds::speaker::Warning::new(AnnouncementReason::BfdDown, "silence").for_peer("tor");
+    let status = crds::SpeakerStatus { warnings: vec![warning], ..Default::default() };
+    let warnings = crate::address::warnings::collect([("a", &status)]);
+    let world = World { holdings: Some(Holdings { warnings, ..Holdings::default() }), ..World::good() };
+    assert!(matches!(world.stack_state(), StackState::Good(message) if message.ends_with("; Degraded: BFDDown")));
+    let ConditionUpdate::Is(true, _, message) = world.condition_update(ConditionType::Degraded) else { panic!() };
+    assert!(message.starts_with("BFDDown for peer tor on node a: silence. Fix: enable BFD"), "{message}");
 }

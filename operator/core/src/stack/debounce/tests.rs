@@ -71,11 +71,11 @@ fn every_stack_state_gives_the_conditions_in_the_table() {
         (broken_progress(),                True,    middle, keep,          true,  false, false),
         (broken_progress(),                True,    long,   Some(False),   true,  false, false),
         (broken_progress(),                Unknown, long,   Some(Unknown), true,  false, false),
-        (StackState::Degraded(cause()),       True,    middle, keep,          false, false, true),
-        (StackState::Degraded(cause()),       True,    long,   Some(False),   false, false, true),
-        (StackState::Degraded(cause()),       False,   long,   Some(False),   false, false, true),
+        (StackState::Broken(cause()),       True,    middle, keep,          false, false, true),
+        (StackState::Broken(cause()),       True,    long,   Some(False),   false, false, true),
+        (StackState::Broken(cause()),       False,   long,   Some(False),   false, false, true),
         // Without Ready, kstatus would call it healthy.
-        (StackState::Degraded(cause()),       Unknown, long,   Some(Unknown), true,  false, false),
+        (StackState::Broken(cause()),       Unknown, long,   Some(Unknown), true,  false, false),
     ];
     for (stack_state, before, stood, ready, reconciling, stalled, observed) in table {
         let wanted = (ready, reconciling, stalled, observed);
@@ -96,7 +96,7 @@ fn a_cross_object_error_stays_stalled_across_a_restart() {
 fn a_failure_that_ends_in_time_restarts_the_debounce_when_it_returns() {
     let mut debounce = Debouncer::default();
     let start = epoch();
-    let degraded = StackState::Degraded(cause());
+    let degraded = StackState::Broken(cause());
     let at = |seconds| start + Duration::from_secs(seconds);
     assert!(debounce.show(&degraded, Ready::True, false, at(0)).ready.is_none());
     let _ = debounce.show(&StackState::Good(String::new()), Ready::True, false, at(4));
@@ -108,8 +108,8 @@ fn a_failure_that_ends_in_time_restarts_the_debounce_when_it_returns() {
 fn the_debounce_continues_when_the_kind_of_failure_changes() {
     let mut debounce = Debouncer::default();
     let start = epoch();
-    let _ = debounce.show(&StackState::Degraded(cause()), Ready::True, false, start);
-    let failed = debounce.show(&StackState::Failed(cause()), Ready::True, false, start + DEGRADED_DEBOUNCE);
+    let _ = debounce.show(&StackState::Broken(cause()), Ready::True, false, start);
+    let failed = debounce.show(&StackState::Failed(cause()), Ready::True, false, start + FAILURE_DEBOUNCE);
     assert_eq!(failed.ready.map(|(ready, _)| ready), Some(Ready::False));
 }
 
@@ -121,8 +121,8 @@ fn the_next_evaluation_is_at_the_end_of_the_debounce() {
     assert_eq!(debounce.show(&between(), Ready::True, false, start + CROSS_OBJECT_DEBOUNCE).look_again, None);
     let mut debounce = Debouncer::default();
     assert_eq!(
-        debounce.show(&StackState::Degraded(cause()), Ready::True, false, start).look_again,
-        Some(start + DEGRADED_DEBOUNCE)
+        debounce.show(&StackState::Broken(cause()), Ready::True, false, start).look_again,
+        Some(start + FAILURE_DEBOUNCE)
     );
     assert_eq!(debounce.show(&StackState::Good(String::new()), Ready::True, false, start).look_again, None);
 }

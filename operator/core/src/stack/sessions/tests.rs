@@ -52,3 +52,12 @@ fn optional_peers_are_counted_but_never_fail_the_stack() {
     assert_eq!(sessions.summary().as_deref(), Some("1/2"));
     assert_eq!((sessions.down(false).len(), sessions.down(true).len()), (0, 1));
 }
+
+#[test]
+fn equal_errors_appear_once_and_before_sessions_without_an_error() {
+    let mut sessions = count(json!({}), &[], json!({"a": refused(), "b": refused()}));
+    assert_eq!(sessions.down(false), ["peer tor on nodes a, b: connection refused"]);
+    sessions.0.push(Peer { name: "spine".to_owned(), ..sessions.0[0].clone() });
+    assert_eq!(sessions.down(false), ["peers tor, spine on nodes a, b: connection refused"]);
+    assert_eq!(count(json!({}), &[], json!({"b": refused()})).down(false)[0], "peer tor on node b: connection refused");
+}

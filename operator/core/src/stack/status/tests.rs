@@ -159,7 +159,7 @@ fn an_inactive_stack_reports_only_that_it_is_inactive() {
 #[test]
 fn a_failure_is_evaluated_again_after_the_debounce() {
     let first = over(&LoadBalancerStackStatus::default(), &report(good()), at(0));
-    let degraded = report(StackState::Degraded(Cause::new(Reason::SpeakersNotReady, "two of three")));
+    let degraded = report(StackState::Broken(Cause::new(Reason::SpeakersNotReady, "two of three")));
     let mut debounce = Debouncer::default();
     let now = at(1);
     let (kept, look_again) = status(&first, &degraded, &mut debounce, now);
@@ -265,7 +265,7 @@ fn pools_are_listed_with_counters_and_advertisements_and_capped_at_two_hundred()
 
 #[test]
 fn the_inventory_is_written_and_an_overlong_message_is_cut() {
-    let mut report = report(StackState::Degraded(Cause::new(Reason::SpeakersNotReady, "ä".repeat(8_000))));
+    let mut report = report(StackState::Broken(Cause::new(Reason::SpeakersNotReady, "ä".repeat(8_000))));
     let id = ObjectId::new(Kind::IPAddressPool, "lb", "a");
     report.inventory = Inventory::default().after(Some(&BTreeSet::from([id])), &BTreeMap::new());
     let status = over(&LoadBalancerStackStatus::default(), &report, at(0));

@@ -77,11 +77,11 @@ impl World {
     }
 
     /// Why the first address is withheld, after checking that the tables agree.
-    fn reason(&self) -> Option<&'static str> {
+    fn reason(&self) -> Option<Reason> {
         let (tables, addresses) = self.compute();
-        let reason = addresses[0].peers.as_ref().err().map(|reason| reason.as_str());
+        let reason = addresses[0].peers.as_ref().err().copied();
         assert!(reason.is_some() || tables.values().any(|table| !table.is_empty()));
-        assert!(matches!(reason, None | Some("NoPeer")) || tables.values().all(RouteTable::is_empty));
+        assert!(matches!(reason, None | Some(Reason::NoPeer)) || tables.values().all(RouteTable::is_empty));
         reason
     }
 }
@@ -189,7 +189,7 @@ fn an_advertisement_selects_pools_services_nodes_and_peers() {
     assert_eq!((world.prefixes("left"), world.prefixes("right")), (vec![HOST.to_owned()], vec![]));
     assert_eq!(world.compute().1.len(), 1, "BGP reports nothing about an address that it does not cover");
     world.advertisement().node_selectors = named("b");
-    assert_eq!(world.reason(), Some("NodeNotSelected"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NodeNotSelected)));
     world.advertisement().pools = vec!["another".into()];
     assert!(world.compute().1.is_empty());
 }
@@ -200,7 +200,7 @@ fn a_node_has_only_the_peers_that_select_it() {
     world.peers[1].node_selectors = named("b");
     assert_eq!(world.compute().0.into_keys().collect::<Vec<_>>(), ["left"]);
     world.advertisement().peers = vec!["right".into()];
-    assert_eq!(world.reason(), Some("NoPeer"));
+    assert_eq!(world.reason(), Some(Reason::NoPeer));
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn an_ipv6_address_has_no_peer_among_ipv4_sessions() {
     let mut world = World::new();
     world.services = vec![service("six", "2001:db8::1", TrafficPolicy::Cluster, &["b"])];
     world.peers.iter_mut().for_each(|peer| peer.config.dual_stack = false);
-    assert_eq!(world.reason(), Some("NoPeer"));
+    assert_eq!(world.reason(), Some(Reason::NoPeer));
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn a_service_needs_a_usable_endpoint_unless_it_is_always_announced() {
     let mut world = World::new();
     let unready = EndpointConditions { ready: Some(false), serving: None };
     world.services[0].endpoints = Endpoints::new([(Some("a".into()), unready)]);
-    assert_eq!(world.reason(), Some("NoEndpoints"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoEndpoints)));
     world.services[0].traffic_policy = TrafficPolicy::Local;
     world.services[0].always_announce = true;
     assert_eq!(world.reason(), None);
@@ -226,10 +226,10 @@ fn a_service_needs_a_usable_endpoint_unless_it_is_always_announced() {
 fn local_services_that_share_an_address_need_a_common_node() {
     let mut world = World::new();
     world.services = vec![service("one", "192.0.2.1", TrafficPolicy::Local, &["b"])];
-    assert_eq!(world.reason(), Some("NoLocalEndpoints"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
     assert!(world.compute().1[0].has_other_node);
     world.services.push(service("two", "192.0.2.1", TrafficPolicy::Local, &["a"]));
-    assert_eq!(world.reason(), Some("NoCommonNode"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoCommonNode)));
 }
 
 #[test]
@@ -240,15 +240,15 @@ fn a_node_with_only_terminating_endpoints_withdraws_once_another_has_a_ready_one
     world.services[0].endpoints = Endpoints::new([terminating.clone()]);
     assert_eq!(world.reason(), None);
     world.services[0].endpoints = Endpoints::new([terminating, (Some("b".into()), EndpointConditions::default())]);
-    assert_eq!(world.reason(), Some("NoLocalEndpoints"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
 }
 
 #[test]
 fn the_exclude_label_withdraws_a_nodes_routes() {
     let mut world = World::new();
-    for (node, reason) in [("a", "NodeExcluded"), ("b", "AllNodesExcluded")] {
+    for (node, reason) in [("a", Withheld::NodeExcluded), ("b", Withheld::AllNodesExcluded)] {
         world.nodes.get_mut(node).unwrap().labels = [(EXCLUDE_LABEL, "")].into_iter().collect();
-        assert_eq!(world.reason(), Some(reason));
+        assert_eq!(world.reason(), Some(Reason::Shared(reason)));
     }
     world.configuration.settings.ignore_exclude_label = true;
     assert_eq!(world.reason(), None);
@@ -257,7 +257,7 @@ fn the_exclude_label_withdraws_a_nodes_routes() {
 #[test]
 fn an_unavailable_network_withdraws_routes_except_from_the_last_node() {
     let mut world = World::new();
-    for (node, reason) in [("a", Some("NodeNetworkUnavailable")), ("b", None)] {
+    for (node, reason) in [("a", Some(Reason::Shared(Withheld::NodeNetworkUnavailable))), ("b", None)] {
         world.nodes.get_mut(node).unwrap().network_unavailable = true;
         assert_eq!(world.reason(), reason);
     }
@@ -267,7 +267,7 @@ fn an_unavailable_network_withdraws_routes_except_from_the_last_node() {
 fn a_gateway_is_never_announced() {
     let mut world = World::new();
     world.node_addresses.insert([192, 0, 2, 1].into(), "a gateway".into());
-    assert_eq!(world.reason(), Some("AddressInUse"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::AddressInUse)));
 }
 
 #[test]
@@ -279,7 +279,7 @@ fn a_drain_signals_first_and_then_withdraws_what_another_node_can_announce() {
     assert!(world.attributes(HOST).graceful_shutdown);
     assert_eq!(drain.poll_timeout(), Some(now + DRAIN_WAIT));
     world.phase = drain.handle_cause(cause, now + DRAIN_WAIT);
-    assert_eq!((world.reason(), drain.poll_timeout()), (Some("Draining"), None));
+    assert_eq!((world.reason(), drain.poll_timeout()), (Some(Reason::Shared(Withheld::Draining)), None));
     world.serving.remove("b");
     assert!(world.attributes(HOST).graceful_shutdown, "the last node keeps its route");
     world.phase = drain.handle_cause(None, now + DRAIN_WAIT);

@@ -1,4 +1,4 @@
-//! Messages that name the nodes and interfaces behind a reason, where [`Withheld::message`] cannot.
+//! Messages that name the nodes and interfaces behind a reason, where the reason's own message cannot.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -412,15 +412,6 @@ fn an_address_that_nobody_may_announce_is_not_handed_over() {
 }
 
 #[test]
-fn every_reason_has_its_own_word_and_a_message() {
-    let words: BTreeSet<_> = Withheld::ALL.iter().map(|reason| reason.as_str()).collect();
-    assert_eq!(words.len(), Withheld::ALL.len());
-    assert!(words.iter().all(|word| word.chars().all(char::is_alphanumeric) && word.starts_with(char::is_uppercase)));
-    assert!(Withheld::ALL.iter().all(|reason| reason.message().len() > 10));
-    assert!(Withheld::ALL.windows(2).all(|pair| pair[0] < pair[1]), "ALL is in the order of precedence");
-}
-
-#[test]
 fn an_interface_excluded_by_the_user_does_not_answer() {
     let mut facts = Facts::new(&["a", "b"]);
     facts.configuration.settings.interface_filter = InterfaceFilter::new(&["^eth".into()]).unwrap();

@@ -12,6 +12,7 @@ const DRIFT: &str = include_str!("../drift.rs");
 const TRUTH: &str = include_str!("../truth.rs");
 const GAPS: &str = include_str!("../gaps.rs");
 const MEMBERSHIP: &str = include_str!("../../wire/membership.rs");
+const NEIGHBORS: &str = include_str!("../../wire/neighbors.rs");
 const SPEAKERS: &str = include_str!("../../wire/speakers.rs");
 const DEAD_PODS: &str = include_str!("../../wire/dead_pods.rs");
 const APPROVAL: &str = include_str!("../../changes/approval.rs");
@@ -49,6 +50,7 @@ fn row(reason: Reason) -> (&'static str, &'static str) {
         Reason::TooFewSpeakers => (DEAD_PODS, "two_nodes"),
         Reason::KubeletsUnreachable => (DEAD_PODS, "kubelets_hidden"),
         Reason::NotAnnounced => (TRUTH, "an_address_that_nobody_announces"),
+        Reason::TrafficAtRisk => (NEIGHBORS, "dead_until_it_has_a_route"),
         Reason::NoPeers => (TRUTH, "tells_all_that_works"),
         Reason::PeersNotEstablished => (FAULTS, "a_peer_that_refuses"),
     }

@@ -185,7 +185,7 @@ fn equal_interfaces_of_many_addresses_are_shared() {
     let announcements = facts.announce("a");
     let mut lists = announcements.addresses.values().map(|decision| match &decision.outcome {
         Outcome::Announce { interfaces, .. } => interfaces,
-        Outcome::Withheld(reason) => panic!("{reason}"),
+        Outcome::Withheld(reason) => panic!("{reason:?}"),
     });
     assert!(Arc::ptr_eq(lists.next().unwrap(), lists.next().unwrap()));
 }

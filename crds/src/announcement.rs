@@ -1,0 +1,183 @@
+//! The table of announcement reasons: why an address is not announced, or may not work although it is.
+//!
+//! Statuses, events, metrics and the command line take each reason's string, severity and fix from here.
+
+use std::fmt;
+
+/// How a reason affects the stack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Severity {
+    /// The user chose this, or it is a normal state of a Service. The stack's conditions ignore it.
+    Info,
+    /// Traffic is lost or at risk. The stack is `Degraded`, and stays `Ready`.
+    Warning,
+    /// The stack is not `Ready` if no node announces an address for this reason. Otherwise it counts as a warning.
+    Error,
+}
+
+macro_rules! reasons {
+    ($($variant:ident = $text:literal, $severity:ident, $meaning:literal $(, $fix:literal)?;)+) => {
+        /// A reason of `lbstack.dev/Announced`, of a withheld address, or of a warning.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum AnnouncementReason { $(#[doc = $meaning] $variant,)+ }
+
+        impl AnnouncementReason {
+            /// Every variant.
+            pub const ALL: &'static [Self] = &[$(Self::$variant,)+];
+
+            /// The string that appears in the API.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str { match self { $(Self::$variant => $text,)+ } }
+
+            /// How it affects the stack.
+            #[must_use]
+            pub const fn severity(self) -> Severity { match self { $(Self::$variant => Severity::$severity,)+ } }
+
+            /// What it means.
+            #[must_use]
+            pub const fn meaning(self) -> &'static str { match self { $(Self::$variant => $meaning,)+ } }
+
+            /// What the user can do; `None` if nothing is wrong.
+            #[must_use]
+            pub fn fix(self) -> Option<&'static str> { match self { $(Self::$variant => None$(.or(Some($fix)))?,)+ } }
+
+            /// The meaning, followed by the fix.
+            #[must_use]
+            pub const fn message(self) -> &'static str {
+                match self { $(Self::$variant => concat!($meaning $(, ": ", $fix)?),)+ }
+            }
+        }
+    };
+}
+
+// Each row has the variant, its public string, its severity, its meaning and its fix.
+reasons! {
+    Announced = "Announced", Info, "a node announces the address";
+
+    // The operator finds no report about the address.
+    NotYetAnnounced = "NotYetAnnounced", Error, "no speaker has answered for it yet",
+        "wait a few seconds; if this stays, run `lbstack status`";
+    NoSpeaker = "NoSpeaker", Error, "no speaker is alive", "run `lbstack status` and look at the speaker pods";
+
+    // A speaker withholds the address.
+    NotInAnyPool = "NotInAnyPool", Error, "the address is not in any pool",
+        "add it to a pool, or give the Service another address";
+    PoolSilenced = "PoolSilenced", Info, "the pool has advertise: None", "set the pool's advertise to Auto";
+    NoEndpoints = "NoEndpoints", Info,
+        "no Service that holds the address has an endpoint (a ready one for BGP or externalTrafficPolicy: Local)",
+        "check the Service's selector and that its pods are ready";
+    NoAdvertisement = "NoAdvertisement", Info, "no L2Advertisement or BGPAdvertisement covers the pool and the Service",
+        "add an advertisement for the pool, or widen its serviceSelectors";
+    NoCommonNode = "NoCommonNode", Warning,
+        "the Services that share the address are externalTrafficPolicy: Local and have no node in common",
+        "run their pods on one node, or give them separate addresses";
+    AllNodesExcluded = "AllNodesExcluded", Warning,
+        "every node that could answer has the label node.kubernetes.io/exclude-from-external-load-balancers",
+        "remove the label from one node, or set speakers.ignoreExcludeLabel";
+    NodeUnknown = "NodeUnknown", Error, "the API server has no Node with this speaker's node name",
+        "check that the kubelet registers the Node under this name";
+    SpeakerNotAlive = "SpeakerNotAlive", Error,
+        "this speaker is still starting, or the other speakers have declared it dead",
+        "if this stays, open the gossip port (UDP 7945 by default) between the nodes";
+    NodeNetworkUnavailable = "NodeNetworkUnavailable", Error, "the Node's condition NetworkUnavailable is True",
+        "repair the CNI on the node";
+    NodeNotSelected = "NodeNotSelected", Error, "no advertisement that covers the address selects this node",
+        "change the advertisement's nodeSelectors, or label the node";
+    NodeExcluded = "NodeExcluded", Error,
+        "the Node has the label node.kubernetes.io/exclude-from-external-load-balancers",
+        "remove the label, or set speakers.ignoreExcludeLabel";
+    NoLocalEndpoints = "NoLocalEndpoints", Info, "externalTrafficPolicy is Local and no ready endpoint is on this node",
+        "run a ready pod of the Service on a node that may announce";
+    NoInterface = "NoInterface", Error, "this node has no suitable interface for the address",
+        "correct the advertisement's interfaces, or speakers.excludeInterfaces";
+    NoCarrier = "NoCarrier", Error, "this node's interfaces for the address have no carrier",
+        "check the node's cable and switch port";
+    Draining = "Draining", Error, "this node is draining, or in hold-down after a failure",
+        "to end a drain, remove lbstack.dev/drain from the node, or the taint or cordon that speakers.drainOn names";
+    KubeProxyUnhealthy = "KubeProxySick", Error, "kube-proxy on this node is unhealthy",
+        "repair kube-proxy; see `curl http://127.0.0.1:10256/healthz` on the node";
+    NotOwner = "NotOwner", Error, "another node was elected";
+    AddressInUse = "AddressInUse", Warning, "a host without a speaker uses the address",
+        "remove the address from that host, or exclude it from the pool (if the host is a node, set kube-proxy's \
+         ipvs.strictARP)";
+    NoPeer = "NoPeer", Error, "no peer of this node gets the route",
+        "check the advertisement's peers and the peers' nodeSelectors, and set dualStackAddressFamily on a peer of the \
+         other address family";
+    // Not an error here: the condition `PeersEstablished` decides that, because it knows which peers are optional.
+    NoSession = "NoSession", Warning, "no BGP session that would carry the route is established",
+        "check that the router has this node as a neighbor, with the same AS numbers and password; `lbstack status` \
+         shows each session's last error";
+    FamilyNotSent = "FamilyNotSent", Error, "the established BGP sessions cannot send routes of this address family",
+        "enable the family for this neighbor on the router (FRR: `neighbor NAME activate` in that address-family), and \
+         make sure that the session's interface has an address of that family";
+
+    // A speaker announces the address, but it may not work.
+    AddressConflict = "AddressConflict", Warning, "a host without a speaker claims the address too",
+        "remove it from that host, or exclude it from the pool";
+    KernelAnswers = "KernelAnswers", Warning,
+        "the address is bound to an interface of a node, whose kernel answers for it regardless of the election",
+        "with kube-proxy in IPVS mode, set ipvs.strictARP: true; otherwise remove the address from that interface";
+    AnotherResponder = "AnotherResponder", Warning, "another process listens for ARP and may answer too",
+        "remove MetalLB, OpenELB, kube-vip or keepalived, or give them other addresses (`ss -0lp` on the node shows \
+         the process)";
+    ReversePathFilter = "ReversePathFilter", Warning, "the announcing interface's rp_filter drops packets from clients",
+        "give the interface an address and a route to the clients, or loosen its rp_filter";
+    NoReturnRoute = "NoReturnRoute", Warning, "the announcing interface has no route to the address's subnet",
+        "add a route to the clients' subnet through that interface, or give it an address in that subnet";
+    OnLinkWithoutLayer2 = "OnLinkWithoutLayer2", Warning,
+        "the address is in the nodes' subnet but announced only with BGP, so clients in that subnet get no ARP or NDP \
+         reply",
+        "add an L2Advertisement for the pool, or use a pool outside the nodes' subnet";
+    BfdDown = "BFDDown", Warning, "BFD is not up, so the router notices a dead node only after the hold time",
+        "enable BFD for this neighbor on the router, in the same mode (single hop or multihop), or remove the peer's \
+         bfdProfile";
+    SessionLimited = "SessionLimited", Warning, "an established BGP session reports an error",
+        "correct the peer or the router; `lbstack status` shows each session's last error";
+    OffSubnet = "OffSubnet", Info, "the address is in no subnet of the interface that answers for it",
+        "if clients cannot connect, route the pool to that segment, or name the right interface in an L2Advertisement";
+}
+
+impl AnnouncementReason {
+    /// The reason with this public string; `None` for one that only a newer release knows.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|reason| reason.as_str() == text)
+    }
+}
+
+impl Severity {
+    /// The severity of a public string. An unknown reason is an error, so that it is never overlooked.
+    #[must_use]
+    pub fn of(reason: &str) -> Self {
+        AnnouncementReason::parse(reason).map_or(Self::Error, AnnouncementReason::severity)
+    }
+}
+
+impl fmt::Display for AnnouncementReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_string_names_one_reason_and_every_problem_has_a_fix() {
+        for reason in AnnouncementReason::ALL.iter().copied() {
+            assert_eq!(AnnouncementReason::parse(reason.as_str()), Some(reason));
+            let is_fine = matches!(reason, AnnouncementReason::Announced | AnnouncementReason::NotOwner);
+            assert_eq!(reason.fix().is_none(), is_fine, "{reason}");
+            // A fix is also the value of a metric's label, which the encoder does not escape.
+            assert!(!reason.message().contains(['"', '\\', '\n']), "{reason}");
+        }
+    }
+
+    #[test]
+    fn reason_of_a_newer_release_is_an_error() {
+        assert_eq!((Severity::of("NoEndpoints"), Severity::of("Unheard")), (Severity::Info, Severity::Error));
+    }
+}

@@ -1,0 +1,69 @@
+//! The warnings about this host and about layer 2. The BGP report has its own.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use crds::announcement::AnnouncementReason;
+use crds::condition::PreflightReason;
+use crds::speaker::{KubeProxyHealth, SpeakerStatus, Warning};
+use speaker_core::layer2::election::Outcome;
+
+use crate::host::preflight::Finding;
+use crate::layer2::announcer::Decision;
+
+/// Until the preflight checks have run, their warnings are kept from `present`, the status in the API server.
+pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<Warning> {
+    let mut warnings: Vec<_> = match &decision.findings {
+        Some(findings) => findings.iter().filter_map(of_finding).collect(),
+        None => kept(present, &Vec::from_iter(PreflightReason::ALL.iter().copied().filter_map(of_preflight))).collect(),
+    };
+    warnings.extend(off_subnet(decision));
+    warnings
+}
+
+/// A node with an unhealthy kube-proxy announces only the addresses that no other node can take.
+pub(super) fn of_kube_proxy(status: &SpeakerStatus) -> Option<Warning> {
+    let is_unhealthy = status.member.as_ref().is_some_and(|member| member.kube_proxy == KubeProxyHealth::Unhealthy);
+    let announces =
+        status.announcing_count > Some(0) || status.bgp.as_ref().is_some_and(|bgp| bgp.announcing_count > 0);
+    let message = "the node announces addresses although its kube-proxy is unhealthy";
+    (is_unhealthy && announces).then(|| Warning::new(AnnouncementReason::KubeProxyUnhealthy, message))
+}
+
+/// The stored warnings with these reasons.
+pub(super) fn kept(present: &SpeakerStatus, reasons: &[AnnouncementReason]) -> impl Iterator<Item = Warning> {
+    present.warnings.iter().filter(|warning| reasons.iter().any(|reason| reason.as_str() == warning.reason)).cloned()
+}
+
+fn of_finding(finding: &Finding) -> Option<Warning> {
+    let mut warning = Warning::new(of_preflight(finding.reason)?, &finding.problem);
+    if let Some(fix) = &finding.fix {
+        warning = warning.with_fix(fix);
+    }
+    Some(if finding.addresses.is_empty() { warning } else { warning.for_addresses(&finding.addresses) })
+}
+
+const fn of_preflight(reason: PreflightReason) -> Option<AnnouncementReason> {
+    match reason {
+        // The speaker exits, which the stack's `SpeakersReady` reports.
+        PreflightReason::MissingCapability => None,
+        PreflightReason::KernelAnswers => Some(AnnouncementReason::KernelAnswers),
+        PreflightReason::AnotherResponder => Some(AnnouncementReason::AnotherResponder),
+        PreflightReason::ReversePathFilter => Some(AnnouncementReason::ReversePathFilter),
+        PreflightReason::NoReturnRoute => Some(AnnouncementReason::NoReturnRoute),
+    }
+}
+
+fn off_subnet(decision: &Decision) -> impl Iterator<Item = Warning> {
+    let mut by_interfaces: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
+    for (address, entry) in &decision.announcements.addresses {
+        if let Outcome::Announce { interfaces, off_subnet: true } = &entry.outcome {
+            by_interfaces.entry(interfaces).or_default().push(*address);
+        }
+    }
+    by_interfaces.into_iter().map(|(interfaces, addresses)| {
+        let names: Vec<_> = interfaces.iter().map(|name| name.as_str()).collect();
+        let message = format!("the address is answered on {}, which is not in its subnet", names.join(", "));
+        Warning::new(AnnouncementReason::OffSubnet, message).for_addresses(&addresses)
+    })
+}
