@@ -95,6 +95,6 @@ fn reset_reason(
     }
     let change = if new.config.bfd.is_none() { "bfdProfile is removed" } else { "bfdMultiHop changed" };
     old.config.may_stop_bfd(&new.config).then(|| {
-        format!("{change}; FRR before 10.7 and BIRD before 2.14 reset BGP unless you remove BFD from the router first")
+        format!("{change}; FRR before 10.7 and BIRD before 2.14 reset BGP unless you shut BFD down on the router first")
     })
 }

@@ -127,7 +127,7 @@ fn change_that_stops_bfd_is_reported_as_a_reset() {
         clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), bgp(fields))));
         assert_eq!(clone.plan(""), expected, "{fields}");
     }
-    clone.run("plan").expect(3, &["bfdProfile is removed", "remove BFD from the router first"]);
+    clone.run("plan").expect(3, &["bfdProfile is removed", "shut BFD down on the router first"]);
     clone.commit().write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), bgp("bfdProfile: fast"))));
     assert_eq!(clone.plan(""), "0: ", "adding BFD resets nothing");
 }

@@ -7,6 +7,8 @@ use e2e::lab::LabOptions;
 
 #[path = "bgp/attributes.rs"]
 mod attributes;
+#[path = "bgp/bfd.rs"]
+mod bfd;
 #[path = "bgp/busy.rs"]
 mod busy;
 #[path = "bgp/changes.rs"]
@@ -19,6 +21,8 @@ mod examples;
 mod failures;
 #[path = "bgp/outbid.rs"]
 mod outbid;
+#[path = "bgp/passwords.rs"]
+mod passwords;
 #[path = "bgp/sessions.rs"]
 mod sessions;
 
@@ -28,6 +32,8 @@ fn main() {
         ("examples", examples::TESTS),
         ("attributes", attributes::TESTS),
         ("sessions", sessions::TESTS),
+        ("bfd", bfd::TESTS),
+        ("passwords", passwords::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
         ("outbid", outbid::TESTS),

@@ -8,12 +8,15 @@ use e2e::router::{Bird, Daemon, Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, items, merged, on, peer};
+use crate::cluster::{
+    Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, items, merged, no_reset_since, on, peer,
+};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("ipv6_link_local_and_unnumbered_peers_install_routes", ipv6_peers),
     ("gateway_multihop_ttl_source_and_device_settings_reach_their_peers", ipv4_peers),
     ("status_names_why_each_session_is_down", errors),
+    ("long::second_peer_for_one_router_names_the_first_and_leaves_its_session_alone", duplicate_peers),
     ("long::speaker_works_beside_a_routing_daemon_on_its_node", daemon_on_the_node),
 ];
 
@@ -160,16 +163,21 @@ fn errors(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
     let mut external = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
     external.add_client()?;
-    let _locked = Router::<Frr>::start(lab, 3, &frr(NODE_ADDRESSES, "neighbor nodes password right"))?;
+    let _locked =
+        Router::<Frr>::start(lab, 3, &frr(&["192.168.33.21", "10.252.252.21"], "neighbor nodes password right"))?;
+    let ipv4_only = frr(&["fd00:33::21"], "").replace("neighbor nodes activate", "");
+    let _ipv4_only = Router::<Frr>::start(lab, 6, &ipv4_only)?;
     let internal = frr(NODE_ADDRESSES, "bgp router-id 10.0.0.4").replace("64501", "64500");
     let _internal = Router::<Frr>::start(lab, 4, &internal)?;
     // FRR checks the TTL only after it has accepted a connection. Hardware routers drop the SYN, as this rule does.
     let guarded = Router::<Frr>::start(lab, 5, &frr(NODE_ADDRESSES, ""))?;
     let rule = "table ip gtsm { chain input { type filter hook input priority 0; ip ttl < 255 drop; }; }";
     guarded.netns().run("nft", &[rule])?;
-    let cases: [(&str, u8, Value, &[&str]); 6] = [
+    let cases: [(&str, u8, Value, &[&str]); 8] = [
         ("wrong-as", 2, json!({"peerASN": 64999}), &["64501", "64999"]),
         ("wrong-password", 3, json!({"password": "wrong"}), &["MD5"]),
+        ("line-break", 3, json!({"password": "right\n", "sourceAddress": "10.252.252.21"}), &["ends in a line break"]),
+        ("no-ipv6", 6, json!({"peerAddress": "fd00:33::6"}), &["has not enabled IPv6 unicast"]),
         ("same-identifier", 4, json!({"peerASN": 64500, "routerID": "10.0.0.4"}), &["dentifier", "10.0.0.4"]),
         ("needs-ttl-security", 5, json!({}), &["ttlSecurity"]),
         ("not-listening", 100, json!({}), &["refused"]),
@@ -189,6 +197,18 @@ fn errors(lab: &Lab) -> Result<()> {
     }
     cluster.platform.wait_condition(("Ready", "False", "PeersNotEstablished"), TIMEOUT)?;
     cluster.configure(spec(true))
+}
+
+/// The operator cannot tell that the two selectors overlap. With graceful restart, FRR would drop the first session.
+fn duplicate_peers(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
+    let from = |name, nodes| peer(name, 2, json!({"nodeSelectors": on(nodes), "enableGracefulRestart": true}));
+    cluster.configure(json!({"bgpPeers": [from("left", &["a", "b"])]}))?;
+    cluster.submit(json!({"bgpPeers": [from("left", &["a", "b"]), from("right", &["b", "c"])]}))?;
+    cluster.wait_session(("b", "right"), "lastError", &["peer left already connects this node"])?;
+    router.wait_route(&cluster.expose("web")?, NODES)?;
+    no_reset_since(&router.daemon, 0)
 }
 
 /// BIRD on node `a`, as Calico runs it: it has port 179, the BFD port, and the node's only session with router 2.
