@@ -15,6 +15,8 @@ mod busy;
 mod changes;
 #[path = "bgp/cluster.rs"]
 mod cluster;
+#[path = "bgp/dead_pods.rs"]
+mod dead_pods;
 #[path = "bgp/examples.rs"]
 mod examples;
 #[path = "bgp/failures.rs"]
@@ -37,6 +39,7 @@ fn main() {
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
         ("outbid", outbid::TESTS),
+        ("dead_pods", dead_pods::TESTS),
         ("busy", busy::TESTS),
     ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::default() });

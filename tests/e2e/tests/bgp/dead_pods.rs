@@ -1,0 +1,34 @@
+//! `fastFailover.pods` in a stack without layer 2. The suite `wire` tests its safety rules.
+
+use anyhow::{Result, ensure};
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::GENEROUS;
+use e2e::platform::dead_pods::REASON;
+use e2e::platform::served::NAMESPACE;
+use e2e::router::{Frr, Router};
+use serde_json::json;
+
+use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, peer};
+
+pub(crate) const TESTS: &[(&str, Test)] = &[("long::pod_of_a_dead_node_is_marked_with_bgp_alone", power_cut)];
+
+fn power_cut(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    let (platform, router) = (&cluster.platform, Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?);
+    platform.permit_marking(true)?;
+    cluster.configure(json!({"bgpPeers": [peer("frr", 2, json!({}))], "fastFailover": {"pods": true}}))?;
+    router.wait_route(&cluster.expose("web")?, NODES)?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
+    platform.wait_marking_possible()?;
+    let pod = platform.pod_on((NAMESPACE, "web"), "c")?;
+
+    lab.node("c")?.power_off()?;
+    let reason = platform.wait_pod_ready(NAMESPACE, &pod, false)?;
+    lab.node("c")?.power_on()?;
+    ensure!(reason == REASON, "{pod} is not ready for the reason {reason:?}");
+    lab.wait_node("c", true, GENEROUS)?;
+    platform.wait_marking_possible()?;
+    platform.restore()?;
+    platform.permit_marking(false)
+}
