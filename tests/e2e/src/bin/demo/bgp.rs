@@ -1,7 +1,7 @@
-//! The BGP chapters: a commit adds two routers, a client behind them gets pages, and BFD removes a dead node's path.
+//! The BGP chapters: a commit adds two routers, a client behind them gets pages, and the routers drop a dead node.
 
 use anyhow::{Context, Result, ensure};
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, STACK, workload};
+use e2e::platform::{GENEROUS, NAMESPACE, Platform, workload};
 use e2e::router::{Frr, Router, example};
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -31,7 +31,7 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
     narrator.title("The node is back. A second commit adds two FRR routers and a pool that they route");
     let mut routers = [Router::<Frr>::start(lab, 2, &configuration)?, Router::start(lab, 4, &configuration)?];
     lab.recover()?;
-    platform.change_stack("Peer with two routers", &format!("{STACK}{ADDITION}"))?;
+    platform.change_stack("Peer with two routers", &format!("{}{ADDITION}", crate::stack()))?;
     narrator.run("git show --format='%h %s' HEAD")?;
     let mut service = workload::service(SHOP, "web");
     service["metadata"] =
@@ -69,7 +69,7 @@ fn power_cut(
     routers: &[Router<'_, Frr>],
     address: &str,
 ) -> Result<()> {
-    narrator.title("Node c loses power, and BFD removes its path");
+    narrator.title("Node c loses power: the other nodes outbid its route, and BFD ends its sessions");
     let node = platform.lab.node("c")?;
     let neighbor = node.host().ipv4().to_string();
     until("BFD to be up", GENEROUS, || {
@@ -79,14 +79,24 @@ fn power_cut(
             Ok(())
         })
     })?;
+    platform.wait_marking_possible()?;
     let since = Timestamp::now();
     node.power_off()?;
     routers.iter().try_for_each(|router| router.wait_route(address, &["a", "b"]))?;
     let changes = routers[0].route_changes(address, since)?;
     let (removed, _) = changes.iter().find(|(_, nodes)| nodes == &["a", "b"]).context("the change was not recorded")?;
-    narrator.figure("bfd_failover_ms", removed.duration_since(since).unsigned_abs());
-    narrator
-        .print(&format!("The path was gone after {:.0} ms (BFD at 300 ms x 3).", narrator.value("bfd_failover_ms")));
+    narrator.figure("bgp_failover_ms", removed.duration_since(since).unsigned_abs());
+    until("BFD to end the session", GENEROUS, || {
+        let state = routers[0].daemon.neighbor(&neighbor)?["bgpState"].take();
+        ensure!(state != "Established", "it is established");
+        Ok(())
+    })?;
+    narrator.figure("bfd_failover_ms", Timestamp::now().duration_since(since).unsigned_abs());
+    narrator.print(&format!(
+        "The router stopped using the path after {:.0} ms, and BFD (300 ms x 3) had ended the session after {:.0} ms.",
+        narrator.value("bgp_failover_ms"),
+        narrator.value("bfd_failover_ms")
+    ));
     show_routes(narrator, routers, address)?;
     narrator.run(&format!("vtysh -N router2 -c 'show bgp neighbors {neighbor}' | grep 'BFD Down'")).map(drop)
 }

@@ -12,6 +12,7 @@ use e2e::enclosure;
 use e2e::flux::Delivery;
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::Mark;
+use e2e::platform::dead_pods::REASON;
 use e2e::platform::service::FirstAnswer;
 use e2e::platform::{DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, workload};
 use e2e::tools::repository;
@@ -28,6 +29,11 @@ use steps::Steps;
 
 /// The namespace of the demonstration's workload.
 const SHOP: &str = "shop";
+
+/// The lab's usual stack, with both switches of `fastFailover` on.
+fn stack() -> String {
+    STACK.replace("spec:\n", "spec:\n  fastFailover: {pods: true, routes: true}\n")
+}
 
 fn main() -> ExitCode {
     match run() {
@@ -89,9 +95,11 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
 fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()> {
     narrator.title("One commit with two files installs the load balancer");
     let git = platform.gitops.git();
+    let kustomization =
+        format!("{KUSTOMIZATION_FILE}components:\n  - ../../mirrors/lbstack/components/fast-failover\n");
     let files =
-        [(format!("{DIRECTORY}/kustomization.yaml"), KUSTOMIZATION_FILE), (format!("{DIRECTORY}/stack.yaml"), STACK)];
-    let named: Vec<_> = files.iter().map(|(path, text)| (path.as_str(), Some(*text))).collect();
+        [(format!("{DIRECTORY}/kustomization.yaml"), kustomization), (format!("{DIRECTORY}/stack.yaml"), stack())];
+    let named: Vec<_> = files.iter().map(|(path, text)| (path.as_str(), Some(text.as_str()))).collect();
     let began = Instant::now();
     let commit = git.commit("Add a load balancer", &named)?;
     let pushed = Instant::now();
@@ -175,13 +183,17 @@ fn another_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
 }
 
 fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
+    platform.wait_marking_possible()?;
     let owner = platform.wait_owner(address, GENEROUS)?;
-    narrator.title(&format!("Node {owner}, which answers for {address}, loses power"));
+    let pod = platform.pod_on((SHOP, "web"), &owner)?;
+    narrator.title(&format!("Node {owner}, which answers for {address} and runs one of the three pods, loses power"));
     let probe = platform.lab.client().probe(&format!("http://{address}/"), Duration::from_millis(10))?;
     std::thread::sleep(Duration::from_secs(1));
     platform.lab.node(&owner)?.power_off()?;
     let successor = platform.wait_other_owner(address, &owner)?;
-    // Until Kubernetes marks the node NotReady, its pod stays an endpoint and one request in three fails.
+    let reason = platform.wait_pod_ready(SHOP, &pod, false)?;
+    ensure!(reason == REASON, "lbstack did not mark {pod}");
+    // The client continues until Kubernetes has noticed too, so that the count includes every failed connection.
     platform.lab.wait_node(&owner, false, GENEROUS)?;
     std::thread::sleep(Duration::from_secs(3));
     let report = probe.stop()?;
@@ -193,12 +205,16 @@ fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str
     let outage = last.to.duration_since(first.from).unsigned_abs();
     narrator.figure("failover_ms", failover);
     narrator.figure("failover_until_no_page_is_missing_ms", outage);
+    narrator.count("failed_connections", report.failed());
     narrator.print(&format!(
-        "Failover to node {successor} took {} ms, measured with a new connection every 10 ms.\n\
-         Some connections failed for {} ms, until Kubernetes removed the dead node's pod from the endpoints.",
+        "{} of {} connections failed, with a new connection every 10 ms.\n\
+         Node {successor} answered after {} ms, and the dead node's pod got no more connections after {} ms.",
+        report.failed(),
+        report.attempts().len(),
         failover.as_millis(),
         outage.as_millis()
     ));
+    narrator.run(&format!("kubectl get events -n {SHOP} --field-selector reason={REASON}"))?;
     narrator.run("kubectl get nodes")?;
     platform.wait_speaker(&owner, "Unknown")?;
     narrator.run(&format!("kubectl get speakers -n {NAMESPACE}")).map(drop)
