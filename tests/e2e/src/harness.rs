@@ -28,12 +28,13 @@ pub type Area = (&'static str, &'static [(&'static str, Test)]);
 /// Runs the tests of all areas in one lab and exits.
 pub fn main(areas: &[Area], options: &LabOptions) -> ! {
     enclosure::be_node_if_asked();
-    let mut arguments = Arguments::from_args();
+    let (mut arguments, filters) = parse(std::env::args());
     // They share a cluster, and nodes are switched off under them.
     arguments.test_threads = Some(1);
     let repeat = std::env::var("LBSTACK_REPEAT").ok().and_then(|times| times.parse().ok());
-    let trials = trials(areas, repeat.unwrap_or(1));
-    if arguments.list || !trials.iter().any(|trial| selected(&arguments, trial)) {
+    let mut trials = trials(areas, repeat.unwrap_or(1));
+    trials.retain(|trial| selected(&arguments, &filters, trial));
+    if arguments.list || trials.is_empty() {
         libtest_mimic::run(&arguments, trials).exit();
     }
     match enclosure::enter(options.tool_sets).and_then(|enclosure| Lab::start(enclosure, options)) {
@@ -58,11 +59,24 @@ fn trials(areas: &[Area], times: u32) -> Vec<Trial> {
     named.clone().chain(again).map(|(name, test)| Trial::test(name.clone(), move || run(&name, test))).collect()
 }
 
-/// libtest-mimic's own rule, which it does not tell before it runs.
-fn selected(arguments: &Arguments, trial: &Trial) -> bool {
+/// Separates the filters from the other arguments. libtest-mimic accepts only one, and cargo's own harness several.
+fn parse(words: impl Iterator<Item = String>) -> (Arguments, Vec<String>) {
+    const WITH_VALUE: [&str; 6] = ["--skip", "--format", "--color", "--logfile", "--test-threads", "-Z"];
+    let (mut options, mut filters, mut is_value) = (Vec::new(), Vec::new(), true);
+    for word in words {
+        let list = if is_value || word.starts_with('-') { &mut options } else { &mut filters };
+        is_value = WITH_VALUE.contains(&word.as_str());
+        list.push(word);
+    }
+    (Arguments::from_iter(options), filters)
+}
+
+/// Whether a test matches one of the filters, if there are any, and is not skipped.
+fn selected(arguments: &Arguments, filters: &[String], trial: &Trial) -> bool {
     let matches =
         |pattern: &str| if arguments.exact { trial.name() == pattern } else { trial.name().contains(pattern) };
-    arguments.filter.as_deref().is_none_or(matches) && !arguments.skip.iter().any(|pattern| matches(pattern))
+    (filters.is_empty() || filters.iter().any(|filter| matches(filter)))
+        && !arguments.skip.iter().any(|pattern| matches(pattern))
 }
 
 fn run(name: &str, test: Test) -> Result<(), Failed> {

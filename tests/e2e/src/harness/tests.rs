@@ -1,20 +1,17 @@
 use super::*;
 
-fn arguments(words: &[&str]) -> Arguments {
-    Arguments::from_iter(std::iter::once("lab").chain(words.iter().copied()))
-}
-
-fn trial() -> Trial {
-    Trial::test("machinery::a_sentence", || Ok(()))
+fn is_selected(words: &[&str]) -> bool {
+    let (arguments, filters) = parse(["lab"].iter().chain(words).map(ToString::to_string));
+    selected(&arguments, &filters, &Trial::test("machinery::a_sentence", || Ok(())))
 }
 
 #[test]
 fn the_lab_is_started_only_for_a_test_that_will_run() {
-    for words in [&[][..], &["sentence"], &["--exact", "machinery::a_sentence"], &["--skip", "other"]] {
-        assert!(selected(&arguments(words), &trial()), "{words:?}");
+    for words in [&[][..], &["other", "sentence"], &["--exact", "machinery::a_sentence"], &["--skip", "other"]] {
+        assert!(is_selected(words), "{words:?}");
     }
     for words in [&["other"][..], &["--exact", "sentence"], &["--skip", "sentence"]] {
-        assert!(!selected(&arguments(words), &trial()), "{words:?}");
+        assert!(!is_selected(words), "{words:?}");
     }
 }
 
