@@ -42,6 +42,7 @@ pub(crate) struct Setup {
     pub(crate) client: Client,
     pub(crate) snapshots: Snapshots,
     pub(crate) links: watch::Receiver<Links>,
+    pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
@@ -54,13 +55,13 @@ pub(crate) struct Setup {
 pub(crate) struct Bgp {
     pub(crate) reports: advertiser::Reports,
     driver: Driver,
-    /// Drains the routes once the node leaves, and returns how to stop the driver.
-    shutdown: JoinHandle<Stop>,
+    /// Stops the driver once the node leaves.
+    shutdown: JoinHandle<()>,
 }
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { client, snapshots, links, leaving, med, ready, metrics } = setup;
+    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, ready, metrics } = setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
@@ -68,13 +69,20 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
     let settings = Settings { node: args.node(), namespace: namespace.clone(), host_ip: args.host_ip, metrics };
     let driver = Driver::start(settings, desired).context("cannot start the BGP driver")?;
 
-    let inputs = advertiser::Inputs { snapshots: snapshots.clone(), links, sessions: driver.sessions(), ending, med };
+    let inputs = advertiser::Inputs {
+        snapshots: snapshots.clone(),
+        links,
+        kube_proxy_answers,
+        sessions: driver.sessions(),
+        ending,
+        med,
+    };
     let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
     let passwords = PasswordGate::new(move || passwords::watch(client.clone(), &namespace));
-    tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
+    tasks.spawn(Advertiser::new(args.node(), args.pod_name.clone(), inputs, outputs, passwords).run());
 
-    let pod = args.pod_name.clone();
-    let shutdown = Shutdown { pod, snapshots, reports: reports.clone(), leaving, ending: ending_tx };
+    let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());
+    let shutdown = Shutdown { pod, snapshots, reports: reports.clone(), leaving, ending: ending_tx, stop };
     Ok(Bgp { reports, driver, shutdown: tokio::spawn(shutdown.run()) })
 }
 
@@ -82,12 +90,20 @@ impl Bgp {
     /// Resolves when the BGP or BFD thread has panicked.
     pub(crate) async fn failed(&self) {
         self.driver.stop.closed().await;
+        if self.driver.stop.borrow().is_some() {
+            // The driver was stopped, and layer 2 may still be releasing its addresses.
+            std::future::pending::<()>().await;
+        }
     }
 
     /// Leaves the sessions to the next speaker of this node, or else drains and closes them.
     pub(crate) async fn stop(self, ending: Ending) -> anyhow::Result<()> {
-        let how = if ending == Ending::Superseded { Stop::Superseded } else { self.shutdown.await? };
-        self.driver.stop(how).await;
+        if ending == Ending::Superseded {
+            self.driver.stop(Stop::Superseded).await;
+        } else {
+            self.shutdown.await?;
+            self.driver.stop.closed().await;
+        }
         Ok(())
     }
 }

@@ -27,6 +27,8 @@ use tokio::task::JoinSet;
 pub(crate) struct Watches {
     pub(crate) links: watch::Receiver<links::Links>,
     pub(crate) kube_proxy: watch::Receiver<Option<KubeProxyHealth>>,
+    /// Whether kube-proxy passed its latest check; `None` before the first.
+    pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
     /// The input of the preflight checks.
     pub(crate) settings: watch::Receiver<Option<Arc<settings::Host>>>,
 }
@@ -41,9 +43,10 @@ pub(crate) async fn start(
     let (links_tx, links) = watch::channel(links);
     let (addresses_tx, addresses) = watch::channel(addresses);
     let (kube_proxy_tx, kube_proxy) = watch::channel(None);
+    let (answers_tx, kube_proxy_answers) = watch::channel(None);
     let (settings_tx, settings) = watch::channel(None);
     tasks.spawn(links::follow(host_ip, links_tx, addresses_tx));
-    tasks.spawn(kube_proxy::follow(kube_proxy_healthz, kube_proxy_tx));
+    tasks.spawn(kube_proxy::follow(kube_proxy_healthz, kube_proxy_tx, answers_tx));
     tasks.spawn(preflight::follow(links.clone(), addresses, settings_tx));
-    Ok(Watches { links, kube_proxy, settings })
+    Ok(Watches { links, kube_proxy, kube_proxy_answers, settings })
 }

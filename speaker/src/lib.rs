@@ -87,6 +87,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         client: client.clone(),
         snapshots: snapshots.clone(),
         links: host.links.clone(),
+        kube_proxy_answers: host.kube_proxy_answers.clone(),
         leaving: shutdown.leaving(),
         med: med_counter.subscribe(),
         ready: routes_ready,

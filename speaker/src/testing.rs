@@ -7,6 +7,7 @@ use std::sync::Arc;
 use rtnetlink::{Handle, LinkUnspec, LinkVeth};
 use serde_json::{Value, json};
 use speaker_core::Mac;
+use speaker_core::bgp::Family;
 use speaker_core::view::{self, Endpoints, Labels, NodeName, Service, ServiceName, TrafficPolicy};
 use tokio::time::Instant;
 
@@ -72,13 +73,14 @@ pub(crate) fn record_of(link: &Link) -> crds::speaker::MemberRecord {
     })
 }
 
-/// A `Speaker` object with this member record.
+/// A `Speaker` object with this member record, and a session with the peer `tor`.
 pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker {
     PublishedSpeaker {
         identity: Identity { uid: "u".to_owned(), generation: Some(1), version: Some(1) },
         record: Some(Arc::new(observe::record(&record, Some(1)))),
         written: Some(record),
         node_addresses: Vec::new(),
+        established: [("tor".to_owned(), Family::ALL.into())].into(),
     }
 }
 

@@ -12,8 +12,10 @@ use crate::view::{
     Configuration, EXCLUDE_LABEL, Few, Node, NodeName, Pool, PoolName, Selector, Service, ServiceName, Settings,
 };
 
+mod arrivals;
 mod withheld;
 
+pub use arrivals::{Arrivals, Arriving, PROGRAMMING_TIME};
 pub use withheld::{Withheld, explain_node_address};
 
 /// An address with the Services that hold it.
@@ -47,6 +49,17 @@ pub(crate) enum Needs {
     AnyEndpoint,
     /// A usable endpoint. Without a route, the router can send clients to another cluster that announces the address.
     UsableEndpoint,
+}
+
+/// The state of a node's endpoints of the `Local` Services of an address, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum EndpointState {
+    /// They are ready, and kube-proxy has its rules. An address without `Local` Services is steady on every node.
+    Steady,
+    /// They still serve, but cut their clients off when they exit.
+    Terminating,
+    /// They are so new that kube-proxy may drop their traffic.
+    Arriving,
 }
 
 impl<'a> Holding<'a> {
@@ -83,6 +96,17 @@ impl<'a> Holding<'a> {
     /// Whether the node has only terminating endpoints of some `Local` Service.
     pub(crate) fn is_terminating_on(&self, node: &NodeName) -> bool {
         self.local().any(|service| service.endpoints_for(self.address).terminating().contains(node))
+    }
+
+    /// The worst state among the node's endpoints of the `Local` Services.
+    pub(crate) fn endpoint_state(&self, node: &NodeName, arriving: &Arriving) -> EndpointState {
+        if self.local().any(|service| arriving.get(&service.name).is_some_and(|nodes| nodes.contains(node))) {
+            EndpointState::Arriving
+        } else if self.is_terminating_on(node) {
+            EndpointState::Terminating
+        } else {
+            EndpointState::Steady
+        }
     }
 }
 

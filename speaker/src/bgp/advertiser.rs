@@ -3,7 +3,6 @@
 //! This task reads the snapshot, and from membership only the MED counter. It publishes nothing before it has a
 //! configuration, so the driver never takes an incomplete state for a request to withdraw.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +10,8 @@ use crds::speaker::SessionStatus;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Peer;
-use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
-use speaker_core::eligibility::Withheld;
+use speaker_core::bgp::routes::{Drain, Forwarding, Input, Phase, Startup, routes};
+use speaker_core::eligibility::{Arrivals, Withheld};
 use speaker_core::view::{KubeProxy, MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
@@ -24,6 +23,7 @@ use crate::host::links::Links;
 mod passwords;
 mod report;
 mod shutdown;
+mod speakers;
 mod warnings;
 
 pub(crate) use passwords::PasswordGate;
@@ -35,11 +35,16 @@ pub(crate) use shutdown::Shutdown;
 const THROTTLE: u32 = 9;
 /// The longest such pause.
 const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+/// How long a terminating endpoint keeps its route after the node with the new one has started to announce. That node
+/// sees the endpoint at about the same time as this one, and routers batch their changes.
+const ROUTE_OVERLAP: Duration = Duration::from_millis(500);
 
 /// The channels that the advertiser reads.
 pub(crate) struct Inputs {
     pub(crate) snapshots: watch::Receiver<Option<Arc<Snapshot>>>,
     pub(crate) links: watch::Receiver<Links>,
+    /// Whether kube-proxy passed its latest check; `None` before the first.
+    pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
     /// The state of the driver's sessions, sorted by peer.
     pub(crate) sessions: watch::Receiver<Vec<SessionStatus>>,
     /// True once this pod ends without a successor.
@@ -58,15 +63,19 @@ pub(crate) struct Outputs {
 
 pub(crate) struct Advertiser {
     node: NodeName,
+    pod: String,
     inputs: Inputs,
     outputs: Outputs,
     passwords: PasswordGate,
+    startup: Startup,
     drain: Drain,
+    arrivals: Arrivals,
 }
 
 impl Advertiser {
-    pub(crate) fn new(node: NodeName, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
-        Self { node, inputs, outputs, passwords, drain: Drain::default() }
+    pub(crate) fn new(node: NodeName, pod: String, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
+        let arrivals = Arrivals::with_overlap(node.clone(), ROUTE_OVERLAP);
+        Self { node, pod, inputs, outputs, passwords, startup: Startup::default(), drain: Drain::default(), arrivals }
     }
 
     /// Runs until the watches end.
@@ -75,15 +84,17 @@ impl Advertiser {
             let started = Instant::now();
             self.reconcile(started);
             time::sleep((started.elapsed() * THROTTLE).min(LONGEST_PAUSE)).await;
+            let timeouts = [self.startup.poll_timeout(), self.drain.poll_timeout(), self.arrivals.poll_timeout()];
             let inputs = &mut self.inputs;
             tokio::select! {
                 changed = inputs.snapshots.changed() => if changed.is_err() { return },
                 Ok(()) = inputs.links.changed() => {}
+                Ok(()) = inputs.kube_proxy_answers.changed() => {}
                 Ok(()) = inputs.sessions.changed() => {}
                 Ok(()) = inputs.ending.changed() => {}
                 Ok(()) = inputs.med.changed() => {}
                 () = self.passwords.changed() => {}
-                () = sleep_until(self.drain.poll_timeout().map(Instant::from_std)) => {}
+                () = sleep_until(timeouts.into_iter().flatten().min().map(Instant::from_std)) => {}
             }
         }
     }
@@ -91,17 +102,25 @@ impl Advertiser {
     fn reconcile(&mut self, now: Instant) {
         let Some(snapshot) = self.inputs.snapshots.borrow_and_update().clone() else { return };
         let Some(accepted) = &snapshot.configuration else { return };
+        let uses_bgp = !(accepted.peers.is_empty() && accepted.facts.bgp_advertisements.is_empty());
+        let forwarding = self.forwarding(&snapshot, now);
+        let services = if uses_bgp { observe::services(&snapshot) } else { Vec::new() };
+        self.arrivals.handle_services(&services, now.into_std());
         let med = *self.inputs.med.borrow_and_update();
         // A starting speaker learns the other nodes' MED first. One that already announces continues meanwhile.
         let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));
         if is_learning && self.outputs.desired.borrow().is_none() {
             return;
         }
-        let uses_bgp = !(accepted.peers.is_empty() && accepted.facts.bgp_advertisements.is_empty());
-        let services = if uses_bgp { observe::services(&snapshot) } else { Vec::new() };
+        let phase = match forwarding {
+            Forwarding::Unknown if uses_bgp => return,
+            Forwarding::Unknown => Phase::Serving,
+            Forwarding::No(cause) => self.phase(&snapshot, Some(cause), now),
+            Forwarding::Yes => self.phase(&snapshot, None, now),
+        };
         let node_addresses = observe::node_addresses(&snapshot, &self.node, &self.inputs.links.borrow_and_update());
-        let phase = self.phase(&snapshot, now);
-        let (nodes, serving) = (observe::nodes(&snapshot), serving(&snapshot));
+        let (nodes, serving) = (observe::nodes(&snapshot), speakers::serving(&snapshot));
+        let (established, arriving) = (speakers::sessions(&snapshot), self.arrivals.nodes());
         let routes = routes(&Input {
             node: &self.node,
             configuration: &accepted.facts,
@@ -109,6 +128,8 @@ impl Advertiser {
             services: &services,
             nodes: &nodes,
             serving: &serving,
+            sessions: &established,
+            arriving: &arriving,
             node_addresses: &node_addresses,
             phase,
             med_counter: med.counter(),
@@ -126,7 +147,21 @@ impl Advertiser {
         self.outputs.ready.set();
     }
 
-    fn phase(&mut self, snapshot: &Snapshot, now: Instant) -> Phase {
+    fn forwarding(&mut self, snapshot: &Snapshot, now: Instant) -> Forwarding {
+        let answers = *self.inputs.kube_proxy_answers.borrow_and_update();
+        let signs = speakers::signs(snapshot, (&self.node, &self.pod), answers);
+        let before = self.startup.forwarding();
+        let after = self.startup.handle_signs(&signs, now.into_std());
+        match (before, after) {
+            (_, Forwarding::No(reason)) if before != after => tracing::info!(?reason, "this node cannot forward yet"),
+            (Forwarding::No(_), Forwarding::Yes) => tracing::info!("this node can forward now"),
+            _ => {}
+        }
+        after
+    }
+
+    /// `starting` is the reason why this node cannot forward yet.
+    fn phase(&mut self, snapshot: &Snapshot, starting: Option<Withheld>, now: Instant) -> Phase {
         let record = snapshot.speakers.get(&self.node).and_then(|speaker| speaker.record.as_deref());
         // The record's `draining` is not used: layer 2 also sets it for reasons of its own.
         let cause = if observe::is_drained(snapshot, &self.node) {
@@ -136,20 +171,10 @@ impl Advertiser {
                 .is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
                 .then_some(Withheld::KubeProxyUnhealthy)
         };
-        let phase = self.drain.handle_cause(cause, now.into_std());
+        let phase = self.drain.handle_cause(cause.or(starting), now.into_std());
         // A pod that ends withdraws by closing its sessions.
         if *self.inputs.ending.borrow_and_update() && phase == Phase::Serving { Phase::Signalling } else { phase }
     }
-}
-
-/// The nodes that a draining node can leave its addresses to.
-fn serving(snapshot: &Snapshot) -> BTreeSet<NodeName> {
-    let serves = |node: &&NodeName| {
-        let record = snapshot.speakers.get(*node).and_then(|speaker| speaker.record.as_deref());
-        record.is_some_and(|record| !record.draining && record.kube_proxy != KubeProxy::Unhealthy)
-    };
-    let ready = snapshot.endpoints.iter().filter(|endpoint| endpoint.ready).map(|endpoint| &endpoint.node);
-    ready.filter(serves).cloned().collect()
 }
 
 /// Wakes the receivers only if the value has changed.

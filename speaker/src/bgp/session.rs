@@ -1,6 +1,5 @@
 //! The task that owns one session: it carries events between the state machine, its socket and BFD.
 
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::time::{Duration, Instant};
@@ -16,14 +15,13 @@ use speaker_core::bgp::{
     ConnectFailure, Error, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, State, Target,
 };
 use speaker_core::view::NodeName;
-use tokio::net::TcpStream;
 use tokio::sync::{oneshot, watch};
 use tokio::time;
 
 use super::claims::{Claim, Claims};
 use super::path::{self, Path};
 use super::report::{self, Report, Reports};
-use super::transport::{Event, Transport};
+use super::transport::{self, Event, Transport};
 use crate::bfd;
 
 const READ_BUFFER: usize = 16 * 1024;
@@ -63,8 +61,8 @@ pub(super) struct Frozen {
 impl Frozen {
     /// Ends a session whose peer is no longer configured.
     pub(super) async fn deconfigure(self, socket: OwnedFd) {
-        if let Ok(stream) = register(socket) {
-            Transport::Open(stream).close(&self.connection.into_cease()).await;
+        if let Ok(mut transport) = Transport::adopt(socket) {
+            transport.close(&self.connection.into_cease()).await;
         }
     }
 }
@@ -77,6 +75,9 @@ pub(super) struct Task {
     path: Option<Path>,
     /// Held while a connection is open or being opened.
     claim: Option<Claim>,
+    /// The local port of a connection that the router may still have. The router would refuse a second session, but a SYN
+    /// from the same port resets the old connection (RFC 9293 §3.5.1).
+    half_open_port: Option<u16>,
     bfd: Option<bfd::Subscription>,
     /// When BFD may start; `None` unless the session is established.
     bfd_start: Option<Instant>,
@@ -91,18 +92,30 @@ impl Task {
     pub(super) fn new(mut peer: watch::Receiver<Peer>, inherited: Option<(Frozen, OwnedFd)>, shared: Shared) -> Self {
         let first = peer.borrow_and_update().clone();
         let mut status = SessionStatus { peer: first.config.name.clone(), ..SessionStatus::default() };
-        let inherited = inherited.and_then(|(frozen, socket)| Some((frozen, register(socket).ok()?)));
+        let inherited = inherited.and_then(|(frozen, socket)| Some((frozen, Transport::adopt(socket).ok()?)));
         let (session, transport, path) = match inherited {
-            Some((frozen, stream)) => {
+            Some((frozen, transport)) => {
                 (status.state, status.since) = (SessionState::Established, frozen.since);
                 let session = Session::resume(first, frozen.connection, rand::random(), Instant::now());
-                (session, Transport::Open(stream), Some(frozen.path))
+                (session, transport, Some(frozen.path))
             }
             None => (Session::new(first, rand::random(), Instant::now()), Transport::Closed, None),
         };
         let bfd_start = path.map(|_| Instant::now());
         let claim = path.and_then(|path| shared.claims.claim(session.config(), path).ok());
-        Self { session, peer, transport, path, claim, bfd: None, bfd_start, refresh: None, status, shared }
+        Self {
+            session,
+            peer,
+            transport,
+            path,
+            claim,
+            half_open_port: None,
+            bfd: None,
+            bfd_start,
+            refresh: None,
+            status,
+            shared,
+        }
     }
 
     pub(super) async fn run(mut self, mut end: oneshot::Receiver<End>) -> Option<(Frozen, OwnedFd)> {
@@ -120,7 +133,7 @@ impl Task {
             tokio::select! {
                 end = &mut end => return self.end(end.ok()?).await,
                 Ok(()) = self.peer.changed() => self.take_peer(),
-                event = self.transport.next(self.session.config(), self.session.pending(), &mut buffer) => {
+                event = self.transport.next(self.session.config(), self.half_open_port, self.session.pending(), &mut buffer) => {
                     self.handle_transport(event, &buffer);
                 }
                 () = sleep_until(deadline.map(Into::into)) => self.session.handle_timeout(Instant::now()),
@@ -158,6 +171,7 @@ impl Task {
                 }
             }
             Event::Connected(path) => {
+                self.half_open_port = None;
                 let id = path.local.default_router_id(self.shared.node.as_str(), self.shared.host_ip);
                 self.session.handle_connected(path.local, id, now);
             }
@@ -165,6 +179,10 @@ impl Task {
             Event::Received(length) => self.session.handle_received(&buffer[..length], now),
             Event::Sent(length) => self.session.handle_sent(length, now),
             Event::Lost(reason) => self.session.handle_closed(&reason, now),
+            Event::Silent(port) => {
+                self.half_open_port = port;
+                self.session.handle_closed(&transport::silence(), now);
+            }
         }
     }
 
@@ -185,12 +203,12 @@ impl Task {
     /// Keeps the BFD session in line with the settings and the path. Returns when to look again.
     ///
     /// BFD runs on through a path failure, so that its return triggers the reconnect. It stops when the router itself
-    /// ends BGP, because that router may be restarting. In strict mode it runs whenever the path is known.
+    /// ends BGP, because that router may be restarting. If the router waits for BFD, it runs whenever the path is known.
     async fn follow_bfd(&mut self) -> Option<Instant> {
         let (config, now) = (self.session.config(), Instant::now());
         let is_established = self.session.state() == State::Established;
         self.bfd_start = is_established.then(|| self.bfd_start.unwrap_or(now + BFD_DELAY));
-        let starts = config.bfd_strict || self.bfd_start.is_some_and(|start| start <= now);
+        let starts = self.session.starts_bfd_first() || self.bfd_start.is_some_and(|start| start <= now);
         let continues =
             self.bfd.is_some() && (is_established || self.session.error().is_some_and(Error::is_path_failure));
         let Some((profile, path)) = config.bfd.zip(self.path).filter(|_| starts || continues) else {
@@ -308,8 +326,4 @@ fn log_change(old: &SessionStatus, new: &SessionStatus) {
 /// The API server stores whole seconds; a finer time would never equal the stored status.
 fn whole_seconds_now() -> Option<Time> {
     Timestamp::from_second(Timestamp::now().as_second()).ok().map(Time)
-}
-
-fn register(socket: OwnedFd) -> io::Result<TcpStream> {
-    TcpStream::from_std(socket.into())
 }

@@ -168,9 +168,13 @@ impl Supervisor {
 
     async fn shut_down(&mut self, shutdown: Shutdown) {
         self.reconcile(Vec::new());
-        // AdminDown goes first: a router that saw BFD fail would drop the routes despite graceful restart.
-        self.shared.bfd.shut_down().await;
+        if shutdown == Shutdown::Restart {
+            // AdminDown goes first: a router that saw BFD fail would drop the routes despite graceful restart.
+            self.shared.bfd.shut_down().await;
+        }
         self.end_tasks(End::Shutdown(shutdown)).await;
+        // After a Cease it goes last: older routers take AdminDown for an error, and then refuse the node for a while.
+        self.shared.bfd.shut_down().await;
     }
 
     async fn end_tasks(&mut self, end: End) -> Sockets<Frozen> {

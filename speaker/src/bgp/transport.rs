@@ -2,11 +2,12 @@
 
 use std::io::{self, ErrorKind};
 use std::net::IpAddr;
+use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use socket2::{Socket, Type};
+use socket2::{SockRef, Socket, TcpKeepalive, Type};
 use speaker_core::bgp::{ConnectFailure, PeerConfig};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -18,6 +19,11 @@ use crate::host::socket_options::{control_socket, set_md5_password, set_minimum_
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a closing connection may take to deliver its last bytes.
 const LINGER: Duration = Duration::from_millis(500);
+/// How long the router's TCP may stay silent. With hold time 0, nothing else notices a router that lost its power. Data
+/// sent just before the end restarts the count, so twice this time must stay below a minute.
+const SILENCE_LIMIT: Duration = Duration::from_secs(25);
+/// The time between TCP keepalive probes on an idle connection.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The connection of a session, or the present step towards one.
 pub(super) enum Transport {
@@ -36,6 +42,8 @@ pub(super) enum Event {
     /// This many bytes went out.
     Sent(usize),
     Lost(String),
+    /// The router was silent for [`SILENCE_LIMIT`]. The connection had this local port.
+    Silent(Option<u16>),
 }
 
 impl Transport {
@@ -44,12 +52,26 @@ impl Transport {
         Self::Resolving(resolve.boxed())
     }
 
-    /// Waits for the next event, and sends `pending` meanwhile. Cancel-safe.
-    pub(super) async fn next(&mut self, config: &PeerConfig, pending: &[u8], buffer: &mut [u8]) -> Event {
+    /// Continues a connection of the previous speaker, which may be of a release that set no keepalive.
+    pub(super) fn adopt(socket: OwnedFd) -> io::Result<Self> {
+        detect_silence(&SockRef::from(&socket))?;
+        TcpStream::from_std(socket.into()).map(Self::Open)
+    }
+
+    /// Waits for the next event, and sends `pending` meanwhile. A new connection prefers the local `port`. Cancel-safe.
+    pub(super) async fn next(
+        &mut self,
+        config: &PeerConfig,
+        port: Option<u16>,
+        pending: &[u8],
+        buffer: &mut [u8],
+    ) -> Event {
         let (next, event) = match self {
             Self::Closed => std::future::pending().await,
             Self::Resolving(resolving) => match resolving.await {
-                Ok(path) => (Self::Connecting(path, connect(config.clone(), path).boxed()), Event::Resolved(path)),
+                Ok(path) => {
+                    (Self::Connecting(path, connect(config.clone(), path, port).boxed()), Event::Resolved(path))
+                }
                 Err(failure) => (Self::Closed, Event::ConnectFailed(failure)),
             },
             Self::Connecting(path, connecting) => match connecting.await {
@@ -59,6 +81,9 @@ impl Transport {
             Self::Open(stream) => match exchange(stream, pending, buffer).await {
                 Ok(Event::Received(0)) => (Self::Closed, Event::Lost("the router closed it".to_owned())),
                 Ok(event) => return event,
+                Err(error) if is_silence(&error) => {
+                    (Self::Closed, Event::Silent(stream.local_addr().ok().map(|local| local.port())))
+                }
                 Err(error) => (Self::Closed, Event::Lost(error.to_string())),
             },
         };
@@ -87,8 +112,18 @@ async fn exchange(stream: &mut TcpStream, pending: &[u8], buffer: &mut [u8]) -> 
     }
 }
 
-async fn connect(config: PeerConfig, path: Path) -> Result<TcpStream, ConnectFailure> {
-    let socket = socket(&config, path).map_err(|error| local(&error))?;
+/// The kernel reports the last routing or ARP error in place of the timeout, if there was one.
+fn is_silence(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable)
+}
+
+/// The reason of [`Event::Silent`], for `lastError`.
+pub(super) fn silence() -> String {
+    format!("the router did not answer TCP for {} s", SILENCE_LIMIT.as_secs())
+}
+
+async fn connect(config: PeerConfig, path: Path, port: Option<u16>) -> Result<TcpStream, ConnectFailure> {
+    let socket = socket(&config, path, port).map_err(|error| local(&error))?;
     let connecting =
         TcpSocket::from_std_stream(socket.into()).connect(socket_address(path.peer, config.port, path.scope));
     let connected = time::timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
@@ -107,9 +142,10 @@ async fn connect(config: PeerConfig, path: Path) -> Result<TcpStream, ConnectFai
 }
 
 /// A socket with every protection that the settings ask for, or none at all.
-fn socket(config: &PeerConfig, path: Path) -> io::Result<Socket> {
+fn socket(config: &PeerConfig, path: Path, port: Option<u16>) -> io::Result<Socket> {
     let socket = control_socket(path.peer, Type::STREAM, config.ttl(), config.vrf.as_deref())?;
     socket.set_tcp_nodelay(true)?;
+    detect_silence(&socket)?;
     if let Some(ttl) = config.minimum_ttl() {
         set_minimum_ttl(&socket, path.peer, ttl).map_err(|error| context("cannot enable ttlSecurity", &error))?;
     }
@@ -119,9 +155,16 @@ fn socket(config: &PeerConfig, path: Path) -> io::Result<Socket> {
             _ => context("cannot set the TCP MD5 password", &error),
         })?;
     }
-    let source = socket_address(path.local.connection, 0, path.scope);
-    socket.bind(&source.into()).map_err(|error| context("cannot bind the source address", &error))?;
+    let bind = |port| socket.bind(&socket_address(path.local.connection, port, path.scope).into());
+    if port.is_none_or(|port| bind(port).is_err()) {
+        bind(0).map_err(|error| context("cannot bind the source address", &error))?;
+    }
     Ok(socket)
+}
+
+fn detect_silence(socket: &Socket) -> io::Result<()> {
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
+    socket.set_tcp_user_timeout(Some(SILENCE_LIMIT))
 }
 
 fn context(step: &str, error: &io::Error) -> io::Error {

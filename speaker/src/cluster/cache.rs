@@ -16,6 +16,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use speaker_core::bgp::routes::Established;
 use speaker_core::view::{EndpointConditions, Endpoints, Labels, Node, NodeName, Service, ServiceName, TrafficPolicy};
 use tokio::sync::watch;
 use tokio::task;
@@ -110,6 +111,8 @@ struct SavedSpeaker {
     configuration: Option<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     node_addresses: Vec<crds::speaker::NodeAddress>,
+    #[serde(default, skip_serializing_if = "Established::is_empty")]
+    established: Established,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -287,7 +290,12 @@ fn saved_node(facts: &NodeFacts) -> SavedNode {
 
 fn saved_speaker(speaker: &PublishedSpeaker) -> SavedSpeaker {
     let configuration = speaker.record.as_ref().map(|record| record.configuration);
-    SavedSpeaker { member: speaker.written.clone(), configuration, node_addresses: speaker.node_addresses.clone() }
+    SavedSpeaker {
+        member: speaker.written.clone(),
+        configuration,
+        node_addresses: speaker.node_addresses.clone(),
+        established: speaker.established.clone(),
+    }
 }
 
 fn saved_endpoint(endpoint: &SpeakerEndpoint) -> SavedEndpoint {
@@ -311,6 +319,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             record,
             written: speaker.member,
             node_addresses: speaker.node_addresses,
+            established: speaker.established,
         };
         (NodeName::from(name), Arc::new(published))
     });

@@ -170,6 +170,8 @@ pub(crate) struct SpeakerStatus {
     pub(crate) member: Option<crds::speaker::MemberRecord>,
     #[serde(default, rename = "nodeAddresses", deserialize_with = "or_empty")]
     pub(crate) node_addresses: Vec<crds::speaker::NodeAddress>,
+    #[serde(default, deserialize_with = "or_empty")]
+    pub(crate) bgp: crds::speaker::BGPStatus,
 }
 
 /// Decodes a part of an object; `null` and what cannot be decoded count as empty.

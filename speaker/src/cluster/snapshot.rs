@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crds::speaker::NodeAddress;
 use crds::stack::DrainOn;
-use speaker_core::bgp::routes::ConfiguredPeer;
+use speaker_core::bgp::routes::{ConfiguredPeer, Established};
 use speaker_core::view::{self, MemberRecord, NodeName, Service};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
 use tokio::sync::watch;
@@ -92,6 +92,8 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) written: Option<crds::speaker::MemberRecord>,
     /// The addresses of its node and of that node's gateways.
     pub(crate) node_addresses: Vec<NodeAddress>,
+    /// Its established BGP sessions.
+    pub(crate) established: Established,
 }
 
 /// Identifies an object and its version.

@@ -65,14 +65,22 @@ impl Monitor {
     }
 }
 
-/// Polls forever. Publishes `None` until the health is known.
-pub(crate) async fn follow(address: SocketAddr, health: watch::Sender<Option<KubeProxyHealth>>) {
+/// Polls forever. `health` is `None` until it is known. `answers` follows every check at once, and is false after a
+/// refusal or a 503.
+pub(crate) async fn follow(
+    address: SocketAddr,
+    health: watch::Sender<Option<KubeProxyHealth>>,
+    answers: watch::Sender<Option<bool>>,
+) {
     let mut monitor = Monitor::default();
     let mut tick = time::interval(INTERVAL);
     tick.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
     loop {
         tick.tick().await;
-        let now = monitor.record(check(address).await);
+        let result = check(address).await;
+        let answered = !matches!(result, CheckResult::Bad | CheckResult::Refused);
+        answers.send_if_modified(|answers| answers.replace(answered) != Some(answered));
+        let now = monitor.record(result);
         let before = *health.borrow();
         if before != now {
             tracing::info!(?before, ?now, "kube-proxy's health changed");

@@ -1,7 +1,7 @@
 //! The routes that each peer of this node should have, and why an address has none.
 //!
 //! Every eligible node announces; there is no election. A node that drains, has an unavailable network, or has only
-//! terminating endpoints of a `Local` Service withdraws, unless no other node could announce the address.
+//! new or terminating endpoints of a `Local` Service stays back, unless its route is the last one that works.
 //! Membership contributes only the MED counter, so a lost heartbeat cannot withdraw a route.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,18 +10,23 @@ use std::sync::Arc;
 
 use super::Family;
 use super::table::RouteTable;
-use crate::eligibility::{Holding, Needs, Pools, Withheld, covers, holdings, is_excluded};
+use crate::eligibility::{Arriving, Holding, Needs, Pools, Withheld, covers, holdings, is_excluded};
 use crate::view::{
     Configuration, Few, MedCounter, Node, NodeAddresses, NodeName, Pool, Service, ServiceName, any_matches,
 };
 
 mod drain;
 mod med;
+mod others;
+mod startup;
 mod tables;
 
 pub use drain::{DRAIN_WAIT, Drain, Phase};
 use med::Outbid;
+pub use others::Established;
+use others::Other;
 pub use resolved::ConfiguredPeer;
+pub use startup::{Forwarding, Signs, Startup};
 use tables::{Route, Tables};
 
 /// Everything that the routes depend on.
@@ -39,6 +44,10 @@ pub struct Input<'a> {
     pub nodes: &'a BTreeMap<NodeName, Node>,
     /// The nodes whose speaker is ready and not draining, according to the API server.
     pub serving: &'a BTreeSet<NodeName>,
+    /// The established sessions of each node whose speaker is ready, according to the API server.
+    pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
+    /// The new endpoints of `Local` Services.
+    pub arriving: &'a Arriving,
     /// Addresses that are never announced.
     pub node_addresses: &'a NodeAddresses,
     /// How far this node has drained.
@@ -130,7 +139,7 @@ struct Coverage<'a> {
     /// This node's peers that get them, or why there are none.
     peers: Result<Arc<[String]>, Reason>,
     /// The other nodes that announce them, if their endpoints allow it.
-    others: Vec<&'a NodeName>,
+    others: Vec<Other<'a>>,
 }
 
 impl<'a> Coverage<'a> {
@@ -148,9 +157,11 @@ impl<'a> Coverage<'a> {
         };
         let excluded = |node: &Node| is_excluded(node, &input.configuration.settings);
         let can_announce = |node: &Node| !excluded(node) && !peers(node).is_empty();
-        let others = input.nodes.iter().filter(|(name, node)| {
-            *name != input.node && input.serving.contains(*name) && !node.network_unavailable && can_announce(node)
-        });
+        let others = input
+            .nodes
+            .iter()
+            .filter(|(name, node)| *name != input.node && !node.network_unavailable && can_announce(node));
+        let others = others.map(|(name, node)| Other { name, peers: peers(node) }).collect();
         let this = input.nodes.get(input.node);
         let withheld = |reason| Err(Reason::Shared(reason));
         let peers = match this {
@@ -163,19 +174,25 @@ impl<'a> Coverage<'a> {
             Some(node) => Ok(peers(node).into()),
         };
         let advertisements = this.map(selecting).unwrap_or_default().into();
-        Self { advertisements, peers, others: others.map(|(name, _)| name).collect() }
+        Self { advertisements, peers, others }
     }
 }
 
 fn decide(input: &Input<'_>, holding: &Holding<'_>, coverage: &Coverage<'_>) -> Decision {
     let address = holding.address;
     let is_node_address = input.node_addresses.contains_key(&address);
-    let can_serve = |node: &&NodeName| holding.is_served_on(node) && !holding.is_terminating_on(node);
-    let has_other_node = !is_node_address && coverage.others.iter().any(can_serve);
+    let mut has_other_node = !is_node_address && others::any_is_eligible(input, holding, &coverage.others);
     let peers = if is_node_address { Err(Reason::Shared(Withheld::AddressInUse)) } else { coverage.peers.clone() };
     let peers = peers.and_then(|peers| {
-        let reason = missing_endpoints(input, holding).or(step_back(input, holding).filter(|_| has_other_node));
-        reason.map_or(Ok(peers), |reason| Err(Reason::Shared(reason)))
+        if let Some(reason) = missing_endpoints(input, holding) {
+            return Err(Reason::Shared(reason));
+        }
+        let cause = step_back(input);
+        if !others::can_replace(input, holding, &coverage.others, &peers, cause.is_some()) {
+            return Ok(peers);
+        }
+        has_other_node = true;
+        Err(Reason::Shared(cause.unwrap_or(Withheld::NoLocalEndpoints)))
     });
     Decision { address, services: holding.names(), peers, has_other_node }
 }
@@ -189,15 +206,12 @@ fn missing_endpoints(input: &Input<'_>, holding: &Holding<'_>) -> Option<Withhel
     Some(if are_apart { Withheld::NoCommonNode } else { Withheld::NoLocalEndpoints })
 }
 
-/// Why this node should leave the address to another node, if there is one.
-fn step_back(input: &Input<'_>, holding: &Holding<'_>) -> Option<Withheld> {
+/// Why this node should leave all its addresses to other nodes.
+fn step_back(input: &Input<'_>) -> Option<Withheld> {
     if input.nodes.get(input.node).is_some_and(|node| node.network_unavailable) {
         return Some(Withheld::NodeNetworkUnavailable);
     }
-    if let Phase::Withdrawn(reason) = input.phase {
-        return Some(reason);
-    }
-    holding.is_terminating_on(input.node).then_some(Withheld::NoLocalEndpoints)
+    if let Phase::Withdrawn(reason) = input.phase { Some(reason) } else { None }
 }
 
 #[cfg(test)]

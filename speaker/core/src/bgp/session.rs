@@ -20,6 +20,9 @@ const MAX_RETRY: Duration = Duration::from_secs(30);
 /// A connection that lasted this long resets the back-off. A router that accepts the session and then drops it, as at
 /// a prefix limit, must not cause a reconnect every second.
 const STABLE: Duration = Duration::from_secs(10);
+/// A router that turns every connection away for this long may be waiting for BFD, as FRR 10.3 always does. It is longer
+/// than the time for which FRR does the same after its start.
+const WAITS_FOR_BFD: Duration = Duration::from_secs(5);
 
 /// The state of a session, as in RFC 4271 §8.2.2. Active does not occur, because the speaker does not listen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,6 +75,8 @@ pub struct Session {
     link: Link,
     /// Attempts that have failed in a row.
     failures: u32,
+    /// The first and the last of the latest attempts, if the router has turned all of them away.
+    turned_away: Option<(Instant, Instant)>,
     was_established: bool,
     error: Option<Error>,
     counters: Counters,
@@ -87,6 +92,7 @@ impl Session {
             routes: peer.routes,
             link: Link::Idle { retry_at: now },
             failures: 0,
+            turned_away: None,
             was_established: false,
             error: None,
             counters: Counters::default(),
@@ -270,6 +276,11 @@ impl Session {
         offered.map(|family| self.routes.of_family(family).len()).sum()
     }
 
+    /// Whether BFD should run although the session is not established.
+    pub fn starts_bfd_first(&self) -> bool {
+        self.config.bfd_strict || self.turned_away.is_some_and(|(first, last)| last - first >= WAITS_FOR_BFD)
+    }
+
     /// The message counters.
     pub fn counters(&self) -> Counters {
         self.counters
@@ -290,6 +301,7 @@ impl Session {
         if connection.is_established() {
             self.was_established = true;
             self.error = None;
+            self.turned_away = None;
         }
     }
 
@@ -301,6 +313,8 @@ impl Session {
         let back_off = MIN_RETRY.saturating_mul(2_u32.saturating_pow(self.failures)).min(MAX_RETRY);
         let wait = self.config.connect_time.unwrap_or_else(|| self.jitter.shorten(back_off));
         self.failures = self.failures.saturating_add(1);
+        let first = self.turned_away.map_or(now, |(first, _)| first);
+        self.turned_away = matches!(error, Error::ClosedEarly | Error::Rejected(_)).then_some((first, now));
         self.close(error.notification(), Link::Idle { retry_at: now + wait });
         // After an error, routers close new connections for a while. That must not hide the error itself.
         if error != Error::ClosedEarly || matches!(self.error, None | Some(Error::Connect(_) | Error::Lost(_))) {

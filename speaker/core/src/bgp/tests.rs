@@ -514,6 +514,21 @@ fn rejected_session_names_strict_mode_only_if_bfd_starts_after_bgp() {
 }
 
 #[test]
+fn bfd_starts_first_once_the_router_has_closed_every_connection_for_five_seconds() {
+    let mut rig = Rig::new(PeerConfig { connect_time: Some(Duration::from_secs(3)), ..config() }, plain(&[]));
+    for expected in [false, false, true] {
+        rig.attempt();
+        rig.session.handle_connected(local("192.0.2.10"), NODE_ID, rig.now);
+        rig.session.handle_closed("reset", rig.now);
+        rig.closed_with();
+        assert_eq!(rig.session.starts_bfd_first(), expected);
+    }
+    rig.attempt();
+    rig.session.handle_connect_failed(ConnectFailure::Refused, rig.now);
+    assert!(!rig.session.starts_bfd_first());
+}
+
+#[test]
 fn bfd_down_ends_the_connection_and_bfd_up_ends_the_wait() {
     let mut rig = Rig::established(config(), plain(&[]));
     rig.session.handle_bfd_down(rig.now);

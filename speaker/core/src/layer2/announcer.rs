@@ -21,16 +21,15 @@ use super::member_table::{self, MemberTable};
 use super::membership::MembershipState;
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
+use crate::eligibility::Arrivals;
 use crate::mac::Mac;
 use crate::view::{InterfaceName, KubeProxy, MemberRecord, NodeName, SegmentId, Speakers, View};
 
-mod arrivals;
 mod kube_proxy;
 mod links;
 mod plan;
 mod takeover_cause;
 
-use arrivals::Arrivals;
 use kube_proxy::LastKnown;
 pub use links::Link;
 use links::LinkUps;

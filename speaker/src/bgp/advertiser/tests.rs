@@ -7,11 +7,12 @@ use runtime::health::Readiness;
 use serde_json::json;
 use speaker_core::bgp::Password;
 use speaker_core::bgp::routes::{DRAIN_WAIT, Reason};
+use speaker_core::eligibility::PROGRAMMING_TIME;
 use speaker_core::view::MedCounter;
-use tokio::task::JoinHandle;
 
 use super::*;
 use crate::bgp::Stop;
+use crate::cluster::snapshot::SpeakerEndpoint;
 use crate::cluster::watch::passwords::Passwords;
 use crate::testing::{bgp_document, endpoint, link, service, snapshot};
 
@@ -30,7 +31,8 @@ struct World {
     reports: Reports,
     watches: Watches,
     readiness: Readiness,
-    shutdown: JoinHandle<Stop>,
+    kube_proxy_answers: watch::Sender<Option<bool>>,
+    stop: watch::Receiver<Option<Stop>>,
 }
 
 impl World {
@@ -49,15 +51,29 @@ impl World {
         });
         let links = watch::channel::<Links>([link(1)].into()).1;
         let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
-        let inputs = Inputs { snapshots: seen.clone(), links, sessions: sessions_out, ending, med: med.subscribe() };
+        let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Some(false)), watch::channel(None));
+        let inputs = Inputs {
+            snapshots: seen.clone(),
+            links,
+            kube_proxy_answers: answers,
+            sessions: sessions_out,
+            ending,
+            med: med.subscribe(),
+        };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
-        tokio::spawn(Advertiser::new("a".into(), inputs, outputs, passwords).run());
         let pod = "a-1".to_owned();
-        let shutdown =
-            Shutdown { pod, snapshots: seen, reports: reports.clone(), leaving: leaving_out, ending: ending_in };
-        let shutdown = tokio::spawn(shutdown.run());
+        tokio::spawn(Advertiser::new("a".into(), pod.clone(), inputs, outputs, passwords).run());
+        let shutdown = Shutdown {
+            pod,
+            snapshots: seen,
+            reports: reports.clone(),
+            leaving: leaving_out,
+            ending: ending_in,
+            stop: stop_in,
+        };
+        tokio::spawn(shutdown.run());
         settle().await;
-        Self { snapshots, sessions, leaving, med, desired, reports, watches, readiness, shutdown }
+        Self { snapshots, sessions, leaving, med, desired, reports, watches, readiness, kube_proxy_answers, stop }
     }
 
     async fn see(&self, snapshot: Snapshot) {
@@ -198,18 +214,48 @@ async fn a_deleted_pod_drains_before_it_closes_its_sessions() {
     world.session(Some(SessionState::Established)).await;
     world.leaving.send_replace(true);
     settle().await;
-    let deleted = Instant::now();
-    world.see(Snapshot { endpoints: [endpoint("a", "a-1", false)].into(), ..cluster(false) }).await;
-    assert_eq!(world.signals(), [true]);
-    assert!(matches!(world.shutdown.await.unwrap(), Stop::Leave));
-    assert!(deleted.elapsed() >= DRAIN_WAIT);
+    let terminating = SpeakerEndpoint { leaving: true, ..endpoint("a", "a-1", false) };
+    world.see(Snapshot { endpoints: [terminating].into(), ..cluster(false) }).await;
+    time::sleep(DRAIN_WAIT - Duration::from_millis(100)).await;
+    assert_eq!((world.signals(), *world.stop.borrow()), (vec![true], None));
+    time::sleep(Duration::from_millis(100)).await;
+    assert_eq!(*world.stop.borrow(), Some(Stop::Leave));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_in_place_leaves_the_routes_as_they_are() {
-    let mut world = World::start(cluster(false)).await;
+async fn speaker_that_is_stopped_while_its_pod_stays_leaves_without_a_drain() {
+    let world = World::start(cluster(false)).await;
     world.session(Some(SessionState::Established)).await;
     world.leaving.send_replace(true);
-    assert!(matches!((&mut world.shutdown).await.unwrap(), Stop::Restart));
+    settle().await;
+    assert_eq!(world.signals(), [true]);
+    time::sleep(Duration::from_millis(300)).await;
+    assert_eq!(*world.stop.borrow(), Some(Stop::Leave));
+}
+
+/// The cluster with records from before a boot: kube-proxy is healthy on both nodes.
+fn with_kube_proxy() -> Snapshot {
+    let mut snapshot = cluster(false);
+    for speaker in Arc::make_mut(&mut snapshot.speakers).values_mut() {
+        Arc::make_mut(Arc::make_mut(speaker).record.as_mut().unwrap()).kube_proxy = KubeProxy::Healthy;
+    }
+    snapshot
+}
+
+#[tokio::test(start_paused = true)]
+async fn booting_node_connects_at_once_and_announces_after_kube_proxy_has_synced() {
+    let world = World::start(with_kube_proxy()).await;
+    assert!(world.signals().is_empty() && world.readiness.is_ready());
+    world.kube_proxy_answers.send_replace(Some(true));
+    settle().await;
+    assert!(world.signals().is_empty());
+    time::sleep(PROGRAMMING_TIME).await;
+    assert_eq!(world.signals(), [false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn successor_in_a_rollout_has_its_routes_at_once() {
+    let endpoints = [endpoint("a", "a-0", true), endpoint("a", "a-1", false), endpoint("b", "b-1", true)].into();
+    let world = World::start(Snapshot { endpoints, ..with_kube_proxy() }).await;
     assert_eq!(world.signals(), [false]);
 }

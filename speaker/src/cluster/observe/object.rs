@@ -7,8 +7,10 @@ use std::time::Duration;
 use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
+use crds::speaker::{AddressFamily, SessionState, SessionStatus};
 use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
+use speaker_core::bgp::Family;
 use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, TrafficPolicy};
 
 use super::record;
@@ -156,6 +158,7 @@ pub(super) fn is_drained(signals: &DrainSignals, drain_on: &DrainOn) -> bool {
 
 pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
     let metadata = object.metadata;
+    let established = object.status.bgp.sessions.iter().filter(|it| it.state == SessionState::Established);
     PublishedSpeaker {
         identity: Identity {
             uid: metadata.uid.unwrap_or_default(),
@@ -169,7 +172,15 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
             .map(|written| Arc::new(record::record(written, object.status.configuration))),
         written: object.status.member,
         node_addresses: object.status.node_addresses,
+        established: established.map(|session| (session.peer.clone(), families(session))).collect(),
     }
+}
+
+/// The families that an established session can send. Release 0.2.0 lists none, and reports a missing one as an error.
+fn families(session: &SessionStatus) -> Vec<Family> {
+    let is_unlimited = session.families.is_empty() && session.last_error.is_none();
+    let all = [(Family::V4, AddressFamily::IPv4), (Family::V6, AddressFamily::IPv6)].into_iter();
+    all.filter(|(_, listed)| is_unlimited || session.families.contains(listed)).map(|(family, _)| family).collect()
 }
 
 #[cfg(test)]

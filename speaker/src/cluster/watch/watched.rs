@@ -136,7 +136,7 @@ impl Watched for SpeakerObject {
         let name = cluster.services.intern(&self.name_any());
         let mut speaker = observe::speaker(self);
         if name != cluster.node {
-            // Only the member record of another speaker matters. A change to the rest of its status needs no snapshot.
+            // A change to the parts of another speaker's status that are not kept needs no snapshot.
             speaker.identity.version = None;
         }
         let changed = cluster.speakers.put(name, speaker.into());

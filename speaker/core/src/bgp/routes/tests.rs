@@ -16,6 +16,8 @@ struct World {
     services: Vec<Service>,
     nodes: BTreeMap<NodeName, Node>,
     serving: BTreeSet<NodeName>,
+    sessions: BTreeMap<NodeName, Established>,
+    arriving: Arriving,
     node_addresses: NodeAddresses,
     phase: Phase,
     med_counter: MedCounter,
@@ -40,6 +42,8 @@ impl World {
             services: vec![service("web", "192.0.2.1", TrafficPolicy::Cluster, &["b"])],
             nodes: ["a", "b"].map(|name| (name.into(), node(name))).into(),
             serving: ["a".into(), "b".into()].into(),
+            sessions: ["a", "b"].map(|name| (name.into(), established(&["left", "right"]))).into(),
+            arriving: Arriving::new(),
             node_addresses: NodeAddresses::new(),
             phase: Phase::Serving,
             med_counter: MedCounter(0),
@@ -50,9 +54,14 @@ impl World {
         &mut self.configuration.bgp_advertisements[0]
     }
 
+    fn establish(&mut self, node: &str, peers: &[&str]) {
+        self.sessions.insert(node.into(), established(peers));
+    }
+
     fn compute(&self) -> (BTreeMap<String, RouteTable>, Vec<Decision>) {
         let services: Vec<_> = self.services.iter().cloned().map(Arc::new).collect();
-        let Self { configuration, peers, nodes, serving, node_addresses, phase, .. } = self;
+        let Self { configuration, peers, nodes, serving, arriving, node_addresses, phase, .. } = self;
+        let sessions = &self.sessions.iter().collect();
         let (node, phase, med_counter) = (&"a".into(), *phase, self.med_counter);
         let routes = routes(&Input {
             node,
@@ -61,6 +70,8 @@ impl World {
             services: &services,
             nodes,
             serving,
+            sessions,
+            arriving,
             node_addresses,
             phase,
             med_counter,
@@ -84,6 +95,10 @@ impl World {
         assert!(matches!(reason, None | Some(Reason::NoPeer)) || tables.values().all(RouteTable::is_empty));
         reason
     }
+}
+
+fn established(peers: &[&str]) -> Established {
+    peers.iter().map(|peer| ((*peer).to_owned(), Family::ALL.into())).collect()
 }
 
 fn advertisement() -> BgpAdvertisement {
@@ -290,4 +305,72 @@ fn a_drain_signals_first_and_then_withdraws_what_another_node_can_announce() {
 fn a_speaker_that_starts_on_a_drained_node_announces_nothing_first() {
     let phase = Drain::default().handle_cause(Some(Withheld::Draining), epoch());
     assert_eq!(phase, Phase::Withdrawn(Withheld::Draining));
+}
+
+#[test]
+fn drained_node_keeps_the_route_of_a_router_that_no_other_node_reaches() {
+    let mut world = World::new();
+    world.phase = Phase::Withdrawn(Withheld::Draining);
+    for peers in [&[][..], &["right"]] {
+        world.establish("b", peers);
+        assert!(world.attributes(HOST).graceful_shutdown, "b has {peers:?}");
+    }
+    world.establish("a", &["right"]);
+    assert_eq!(
+        world.reason(),
+        Some(Reason::Shared(Withheld::Draining)),
+        "a router that is down for every node does not block the drain"
+    );
+}
+
+#[test]
+fn drained_node_keeps_a_route_whose_family_the_other_nodes_sessions_do_not_send() {
+    let mut world = World::new();
+    world.phase = Phase::Withdrawn(Withheld::Draining);
+    world.services.push(service("six", "2001:db8::1", TrafficPolicy::Cluster, &["b"]));
+    world.sessions.get_mut("b").unwrap().values_mut().for_each(|families| *families = vec![Family::V4]);
+    assert_eq!(world.prefixes("left"), ["2001:db8::1/128"]);
+}
+
+#[test]
+fn drained_node_leaves_its_address_to_a_node_in_another_rack() {
+    let mut world = World::new();
+    world.phase = Phase::Withdrawn(Withheld::Draining);
+    (world.peers[0].node_selectors, world.peers[1].node_selectors) = (named("a"), named("b"));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::Draining)));
+    world.establish("b", &[]);
+    assert_eq!(world.reason(), None);
+}
+
+/// A `Local` Service with a terminating endpoint on one node and a new one on the other.
+fn rolling_update(old: &str, new: &str) -> World {
+    let mut world = World::new();
+    let terminating = EndpointConditions { ready: Some(false), serving: Some(true) };
+    let web = &mut world.services[0];
+    web.traffic_policy = TrafficPolicy::Local;
+    web.endpoints =
+        Endpoints::new([(Some(old.into()), terminating), (Some(new.into()), EndpointConditions::default())]);
+    world.arriving.insert(web.name.clone(), vec![new.into()]);
+    world
+}
+
+#[test]
+fn new_local_endpoint_waits_while_another_node_has_a_working_route() {
+    let mut world = rolling_update("b", "a");
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
+    world.serving.remove("b");
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)), "a draining node still forwards");
+    assert!(world.compute().1[0].has_other_node);
+    world.establish("b", &[]);
+    assert_eq!(world.reason(), None);
+}
+
+#[test]
+fn terminating_endpoint_keeps_its_route_until_the_new_one_has_waited_and_has_a_session() {
+    let mut world = rolling_update("a", "b");
+    assert_eq!(world.reason(), None);
+    world.arriving.clear();
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
+    world.establish("b", &[]);
+    assert_eq!(world.reason(), None);
 }

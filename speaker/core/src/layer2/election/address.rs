@@ -100,18 +100,14 @@ impl<'a> Ballot<'a, '_> {
         Ok(Some(common))
     }
 
-    /// The candidates whose `Local` endpoints are neither terminating nor new. A terminating pod cuts its clients off
-    /// when it exits, and kube-proxy may drop traffic for a pod that has just become ready. If no candidate is steady,
-    /// a terminating pod is the better choice.
+    /// The candidates whose `Local` endpoints are in the best state.
     fn steady(&self, candidates: &NodeSet) -> NodeSet {
-        let local = || self.holding.local();
-        let numbers = |nodes: &[NodeName]| self.cluster.numbers(nodes);
-        let either = |left: NodeSet, right: NodeSet| left.or(&right);
-        let terminating = local().map(|service| numbers(service.endpoints_for(self.holding.address).terminating()));
-        let arriving = local().filter_map(|service| Some(numbers(self.cluster.arriving.get(&service.name)?)));
-        let served = candidates.without(&arriving.fold(NodeSet::default(), either));
-        let steady = served.without(&terminating.fold(NodeSet::default(), either));
-        [steady, served].into_iter().find(|tier| !tier.is_empty()).unwrap_or_else(|| candidates.clone())
+        if self.holding.local().next().is_none() {
+            return candidates.clone();
+        }
+        let state = |node: usize| self.holding.endpoint_state(self.cluster.names[node], self.cluster.arriving);
+        let best = candidates.iter().map(state).min();
+        candidates.iter().filter(|node| Some(state(*node)) == best).collect()
     }
 
     /// The reason, other than its interfaces, why this node is not a candidate.

@@ -147,6 +147,18 @@ fn a_speaker_is_read_with_its_record_and_its_version() {
 }
 
 #[test]
+fn established_sessions_of_a_speaker_are_read_with_their_families() {
+    let sessions = json!([
+        {"peer": "down", "state": "Connect"},
+        {"peer": "ipv4", "state": "Established", "families": ["IPv4"]},
+        {"peer": "released", "state": "Established"},
+    ]);
+    let object = json!({"metadata": {"name": "a"}, "status": {"bgp": {"sessions": sessions}}});
+    let expected = [("ipv4".to_owned(), vec![Family::V4]), ("released".to_owned(), Family::ALL.to_vec())];
+    assert_eq!(speaker(serde_json::from_value(object).unwrap()).established, expected.into());
+}
+
+#[test]
 fn a_speaker_without_a_status_has_no_record() {
     let object = json!({"metadata": {"name": "a"}, "status": {"observedGeneration": -1}});
     assert_eq!(speaker(serde_json::from_value(object).unwrap()).record, None);

@@ -1,8 +1,8 @@
 //! Tracks the nodes on which an `externalTrafficPolicy: Local` Service has just gained an endpoint.
 //!
 //! kube-proxy learns of the endpoint when this speaker does, but writes its rules a moment later (`minSyncPeriod`, 1 s
-//! by default). Until then it drops traffic for the address. So for [`PROGRAMMING_TIME`], the election prefers nodes
-//! that already had an endpoint. The endpoints that a Service has when it is first seen do not count as new.
+//! by default). Until then it drops traffic for the address. So for [`PROGRAMMING_TIME`], layer 2 and BGP prefer
+//! nodes that already had an endpoint. The endpoints that a Service has when it is first seen do not count as new.
 //!
 //! `Cluster` Services are not tracked, because any node forwards to any of their endpoints.
 
@@ -13,22 +13,34 @@ use std::time::{Duration, Instant};
 use crate::view::{NodeName, Service, ServiceName, TrafficPolicy};
 
 /// The time that kube-proxy may need: its default sync period, and the same again for the work itself.
-const PROGRAMMING_TIME: Duration = Duration::from_secs(2);
+pub const PROGRAMMING_TIME: Duration = Duration::from_secs(2);
+
+/// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
+pub type Arriving = BTreeMap<ServiceName, Vec<NodeName>>;
 
 /// The recent endpoints of all `Local` Services.
 #[derive(Debug, Default)]
-pub(super) struct Arrivals {
+pub struct Arrivals {
     /// The `Local` Services of the last call.
     known: BTreeMap<ServiceName, Arc<Service>>,
     /// The nodes on which each of them has just gained an endpoint, and when.
     new: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
+    /// This node, and for how much longer the endpoints of all other nodes count as new.
+    overlap: Option<(NodeName, Duration)>,
 }
 
 impl Arrivals {
+    /// Counts the endpoints of nodes other than `node` as new for `overlap` longer. A node that takes an address over
+    /// then starts before the previous one stops, although the two do not hear each other.
+    #[must_use]
+    pub fn with_overlap(node: NodeName, overlap: Duration) -> Self {
+        Self { overlap: Some((node, overlap)), ..Self::default() }
+    }
+
     /// Takes the complete list of Services.
-    pub(super) fn handle_services(&mut self, services: &[Arc<Service>], now: Instant) {
+    pub fn handle_services(&mut self, services: &[Arc<Service>], now: Instant) {
         self.new.retain(|_, new| {
-            new.retain(|_, since| now < *since + PROGRAMMING_TIME);
+            new.retain(|node, since| now < *since + wait(self.overlap.as_ref(), node));
             !new.is_empty()
         });
         let local = || services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local);
@@ -50,14 +62,21 @@ impl Arrivals {
     }
 
     /// When [`Arrivals::handle_services`] must be called again even if nothing has changed.
-    pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.new.values().flat_map(BTreeMap::values).min().map(|since| *since + PROGRAMMING_TIME)
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        self.new.values().flatten().map(|(node, since)| *since + wait(self.overlap.as_ref(), node)).min()
     }
 
-    /// The nodes that have just gained an endpoint, by Service, for [`crate::view::View::arriving`].
-    pub(super) fn nodes(&self) -> BTreeMap<ServiceName, Vec<NodeName>> {
+    /// The nodes that have just gained an endpoint.
+    #[must_use]
+    pub fn nodes(&self) -> Arriving {
         self.new.iter().map(|(service, new)| (service.clone(), new.keys().cloned().collect())).collect()
     }
+}
+
+/// How long a new endpoint on this node counts as new.
+fn wait(overlap: Option<&(NodeName, Duration)>, node: &NodeName) -> Duration {
+    PROGRAMMING_TIME + overlap.filter(|(own, _)| own != node).map_or(Duration::ZERO, |(_, overlap)| *overlap)
 }
 
 /// The nodes with a usable endpoint of either address family.
