@@ -30,20 +30,22 @@ INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests
 LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
 # The lab test binaries in two lanes that run side by side.
 LANES := "platform changes install lab upgrade" "wire services bgp"
+# The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1.
+CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 rebooting_node
 
 # Steps that fail quickly come first.
 STEPS := setup fmt shellcheck clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
-.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
+.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
 
 help: ## List the recipes
-	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-14s %s\n", $$1, $$2}'
+	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
 
 test: ## Run what CI runs: lints, unit tests, and lab tests of every feature
 	@.ci/steps $(STEPS) debug-image e2e
 
 test-all: ## Run `make test` with the release image, and add the long fault, rollout and scale tests
-	@.ci/steps $(STEPS) debug-image image e2e-all
+	@.ci/steps $(STEPS) debug-image image e2e-all e2e-current-routers
 
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
 	@tests/e2e/tools/setup --build
@@ -115,6 +117,9 @@ e2e-all: ## Run all lab tests against the release image (needs `make tools debug
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
 	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
 	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LANES) -- --skip busy::
+
+e2e-current-routers: ## Run the main BGP tests against FRR 10.3 and BIRD 3.1 (needs `make tools debug-image`)
+	@LBSTACK_ROUTERS=current $(CARGO) test $(LOCKED) --workspace --test bgp -- $(CURRENT_ROUTER_TESTS)
 
 debug-image: ## Build target/image/debug.tar, the unoptimized image that the demo and the lab tests run
 	@$(BUILD) --bin lbstack

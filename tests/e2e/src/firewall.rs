@@ -42,7 +42,7 @@ impl Firewall {
             Way::Out => "output",
         };
         let kept = 100 - percent.min(100);
-        Self::raise(netns, &[(hook, &format!("udp dport {port} numgen random mod 100 >= {kept}"))])
+        Self::raise(netns, &[(hook, &format!("udp dport {port} numgen random mod 100 >= {kept}"))], "drop")
     }
 
     /// Drops all that the host and a TCP port say to each other: connections stay open and hear nothing more.
@@ -50,7 +50,15 @@ impl Firewall {
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
     pub fn drop_segments(netns: &Netns, port: u16) -> Result<Self> {
-        Self::raise(netns, &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))])
+        Self::raise(netns, &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))], "drop")
+    }
+
+    /// Resets the host's own connections to a TCP port, as if nothing listened there.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn refuse_connections(netns: &Netns, port: u16) -> Result<Self> {
+        Self::raise(netns, &[("input", &format!("iif lo tcp dport {port}"))], "reject with tcp reset")
     }
 
     /// Drops all TCP segments for a port of the host, as a firewall without a rule for that port does.
@@ -58,7 +66,7 @@ impl Firewall {
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
     pub fn close_port(netns: &Netns, port: u16) -> Result<Self> {
-        Self::raise(netns, &[("input", &format!("tcp dport {port}"))])
+        Self::raise(netns, &[("input", &format!("tcp dport {port}"))], "drop")
     }
 
     /// Drops every frame that comes in by an interface, ARP too.
@@ -71,12 +79,12 @@ impl Firewall {
         Ok(Self { netns: netns.clone(), family: "netdev" })
     }
 
-    fn raise(netns: &Netns, dropped: &[(&str, &str)]) -> Result<Self> {
+    fn raise(netns: &Netns, matches: &[(&str, &str)], verdict: &str) -> Result<Self> {
         let mut rules = "create table inet lossy".to_owned();
-        for (hook, matched) in dropped {
+        for (hook, matched) in matches {
             rules += &format!(
                 "; add chain inet lossy {hook} {{ type filter hook {hook} priority 0; }}; \
-                 add rule inet lossy {hook} {matched} drop"
+                 add rule inet lossy {hook} {matched} {verdict}"
             );
         }
         netns.run("nft", &[&rules])?;

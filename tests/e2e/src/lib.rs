@@ -10,6 +10,7 @@ pub mod checker;
 pub mod client;
 pub mod collector;
 pub mod command;
+pub mod console;
 pub mod control_plane;
 pub mod enclosure;
 pub mod fault_proxy;

@@ -49,6 +49,16 @@ struct Running {
     since: Timestamp,
 }
 
+/// Keeps a booting node's kube-proxy from starting until it is dropped.
+#[derive(Debug)]
+pub struct KubeProxyDelay(PathBuf);
+
+impl Drop for KubeProxyDelay {
+    fn drop(&mut self) {
+        let _already_removed = std::fs::remove_file(&self.0);
+    }
+}
+
 impl Node {
     /// Lays out the node's disk and its identities; the power is still off.
     ///
@@ -126,6 +136,15 @@ impl Node {
     pub fn power_on(&self) -> Result<()> {
         self.power_on_alone(&Images::default())?;
         self.join()
+    }
+
+    /// Makes the next boot start kube-proxy late.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn delay_kube_proxy(&self) -> Result<KubeProxyDelay> {
+        let file = self.directory.join(boot::DELAY_KUBE_PROXY);
+        write(&file, "").map(|()| KubeProxyDelay(file))
     }
 
     /// A power cut: the link goes first, then every process at once, then the network namespace.

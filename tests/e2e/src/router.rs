@@ -16,7 +16,7 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 
 pub use bird::Bird;
-pub use daemon::{Daemon, example};
+pub use daemon::{Daemon, example, example_with_bfd};
 pub use frr::Frr;
 pub use gobgp::GoBgp;
 pub use kernel::NextHop;

@@ -13,7 +13,12 @@ use anyhow::{Context, Result, bail, ensure};
 pub struct Tools {
     /// The directory with `kubectl`, `kubelet`, `containerd`, `podinfo`, the Flux controllers, …
     pub bin: PathBuf,
+    /// The directory with the routing daemons, which `LBSTACK_ROUTERS` chooses.
+    routers: PathBuf,
 }
+
+/// The set with FRR 10.3 and BIRD 3.1, and its directory in [`Tools::bin`].
+const CURRENT_ROUTERS: &str = "current-routers";
 
 impl Tools {
     /// Installs or builds what is missing of the set `cluster` and of `sets` (files in `tests/e2e/tools/sets`); progress goes
@@ -23,18 +28,24 @@ impl Tools {
     /// Something is missing that cannot be installed here (the script names it), or a build fails.
     pub fn prepare(sets: &[&str]) -> Result<Self> {
         script("setup", &[])?;
-        if let Some(bin) = std::env::var_os("LBSTACK_LAB_BIN") {
-            return Ok(Self { bin: bin.into() });
-        }
-        let bin = PathBuf::from(script("build", sets)?.trim_end());
-        ensure!(bin.is_dir(), "tests/e2e/tools/build named {}, which is no directory", bin.display());
-        Ok(Self { bin })
+        let current = match std::env::var("LBSTACK_ROUTERS").unwrap_or_default().as_str() {
+            "" => None,
+            "current" => Some(CURRENT_ROUTERS),
+            other => bail!("LBSTACK_ROUTERS is {other}; set it to current, or unset it for the distribution's routers"),
+        };
+        let bin = match std::env::var_os("LBSTACK_LAB_BIN") {
+            Some(bin) => PathBuf::from(bin),
+            None => PathBuf::from(script("build", &[sets, current.as_slice()].concat())?.trim_end()),
+        };
+        let routers = current.map_or_else(|| bin.clone(), |name| bin.join(name));
+        ensure!(routers.is_dir(), "the lab's programs should be in {}, which is no directory", routers.display());
+        Ok(Self { bin, routers })
     }
 
     /// The path of one program.
     #[must_use]
     pub fn path(&self, program: &str) -> PathBuf {
-        self.bin.join(program)
+        Some(self.routers.join(program)).filter(|path| path.exists()).unwrap_or_else(|| self.bin.join(program))
     }
 
     /// What `PATH` must be for the lab's programs to find each other. It includes the `lbstack` of `make debug-image`.
@@ -42,7 +53,7 @@ impl Tools {
     pub fn search_path(&self) -> String {
         let inherited = std::env::var("PATH").unwrap_or_default();
         let lbstack = repository().join("target/debug");
-        format!("{}:{}:{inherited}:/usr/sbin:/sbin", self.bin.display(), lbstack.display())
+        format!("{}:{}:{}:{inherited}:/usr/sbin:/sbin", self.routers.display(), self.bin.display(), lbstack.display())
     }
 }
 

@@ -21,12 +21,18 @@ mod dead_pods;
 mod examples;
 #[path = "bgp/failures.rs"]
 mod failures;
+#[path = "bgp/last_route.rs"]
+mod last_route;
 #[path = "bgp/outbid.rs"]
 mod outbid;
 #[path = "bgp/passwords.rs"]
 mod passwords;
 #[path = "bgp/sessions.rs"]
 mod sessions;
+#[path = "bgp/shell.rs"]
+mod shell;
+#[path = "bgp/shutdown_and_boot.rs"]
+mod shutdown_and_boot;
 
 fn main() {
     // The examples come first: their routers know five nodes, and the lab never gives out a node's address twice.
@@ -38,6 +44,9 @@ fn main() {
         ("passwords", passwords::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
+        ("last_route", last_route::TESTS),
+        ("shutdown_and_boot", shutdown_and_boot::TESTS),
+        ("shell", shell::TESTS),
         ("outbid", outbid::TESTS),
         ("dead_pods", dead_pods::TESTS),
         ("busy", busy::TESTS),

@@ -52,6 +52,35 @@ from_debian() {
   echo "$out"
 }
 
+# from_debian_release RELEASE PACKAGE...: unpacks packages of one Debian release with all that they depend on, including
+# the C library, so that they run on any host. apt gets package lists and a cache of its own.
+from_debian_release() {
+  local out release=$1 mirror keyring
+  out=$cache/debian-$release-$(digest <<< "$*")
+  shift
+  if [ ! -d "$out" ]; then
+    log "from Debian $release: $*"
+    rm -rf "$out.partial"
+    mkdir -p "$out.partial"/apt/{lists,archives}/partial
+    # shellcheck disable=SC2016 # apt expands the field
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+    keyring=$(from_debian debian-archive-keyring)/usr/share/keyrings/debian-archive-keyring.gpg
+    (
+      cd "$out.partial" || exit
+      echo "deb [signed-by=$keyring] ${mirror:-http://deb.debian.org/debian} $release main" > apt/sources.list
+      touch apt/status
+      apt=(apt-get -qq -o APT::Sandbox::User=root -o Dir::Etc::sourcelist="$PWD/apt/sources.list" -o Dir::Etc::sourceparts=-
+        -o Dir::State="$PWD/apt" -o Dir::State::status="$PWD/apt/status" -o Dir::Cache="$PWD/apt")
+      "${apt[@]}" update
+      "${apt[@]}" install --download-only --no-install-recommends --yes "$@"
+      for package in apt/archives/*.deb; do dpkg-deb --extract "$package" .; done
+      rm -r apt
+    ) >&2
+    mv "$out.partial" "$out"
+  fi
+  echo "$out"
+}
+
 go_cache() { echo "$cache/go-$1-$(cat "$tools/$1/go.mod" "$tools/$1/go.sum" | digest)"; }
 
 # from_go MODULE NAME PACKAGE [LINKER_FLAGS]: builds PACKAGE of the module in tools/MODULE and prints the program's path.

@@ -1,16 +1,16 @@
 //! `make lab`: brings the lab up, delivers lbstack and a shop by git, and opens a shell in it; leaving the shell removes it all.
-//! With a program to run instead of the shell, the cluster is empty.
+//! With a program to run instead of the shell, the cluster is empty. Inside the shell, it runs the commands of [`console`].
 
 use std::io::IsTerminal;
 use std::os::fd::AsRawFd;
+use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result};
-use e2e::enclosure;
 use e2e::flux::Delivery;
 use e2e::lab::{Lab, LabOptions};
 use e2e::platform::{GENEROUS, Platform, STACK, workload};
-use e2e::system;
+use e2e::{console, enclosure, router, system};
 
 fn main() -> ExitCode {
     match run() {
@@ -24,7 +24,16 @@ fn main() -> ExitCode {
 
 fn run() -> Result<ExitCode> {
     enclosure::be_node_if_asked();
-    let (options, words) = arguments()?;
+    if let Some(socket) = std::env::var_os(console::SOCKET) {
+        let words: Vec<String> = std::env::args().skip(1).collect();
+        println!("{}", console::run(Path::new(&socket), &words.iter().map(String::as_str).collect::<Vec<_>>())?);
+        return Ok(ExitCode::SUCCESS);
+    }
+    let (mut options, words) = arguments()?;
+    // The routers come from packages. Without apt, the lab runs without them.
+    if Path::new("/usr/bin/apt-get").exists() {
+        options.tool_sets = router::TOOLS;
+    }
     let lab = Lab::start(enclosure::enter(options.tool_sets)?, &options)?;
     let shell = std::env::var("SHELL").unwrap_or_else(|_| "/bin/bash".to_owned());
     let mut command = match words.split_first() {
@@ -39,7 +48,8 @@ fn run() -> Result<ExitCode> {
             lab.command(&shell)
         }
     };
-    let status = attended(&mut command).with_context(|| format!("start {}", command.get_program().display()))?;
+    let status = console::serve(&lab, |socket| attended(command.env(console::SOCKET, socket)))?;
+    let status = status.with_context(|| format!("start {}", command.get_program().display()))?;
     Ok(ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)))
 }
 
@@ -96,7 +106,9 @@ This shell is inside the lab {id}: KUBECONFIG is set, and nothing here is seen o
   cd {clone}   commit and push here, then let Flux fetch it (by itself it looks once an hour):
   kubectl annotate gitrepository/fleet -n flux-system --overwrite reconcile.fluxcd.io/requestedAt=\"$(date +%s)\"
   ls {directory}/log   logs; those of a node are in ../nodes/NAME/log
-"
+{}
+",
+        console::USAGE
     );
     Ok(())
 }

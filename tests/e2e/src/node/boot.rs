@@ -20,6 +20,8 @@ use crate::enclosure::mount_fresh;
 
 /// The file that lets kubelet and kube-proxy start.
 pub(super) const GO: &str = "go";
+/// The file that keeps kube-proxy from starting.
+pub(super) const DELAY_KUBE_PROXY: &str = "delay-kube-proxy";
 
 /// Before a program that has ended is started again.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
@@ -71,6 +73,10 @@ fn live(node: &Specification) -> Result<std::convert::Infallible> {
         sleep(Duration::from_millis(10));
     }
     start(node, "kubelet", &mut programs)?;
+    while node.directory.join(DELAY_KUBE_PROXY).exists() {
+        tend(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
+        sleep(Duration::from_millis(10));
+    }
     start(node, "kube-proxy", &mut programs)?;
     loop {
         tend(node, &mut programs, None)?;

@@ -1,4 +1,4 @@
-//! BIRD 2, read through `birdc`.
+//! BIRD 2 or 3, read through `birdc`.
 
 use std::path::PathBuf;
 use std::sync::Arc;

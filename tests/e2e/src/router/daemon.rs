@@ -28,6 +28,14 @@ pub fn example(name: &str) -> Result<String> {
     std::fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))
 }
 
+/// A router's file of `examples/`, with BFD switched on where the file leaves that to the user.
+///
+/// # Errors
+/// There is no such file.
+pub fn example_with_bfd(name: &str) -> Result<String> {
+    Ok(example(name)?.replace("! neighbor lbstack bfd", "neighbor lbstack bfd"))
+}
+
 /// One of the lab's programs, to run in a network namespace with UTC in its log.
 pub(super) fn command(site: &Site, netns: &Netns, program: &str) -> Command {
     let mut command = site.command(program);

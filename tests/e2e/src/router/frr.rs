@@ -1,4 +1,4 @@
-//! FRR: `zebra`, `bfdd` and `bgpd`, configured and read through `vtysh`.
+//! FRR: `zebra`, `bfdd` and `bgpd`, with `mgmtd` from version 9 on, configured and read through `vtysh`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -15,13 +15,16 @@ use crate::process::Process;
 use crate::site::Site;
 use crate::wait::{GENEROUS, until};
 
+/// Makes a daemon start unconfigured. `mgmtd` has no such flag.
+const NO_FILE: &str = "--config_file=/dev/null";
+
 /// A running FRR. In the lab's shell, `vtysh -N NAME` reaches it by the name of its network namespace.
 pub struct Frr {
     site: Arc<Site>,
     name: String,
-    // In this order, so that bgpd cannot tell its peers that the other two have ended.
+    // In this order, so that bgpd cannot tell its peers that the others have ended.
     bgpd: Process,
-    _others: [Process; 2],
+    _others: Vec<Process>,
 }
 
 impl Daemon for Frr {
@@ -46,7 +49,7 @@ impl Frr {
         fs::set_permissions(&sockets, fs::Permissions::from_mode(0o777)).context("open FRR's directory")?;
         let start = |program: &str, more: &[&str]| {
             let mut command = daemon::command(site, netns, program);
-            command.args(["-N", name, "-f", "/dev/null", "-P", "0", "--log", "stdout"]).args(more);
+            command.args(["-N", name, "-P", "0", "--log", "stdout"]).args(more);
             let process = site.spawn(&format!("{name}-{program}"), &mut command)?;
             until(&format!("{program} of {name} to listen"), GENEROUS, || {
                 ensure!(sockets.join(format!("{program}.vty")).exists(), "see {}", process.log().display());
@@ -54,9 +57,11 @@ impl Frr {
             })?;
             anyhow::Ok(process)
         };
+        let has_mgmtd = site.tools.path("mgmtd").exists();
+        let mut others = Vec::from_iter(has_mgmtd.then(|| start("mgmtd", &[])).transpose()?);
         // Without that flag, zebra deletes an IPv6 route before it adds the changed one.
-        let others = [start("zebra", &["--v6-rr-semantics"])?, start("bfdd", &[])?];
-        let bgpd = start("bgpd", &["-p", &port.to_string()])?;
+        others.extend([start("zebra", &[NO_FILE, "--v6-rr-semantics"])?, start("bfdd", &[NO_FILE])?]);
+        let bgpd = start("bgpd", &[NO_FILE, "-p", &port.to_string()])?;
         let frr = Self { site: Arc::clone(site), name: name.to_owned(), bgpd, _others: others };
         // FRR refuses connections until this timer has run; its default is 5 s.
         frr.configure(&format!("bgp route-map delay-timer 1\n{configuration}"))?;

@@ -1,19 +1,21 @@
 //! Planned changes: commits, Services that come and go, rollouts and drains.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use crds::names::annotation;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::plain::{create_numbered, plain};
 use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::platform::{NAMESPACE, workload};
-use e2e::probe::report::Failure;
-use e2e::router::{Bird, Frr, Router, TIMEOUT, example};
+use e2e::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, no_reset_since, peer, resets};
+use crate::cluster::{
+    Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, no_reset_since, only_rehashed_failed, peer,
+    resets,
+};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("other_services_other_peers_and_a_bad_commit_reset_no_session", |lab| unrelated_changes(lab, 5)),
@@ -85,9 +87,9 @@ fn services_come_and_go(lab: &Lab, frr: &Frr, services: usize) -> Result<()> {
 
 fn rollout_and_drain(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    let mut frr = Router::<Frr>::start(lab, 2, &example("routers/frr.conf")?)?;
+    let mut frr = Router::<Frr>::start(lab, 2, &example_with_bfd("routers/frr.conf")?)?;
     let bird = Router::<Bird>::start(lab, 3, &example("routers/bird.conf")?)?;
-    let graceful = Router::<Frr>::start(lab, 4, &example("routers/frr.conf")?)?;
+    let graceful = Router::<Frr>::start(lab, 4, &example_with_bfd("routers/frr.conf")?)?;
     let client = frr.add_client()?;
     let peers = [
         peer("frr", 2, json!({"bfdProfile": "bfd"})),
@@ -123,13 +125,7 @@ fn rollout_and_drain(lab: &Lab) -> Result<()> {
     wait_path_of_a(&frr.daemon, &address, Some("graceful-shutdown"))?;
     routed_over(&address, &["b", "c"])?;
     wait_path_of_a(&frr.daemon, &address, None)?;
-    let report = probe.stop()?;
-    // When a route loses a next hop, the router rehashes the connections that are open at that moment.
-    let (moved, _) = *frr.route_changes(&address, since)?.first().context("the route did not change")?;
-    for attempt in report.attempts() {
-        let rehashed = attempt.at <= moved && matches!(attempt.outcome, Err(Failure::Reset | Failure::NotWhole));
-        ensure!(attempt.outcome.is_ok() || rehashed, "the route moved at {moved}, and this failed: {attempt:?}");
-    }
+    only_rehashed_failed(&probe.stop()?, &frr.route_changes(&address, since)?)?;
 
     lab.kubectl(&["annotate", "node", "a", &format!("{}-", annotation::DRAIN)])?;
     routed_over(&address, NODES)?;

@@ -2,13 +2,15 @@
 
 use anyhow::{Context, Result, ensure};
 use crds::names::label;
-use e2e::lab::Lab;
+use e2e::lab::{Lab, PodProcess};
 use e2e::platform::installed::installed;
 use e2e::platform::plain::plain;
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::{GENEROUS, NAMESPACE, Platform, workload};
+use e2e::probe::report::{Failure, Report};
 use e2e::router::{Frr, TIMEOUT};
 use e2e::wait::until;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 /// The lab's nodes, and their addresses on the segment.
@@ -85,6 +87,12 @@ impl<'lab> Cluster<'lab> {
         found.cloned().with_context(|| format!("the sessions of {node} are {sessions}"))
     }
 
+    /// The process of a node's speaker.
+    pub(crate) fn speaker_process(&self, node: &str) -> Result<PodProcess> {
+        let pod = self.platform.speaker_pod(node)?;
+        self.lab.pod_processes(NAMESPACE, &pod, "lbstack")?.pop().context("the speaker has no process")
+    }
+
     /// Waits until the speaker of each of these nodes reports BFD to the peer as up.
     pub(crate) fn wait_bfd(&self, nodes: &[&str], peer: &str) -> Result<()> {
         nodes.iter().try_for_each(|node| self.wait_session((node, peer), "bfd", &["Up"]).map(drop))
@@ -149,6 +157,21 @@ pub(crate) fn frr(neighbors: &[&str], lines: &str) -> String {
 pub(crate) fn expect(actual: &Value, expected: &[(&str, Value)]) -> Result<()> {
     for (pointer, value) in expected {
         ensure!(actual.pointer(pointer).unwrap_or(&Value::Null) == value, "{pointer} is not {value} in {actual}");
+    }
+    Ok(())
+}
+
+/// Fails if a connection failed, unless it was open when the route changed: the router then rehashes it to another node.
+pub(crate) fn only_rehashed_failed(report: &Report, changes: &[(Timestamp, Vec<String>)]) -> Result<()> {
+    ensure!(!changes.is_empty(), "the route did not change");
+    for attempt in report.attempts() {
+        let open = attempt.at..=attempt.at + attempt.latency + SignedDuration::from_secs(1);
+        let rehashed = matches!(attempt.outcome, Err(Failure::Reset | Failure::NotWhole))
+            && changes.iter().any(|(moved, _)| open.contains(moved));
+        ensure!(
+            attempt.outcome.is_ok() || rehashed,
+            "the route changed as in {changes:?}, and this failed: {attempt:?}"
+        );
     }
     Ok(())
 }

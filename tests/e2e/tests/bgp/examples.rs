@@ -8,7 +8,7 @@ use e2e::lab::Lab;
 use e2e::node::NodeOptions;
 use e2e::platform::service::ANNOUNCED;
 use e2e::platform::{GENEROUS, KUSTOMIZATION, NAMESPACE, Platform, STACK, condition, workload};
-use e2e::router::{Bird, Frr, GoBgp, Router, TIMEOUT, example};
+use e2e::router::{Bird, Frr, GoBgp, Router, TIMEOUT, example, example_with_bfd};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -103,7 +103,8 @@ const PASSWORDS: [&str; 2] = ["change-me", "inline-password"];
 
 fn three_daemons(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    let frr_file = example("routers/frr.conf")?.replace("! neighbor lbstack password", "neighbor lbstack password");
+    let frr_file =
+        example_with_bfd("routers/frr.conf")?.replace("! neighbor lbstack password", "neighbor lbstack password");
     let bird_file = example("routers/bird.conf")?.replace("# password", "password");
     let over_ipv6 = bird_file.replace("neighbor 192.168.33.", "neighbor fd00:33::").replace(PASSWORDS[0], PASSWORDS[1]);
     let frr = Router::<Frr>::start(lab, 2, &frr_file)?;

@@ -3,13 +3,13 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::firewall::Firewall;
 use e2e::harness::Test;
-use e2e::lab::{Lab, PodProcess};
+use e2e::lab::Lab;
+use e2e::platform::GENEROUS;
 use e2e::platform::served::fault::Fault;
-use e2e::platform::{GENEROUS, NAMESPACE};
-use e2e::router::{Bird, Frr, Router, TIMEOUT, example};
+use e2e::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -27,7 +27,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 /// Graceful restart is on, and must not keep the path of a node that BFD has lost.
 fn power_cut(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    let frr = Router::<Frr>::start(lab, 2, &example("routers/frr.conf")?)?;
+    let frr = Router::<Frr>::start(lab, 2, &example_with_bfd("routers/frr.conf")?)?;
     let bird = Router::<Bird>::start(lab, 3, &example("routers/bird.conf")?)?;
     let settings = json!({"bfdProfile": "bfd", "enableGracefulRestart": true, "holdTime": "180s"});
     let peers = [peer("frr", 2, settings.clone()), peer("bird", 3, settings)];
@@ -41,6 +41,8 @@ fn power_cut(lab: &Lab) -> Result<()> {
     node.power_off()?;
     routed_over(&["a", "b"])?;
     expect(&frr.daemon.neighbor(NODE_ADDRESSES[2])?, &[("/lastNotificationReason", json!("Cease/BFD Down"))])?;
+    let at_bird = bird.daemon.run("show protocols all node3")?;
+    ensure!(at_bird.contains("BFD session down"), "BFD did not end BIRD's session: {at_bird}");
     // The sessions of a node that is NotReady do not count.
     lab.wait_node("c", false, GENEROUS)?;
     until("the stack to be Ready without the node", TIMEOUT, || {
@@ -52,11 +54,6 @@ fn power_cut(lab: &Lab) -> Result<()> {
     lab.wait_node("c", true, GENEROUS)
 }
 
-fn speaker_process(cluster: &Cluster<'_>, node: &str) -> Result<PodProcess> {
-    let pod = cluster.platform.speaker_pod(node)?;
-    cluster.lab.pod_processes(NAMESPACE, &pod, "lbstack")?.pop().context("the speaker has no process")
-}
-
 fn crash(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
     let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
@@ -65,7 +62,7 @@ fn crash(lab: &Lab) -> Result<()> {
     router.wait_route(&address, NODES)?;
     let since = Timestamp::now();
 
-    speaker_process(&cluster, "a")?.signal(Signal::SIGKILL)?;
+    cluster.speaker_process("a")?.signal(Signal::SIGKILL)?;
     let restarted = [
         ("/connectionsEstablished", json!(2)),
         ("/messageStats/notificationsRecv", json!(0)),
@@ -98,7 +95,7 @@ fn mute_peer_and_cold_start(lab: &Lab) -> Result<()> {
     all_routed(&router)?;
 
     // A speaker starts first, then the router, then the API server.
-    let speaker = speaker_process(&cluster, "b")?;
+    let speaker = cluster.speaker_process("b")?;
     lab.control_plane().api_server().stop()?;
     drop(router);
     speaker.signal(Signal::SIGKILL)?;
@@ -114,7 +111,7 @@ const HOLD_DOWN: Duration = Duration::from_secs(15);
 
 fn beside_layer2(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    let router = Router::<Frr>::start(lab, 2, &example("routers/frr.conf")?)?;
+    let router = Router::<Frr>::start(lab, 2, &example_with_bfd("routers/frr.conf")?)?;
     cluster.configure(json!({
         "bgpPeers": [peer("router", 2, json!({"bfdProfile": "bfd"}))],
         "bfdProfiles": [bfd_profile()],

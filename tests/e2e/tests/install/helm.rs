@@ -164,7 +164,8 @@ fn examples(lab: &Lab) -> Result<()> {
 
 /// The routers that an example peers with, configured by `examples/routers/frr.conf`.
 fn routers<'lab>(lab: &'lab Lab, example: &str) -> Result<Vec<Router<'lab, Frr>>> {
-    let mut configuration = router::example("routers/frr.conf")?;
+    let read = if example.contains("bfdProfile") { router::example_with_bfd } else { router::example };
+    let mut configuration = read("routers/frr.conf")?;
     if example.contains("passwordSecret") {
         configuration = configuration.replace("! neighbor lbstack password", "neighbor lbstack password");
     }

@@ -44,12 +44,12 @@ const NODES: &[&str] = &["a", "b", "c"];
 fn home_lab(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let _controller = start_helm_controller(lab.site())?;
-    let configuration = router::example("routers/frr.conf")?;
-    let mut first = Router::<Frr>::start(lab, 2, &configuration)?;
+    let mut first = Router::<Frr>::start(lab, 2, &router::example("routers/frr.conf")?)?;
     install(&platform)?;
     // Without its second firewall, the stack is not Ready.
     platform.wait_condition(("SpeakersReady", "True", ""), GENEROUS)?;
     nothing_is_ready(lab)?;
+    let configuration = router::example_with_bfd("routers/frr.conf")?;
     let second = Router::<Frr>::start(lab, 4, &configuration.replace("64500", "4200000001"))?;
     platform.gitops.flux().wait_ready("apps", &platform.gitops.git().head()?, GENEROUS)?;
     ensure!(platform.addresses(APPS, "podinfo")?.is_empty(), "a ClusterIP Service has an address");

@@ -1,7 +1,9 @@
-# shellcheck shell=bash disable=SC2154 # tools/build sets `bin`
+# shellcheck shell=bash disable=SC2154 # tools/build sets `tools` and `bin`
 # The routers that BGP is tested against: FRR, BIRD and GoBGP, unpacked from the distribution's packages.
 
 has_apt || { log "FRR, BIRD and GoBGP come from Debian or Ubuntu packages, and this machine has no apt-get"; exit 1; }
+# shellcheck source=tests/e2e/tools/wrappers.sh
+source "$tools/wrappers.sh"
 
 packages=(frr bird2 gobgpd)
 prefix=$(from_debian "${packages[@]}")
@@ -15,24 +17,5 @@ if [ -n "$missing" ]; then
   library_path+=$(find "$unpacked" -name 'lib*.so.*' -printf ':%h\n' | sort -u | tr -d '\n')
 fi
 
-# The accounts that FRR's install script would add. FRR does not run as root.
-printf '%s\n' 'root:x:0:0::/:/bin/sh' 'frr:x:64179:64179::/:/bin/false' > "$prefix/etc/passwd"
-printf '%s\n' 'root:x:0:' 'frr:x:64179:' 'frrvty:x:64180:frr,root' > "$prefix/etc/group"
-
-# wrap PROGRAM [COMMANDS]: provides a script that runs COMMANDS, then the program with its libraries.
-wrap() {
-  local script=$bin/${1##*/}
-  printf '#!/bin/sh\nset -e\n%s\nLD_LIBRARY_PATH="%s" exec "%s" "$@"\n' "${2:-}" "$library_path" "$1" > "$script.new"
-  chmod +x "$script.new"
-  mv "$script.new" "$script"
-}
-
-# Each FRR program sees those accounts and the package's PAM file in a mount namespace of its own. /var/tmp is read-only
-# there, because the daemons would leave crash-log directories on the host.
-as_installed="[ -n \"\${FRR_MOUNTS:-}\" ] || FRR_MOUNTS=private exec unshare --mount \"\$0\" \"\$@\"
-for file in passwd group pam.d; do mount --no-mtab --bind \"$prefix/etc/\$file\" \"/etc/\$file\"; done
-mount --no-mtab --bind --read-only /var/tmp /var/tmp"
-
-for name in lib/frr/zebra lib/frr/bgpd lib/frr/bfdd bin/vtysh; do wrap "$prefix/usr/$name" "$as_installed"; done
-for name in bird birdc; do wrap "$prefix/usr/sbin/$name"; done
+wrap_routers "$bin" "env LD_LIBRARY_PATH=\"$library_path\"" "$prefix"
 for name in gobgpd gobgp; do provide "$prefix/usr/bin/$name"; done

@@ -13,7 +13,7 @@ use crds::names::annotation;
 use e2e::platform::plain::plain;
 use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::platform::{GENEROUS, Platform, workload};
-use e2e::router::{Bird, Daemon, Frr, Router, example};
+use e2e::router::{Bird, Daemon, Frr, Router, example_with_bfd};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Starts router 2 with an example configuration and peers with it, with BFD at this interval in milliseconds.
 fn peer_with<'lab, D: Daemon>(platform: &Platform<'lab>, file: &str, interval: u32) -> Result<Router<'lab, D>> {
-    let router = Router::start(platform.lab, 2, &example(file)?)?;
+    let router = Router::start(platform.lab, 2, &example_with_bfd(file)?)?;
     platform.replace_spec_and_wait(&json!({
         "pools": [{"name": "routed", "addresses": ["192.168.32.0/24"]}],
         "bfdProfiles": [{"name": "bfd", "receiveInterval": interval, "transmitInterval": interval, "detectMultiplier": 3}],
