@@ -3,25 +3,28 @@
 //! Each product's module reads its objects through [`source`] and adds to one [`draft`]. The result then passes the
 //! same validation and allocator as a commit would.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use anyhow::ensure;
 use serde_json::Value;
 
 use self::draft::Draft;
+use self::files::Input;
 use self::notes::{Notes, Severity};
 use self::source::Object;
 use crate::cluster::ClusterArgs;
 use crate::finding::Finding;
+use crate::input::Document;
 use crate::input::vars::Vars;
-use crate::input::{self, Document};
 use crate::{output, plan, validate};
 
 mod addresses;
 mod cilium;
 mod draft;
+mod files;
 mod from_cluster;
 mod gobgp;
 mod helm;
@@ -63,12 +66,16 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let notes = Notes::default();
-    let documents = if args.from_cluster {
-        from_cluster::read(&args.cluster.connect()?, args.cluster.namespace.as_deref(), &notes)?
+    let input = if args.from_cluster {
+        let documents = from_cluster::read(&args.cluster.connect()?, args.cluster.namespace.as_deref(), &notes)?;
+        Input { documents, ..Input::default() }
     } else {
-        input::read(&args.files)?
+        files::read(&args.files)?
     };
-    let stack = convert(documents, &notes);
+    let extra: Vec<_> = input.documents.iter().flat_map(helm::extra_objects).collect();
+    let objects: Vec<_> = input.documents.into_iter().chain(extra).map(|it| Object::new(it, &notes)).collect();
+    files::ensure_one_cluster(&objects)?;
+    let stack = convert(&latest(objects), &input.unrelated, &notes);
     if let Some(stack) = &stack {
         output::print(&render::yaml(stack)?)?;
     }
@@ -88,36 +95,40 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
 }
 
 /// The stack's manifest; `None` if the documents configure no load balancer.
-fn convert(documents: Vec<Document>, notes: &Notes) -> Option<Value> {
-    let objects = objects(documents, notes);
+fn convert(objects: &[Object], unrelated: &BTreeSet<Arc<str>>, notes: &Notes) -> Option<Value> {
     let mut draft = Draft::new(notes);
     for product in [metallb::convert, openelb::convert, cilium::convert, purelb::convert, kube_vip::convert] {
-        product(&objects, &mut draft);
+        product(objects, &mut draft);
     }
-    objects.iter().for_each(warn_if_overlooked);
+    let configuration = objects.iter().filter(|object| from_cluster::is_configuration(object));
+    let directories: BTreeSet<_> = configuration.map(|object| files::directory_of(&object.document)).collect();
+    // A kustomization beside the configuration may patch it without naming it.
+    let may_patch = |it: &Document| it.kind() == "Kustomization" && directories.contains(&files::directory_of(it));
+    let is_related =
+        |object: &&Object| !unrelated.contains(&object.document.place().file) || may_patch(&object.document);
+    objects.iter().filter(is_related).for_each(warn_if_overlooked);
     if draft.is_empty() {
         return None;
     }
-    services::adapt(&objects, &mut draft);
+    services::adapt(objects, &mut draft);
     let stack = draft.finish();
     if let Some(checked) = check(&stack, notes) {
-        services::check_takeover(&objects, &checked, &draft);
+        services::check_takeover(objects, &checked, &draft);
     }
     Some(stack)
 }
 
-/// Wraps the documents. Of two with one identity the later counts, as it does for `kubectl apply`.
-fn objects(documents: Vec<Document>, notes: &Notes) -> Vec<Object> {
-    let extra: Vec<_> = documents.iter().flat_map(helm::extra_objects).collect();
+/// Of two objects with one identity the later counts, as it does for `kubectl apply`.
+fn latest(all: Vec<Object>) -> Vec<Object> {
     let mut objects: Vec<Object> = Vec::new();
     let mut positions = BTreeMap::new();
-    for document in documents.into_iter().chain(extra) {
+    for object in all {
+        let document = &object.document;
         let identity = [document.group(), document.kind(), document.namespace().unwrap_or_default(), document.name()];
         let position = match identity {
             [_, _, _, ""] => objects.len(),
             _ => *positions.entry(identity.map(str::to_owned)).or_insert(objects.len()),
         };
-        let object = Object::new(document, notes);
         let Some(earlier) = objects.get_mut(position) else {
             objects.push(object);
             continue;
@@ -147,7 +158,7 @@ fn warn_if_overlooked(object: &Object) {
     if document.is_encrypted() {
         return;
     }
-    let edits = ["patches", "patchesStrategicMerge", "patchesJson6902", "replacements", "helmCharts"];
+    let edits = ["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"];
     let has = |key: &&str| document.value.get(key).is_some();
     if object.is("kustomize.config.k8s.io", "Kustomization") && edits.iter().any(has) {
         object.warn("its patches are not applied; use `kubectl kustomize DIR | lbstack convert -`");

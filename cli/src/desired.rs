@@ -2,23 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use operator_core::address::{ServiceFacts, ServiceKey};
+use operator_core::address::request::Request;
+use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
 use operator_core::decision::Commit;
 use operator_core::stack::manifests::Stack;
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::finding::Finding;
 use crate::input::field::follow;
 use crate::input::vars::Unset;
 use crate::input::{Document, Place};
-use crate::repository::Entry;
 use crate::repository::kinds::{
-    STACK, chart_sources, is_core, is_lbstack, is_load_balancer, is_release, items, references,
+    STACK, chart_sources, embeds_load_balancer, is_any_release, is_core, is_gateway, is_lbstack, is_load_balancer,
+    is_operator, is_release, items, references,
 };
+use crate::repository::{Contents, Entry, LeftOut, Unread};
 
 mod check;
 pub(crate) mod helm;
+mod inferred;
 mod secrets;
 pub(crate) mod service;
 
@@ -79,13 +82,26 @@ impl Layer {
     }
 }
 
-/// A Service in a manifest.
+/// A Service in a manifest, or one that was inferred.
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
     pub(crate) facts: ServiceFacts,
     pub(crate) place: Place,
     /// The manifest names a namespace.
     pub(crate) has_namespace: bool,
+    /// `None` if it has a manifest of its own.
+    pub(crate) origin: Option<inferred::Origin>,
+}
+
+/// Problems outside lbstack's own objects.
+#[derive(Debug, Default)]
+pub(crate) struct AppFindings {
+    /// Services with a malformed field or request.
+    pub(crate) malformed: Vec<Finding>,
+    /// Variables without a value on which the address of a Service depends.
+    pub(crate) unset: Vec<Finding>,
+    /// Files that cannot be parsed.
+    pub(crate) broken: Vec<Finding>,
 }
 
 /// The content of the manifests of one cluster.
@@ -97,7 +113,13 @@ pub(crate) struct Desired {
     pub(crate) objects: Vec<Object>,
     pub(crate) services: BTreeMap<ServiceKey, Service>,
     pub(crate) namespaces: BTreeMap<String, Labels>,
+    /// The problems of lbstack's own objects.
     pub(crate) findings: Vec<Finding>,
+    /// The problems of other applications. Each command decides whether they are errors.
+    pub(crate) apps: AppFindings,
+    pub(crate) unread: Vec<Unread>,
+    /// What installs lbstack's operator.
+    pub(crate) installations: Vec<Place>,
     /// An object is defined twice with different content, as in a directory with several clusters.
     pub(crate) is_ambiguous: bool,
     /// ConfigMaps and Secrets.
@@ -106,27 +128,64 @@ pub(crate) struct Desired {
 
 impl Desired {
     /// Sorts manifests by their role. `namespace` is the operator's; by default it is the stack's.
-    pub(crate) fn collect(entries: Vec<Entry>, namespace: Option<&str>) -> Self {
-        let charts = chart_sources(entries.iter().map(|entry| &entry.document));
+    pub(crate) fn collect(contents: Contents, namespace: Option<&str>) -> Self {
+        let charts = chart_sources(contents.documents());
+        let Contents { entries, findings, app_findings, unread, installations } = contents;
         let is_source = |entry: &Entry| is_core(&entry.document, "ConfigMap") || is_core(&entry.document, "Secret");
         let (sources, entries): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_source);
-        let mut desired = Self { sources, ..Self::default() };
+        let (repositories, entries): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|entry| entry.document.kind() == "OCIRepository");
+        let apps = AppFindings { broken: app_findings, ..AppFindings::default() };
+        let mut desired = Self { sources, findings, apps, unread, installations, ..Self::default() };
         for entry in entries {
             let document = &entry.document;
             if is_lbstack(document) {
                 desired.add_object(entry);
+            } else if is_operator(document) {
+                desired.installations.push(document.place());
             } else if is_release(document, &charts) {
+                desired.installations.push(document.place());
                 desired.add_release(entry);
             } else if is_core(document, "Service") {
                 desired.add_service(entry);
             } else if is_core(document, "Namespace") {
                 desired.namespaces.insert(document.name().to_owned(), namespace_labels(&document.value));
+            } else if is_any_release(document) {
+                desired.add_chart(&entry, &repositories);
+            } else if is_gateway(document) || embeds_load_balancer(document) {
+                desired.add_controlled(&entry);
             }
         }
         let named = desired.stack().into_iter().chain(&desired.objects).find_map(|object| object.document.namespace());
         desired.namespace = namespace.or(named).map(str::to_owned);
         desired.add_values();
         desired
+    }
+
+    /// Whether `contents` have a stack, or a release of lbstack's chart that may make one. `all` has their ConfigMaps.
+    pub(crate) fn has_stack(contents: &Contents, all: &[&Document]) -> bool {
+        let makes_stack = |release: &Entry| {
+            let find = |kind: &str, name: &str| all.iter().copied().find(|it| it.kind() == kind && it.name() == name);
+            let mut findings = Vec::new();
+            helm::stack_of(release, find, &mut findings).is_some() || findings.iter().any(Finding::is_error)
+        };
+        let releases: Vec<_> = contents.entries.iter().filter(|entry| is_any_release(&entry.document)).collect();
+        let charts = if releases.is_empty() { Vec::new() } else { chart_sources(all.iter().copied()) };
+        contents.documents().any(|document| document.kind() == STACK)
+            || releases.into_iter().any(|entry| is_release(&entry.document, &charts) && makes_stack(entry))
+    }
+
+    /// The ranges of all pools, as far as they are well-formed.
+    pub(crate) fn ranges(&self) -> Vec<AddressRange> {
+        let layers = self.objects.iter().flat_map(|object| &object.layers);
+        let specs = layers.filter_map(|layer| follow(&layer.document.value, layer.prefix).1);
+        let texts =
+            specs.flat_map(|spec| items(&spec["pools"]).chain([spec])).flat_map(|pool| items(&pool["addresses"]));
+        texts
+            .filter_map(Value::as_str)
+            .flat_map(|text| text.split(','))
+            .filter_map(|text| AddressRange::parse_any(text).ok())
+            .collect()
     }
 
     pub(crate) fn stack(&self) -> Option<&Object> {
@@ -150,7 +209,7 @@ impl Desired {
         if is_lbstack(&document) {
             self.objects.push(Object { is_unmanaged: true, ..Object::new(document) });
         } else {
-            self.sources.push(Entry { document, unset: Vec::new() });
+            self.sources.push(Entry::new(document));
         }
         self.add_values();
     }
@@ -160,7 +219,7 @@ impl Desired {
         let values = self.objects.iter().map(|object| &object.document.value);
         let mut manifests: Vec<Value> = values.clone().cloned().collect();
         let layers = self.objects.iter().flat_map(|object| &object.layers).filter(|layer| layer.prefix.is_empty());
-        let layers: Vec<_> = layers.map(|layer| serde_json::json!({"spec": layer.document.value})).collect();
+        let layers: Vec<_> = layers.map(|layer| json!({"spec": layer.document.value})).collect();
         for name in values.chain(&layers).flat_map(references).collect::<BTreeSet<_>>() {
             let source = |kind| find(&self.sources, kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
             manifests.extend(source("ConfigMap").map(|found| found.value.clone()));
@@ -182,7 +241,7 @@ impl Desired {
             used.push(source);
             Some(&source.document)
         };
-        let stack = helm::stack_of(&release.document, lookup, &mut findings);
+        let stack = helm::stack_of(&release, lookup, &mut findings);
         findings.extend(
             used.into_iter()
                 .filter(|source| source.document.kind() != "Secret")
@@ -208,8 +267,8 @@ impl Desired {
             Some(other) if other.document.value == document.value => {}
             Some(other) => {
                 let (title, place) = (other.document.title(), other.document.place());
-                let message =
-                    format!("{title} at {place} is already defined; remove one, or name the directory of one cluster");
+                let fix = "remove one, or name the directory of one cluster, for `plan` with --path";
+                let message = format!("{title} at {place} is already defined; {fix}");
                 self.findings.push(object.error("metadata.name", message));
                 self.is_ambiguous = true;
             }
@@ -218,13 +277,42 @@ impl Desired {
 
     fn add_service(&mut self, mut entry: Entry) {
         let facts = service::facts(&mut entry.document);
-        if is_load_balancer(&entry.document) {
-            self.findings.extend(text_errors(&entry, service::affects_address));
-            self.findings.extend(facts.clone().err());
+        let document = &entry.document;
+        let (place, has_namespace) = (document.place(), document.namespace().is_some());
+        let unset = unset_errors(&entry, service::affects_address);
+        let left_out = entry
+            .left_out
+            .clone()
+            .or_else(|| unset.first().map(|finding| LeftOut::Unresolved(finding.message.clone())));
+        let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
+        if let Some(reason) = left_out.filter(|_| is_load_balancer(document) || has_variable_type) {
+            self.apps.unset.extend(unset.into_iter().filter(|_| entry.left_out.is_none() && !has_variable_type));
+            let shape = json!([format!("{:?}", facts.as_ref().ok()), entry.ciphertexts]);
+            let key = facts.ok().map(|facts| facts.key);
+            return self.unread.push(Unread::service(place, document.qualified_title(), key, &reason, shape));
         }
-        if let Ok(facts) = facts {
-            let (place, has_namespace) = (entry.document.place(), entry.document.namespace().is_some());
-            self.services.entry(facts.key.clone()).or_insert(Service { facts, place, has_namespace });
+        if is_load_balancer(document) {
+            self.apps.malformed.extend(duplicate_keys(document).chain(facts.clone().err()));
+        }
+        if let (Ok(facts), None) = (facts, &entry.left_out) {
+            let service = Service { facts, place, has_namespace, origin: None };
+            let refusal = Request::of(&service.facts).err().filter(|_| service.facts.load_balancer);
+            self.apps.malformed.extend(refusal.map(|refusal| service.error(refusal.message)));
+            self.insert(service);
+        }
+    }
+
+    /// Adds a Service. A second one of the same name, as in another overlay, is left out.
+    fn insert(&mut self, service: Service) {
+        let key = service.facts.key.clone();
+        match self.services.get(&key) {
+            None => _ = self.services.insert(key, service),
+            Some(first) if first.facts == service.facts || !service.facts.load_balancer => {}
+            Some(first) => {
+                let why = LeftOut::Unresolved(format!("{} defines it too", first.place));
+                let (object, shape) = (format!("Service {}", service.name()), format!("{:?}", service.facts).into());
+                self.unread.push(Unread::service(service.place, object, Some(key), &why, shape));
+            }
         }
     }
 
@@ -274,14 +362,19 @@ fn find<'a>(sources: &'a [Entry], kind: &str, name: &str, namespace: Option<&str
     })
 }
 
-/// Repeated keys, and variables without a value in the fields that `matters` selects. Passwords need no value.
+/// Repeated keys, and variables without a value in the fields that `matters` selects.
 fn text_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
+    unset_errors(entry, matters).into_iter().chain(duplicate_keys(&entry.document)).collect()
+}
+
+/// Passwords need no value.
+fn unset_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
     let is_needed = |unset: &&Unset| matters(&unset.field) && !unset.field.ends_with(".password");
-    let unset = entry.unset.iter().filter(is_needed).map(|Unset { field, name }| {
+    let errors = entry.unset.iter().filter(is_needed).map(|Unset { field, name }| {
         let message = format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE");
         Finding::error(&entry.document, field, message)
     });
-    unset.chain(duplicate_keys(&entry.document)).collect()
+    errors.collect()
 }
 
 fn duplicate_keys(document: &Document) -> impl Iterator<Item = Finding> {

@@ -19,21 +19,10 @@ pub(crate) const MAX_FILE_BYTES: u64 = 32 * MIB;
 /// Maximum size of a file that [`stream`] reads. It has room for the Services of a very large cluster.
 const MAX_STREAM_BYTES: u64 = 512 * MIB;
 
-/// Reads files, directories and `-` (standard input). Helm templates in a directory are skipped.
-pub(crate) fn read(paths: &[PathBuf]) -> anyhow::Result<Vec<Document>> {
-    let mut documents = Vec::new();
-    for path in paths {
-        for file in if path.is_dir() { manifest_files(path)? } else { vec![path.clone()] } {
-            let name = display_name(&file);
-            let text = decode(&name, read_bytes(&file, MAX_FILE_BYTES)?)?;
-            match parse(&name, &text) {
-                Ok(found) => documents.extend(found),
-                Err(_) if file != *path && is_template(&text) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-    }
-    Ok(documents)
+/// Reads a file or `-` (standard input).
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Document>> {
+    let name = display_name(path);
+    Ok(parse(&name, &decode(&name, read_bytes(path, MAX_FILE_BYTES)?)?)?)
 }
 
 /// Passes each object of one file to `each`, without keeping the objects in memory.
@@ -84,7 +73,7 @@ pub(crate) fn is_manifest(path: &Path) -> bool {
 }
 
 /// All manifests below a directory, sorted. Hidden entries and links to directories are skipped.
-fn manifest_files(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+pub(crate) fn manifest_files(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))? {
         let entry = entry?;

@@ -15,11 +15,18 @@ use crate::desired::{Desired, namespace_labels};
 use crate::finding::Finding;
 use crate::input::vars::{VarArgs, Vars};
 use crate::input::{self, Document};
-use crate::output::{Format, Tone, count};
-use crate::repository::kinds::{STACK, chart_sources, is_release};
+use crate::output::{Format, Tone, count, list};
+use crate::repository::files::{Cache, Files};
+use crate::repository::layout::{Branch, Cluster, Layout};
+use crate::repository::survey::Survey;
 use crate::repository::tree::{Tree, absolute, discover};
-use crate::repository::{self, Contents, Entry};
+use crate::repository::{self, Contents, Entry, Unread};
 use crate::schema::Schemas;
+
+mod overlap;
+
+/// A warning names this many of the Services that are left out.
+const MAX_NAMED: usize = 3;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -27,7 +34,7 @@ Examples:
   lbstack validate stack.yaml --var SUBNET=192.0.2
   helm template lbstack charts/lbstack -f values.yaml | lbstack validate -
 
-Exit code: 0 if the files are valid, 1 if not.";
+Exit code: 0 if the files are valid, 1 if not or if there is nothing to check.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
@@ -57,76 +64,109 @@ struct Report {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let vars = args.vars.load()?;
-    let (mut groups, mut findings) = (Vec::new(), Vec::new());
+    let (mut branches, mut strays) = (Vec::new(), Vec::new());
     for path in &args.paths {
-        let contents = read(path, &vars)?;
-        groups.extend(contents.groups.into_iter().filter(|group| !group.is_empty()));
-        findings.extend(contents.findings);
+        let (found, omitted) = read(path, &vars)?;
+        branches.extend(found);
+        strays.extend(omitted);
     }
-    let (mut schemas, mut objects, mut services) = (Schemas::new(), 0, 0);
-    for entries in by_cluster(groups) {
-        let desired = check_cluster(entries, args.namespace.as_deref(), &mut schemas);
-        objects += desired.objects.len();
-        services += desired.services.values().filter(|service| service.facts.load_balancer).count();
-        findings.extend(desired.findings);
+    // Where Flux applies the files, a variable may come from a Secret that only the cluster can read.
+    let needs_variables = !branches.iter().any(|branch| branch.is_applied);
+    let (mut schemas, mut report) =
+        (Schemas::new(), Report { valid: false, objects: 0, services: 0, findings: Vec::new() });
+    let mut clusters = Vec::new();
+    for (stack, contents) in by_cluster(&branches, &strays) {
+        let desired = check_cluster(contents, args.namespace.as_deref(), &mut schemas);
+        report.objects += desired.objects.len();
+        report.services += desired.services.values().filter(|it| it.facts.load_balancer && it.origin.is_none()).count();
+        report.findings.extend(desired.findings.iter().cloned().chain(app_findings(&desired, needs_variables)));
+        clusters.extend(stack.map(|stack| (stack, desired)));
     }
-    findings.sort();
-    findings.dedup();
-    let report = Report { valid: !findings.iter().any(Finding::is_error), objects, services, findings };
+    report.findings.extend(overlap::warnings(&clusters));
+    report.findings.sort();
+    report.findings.dedup();
+    report.valid = report.objects + report.services > 0 && !report.findings.iter().any(Finding::is_error);
     args.output.print(&report, text)?;
     Ok(if report.valid { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Checks the documents of one cluster, whose variables are already substituted.
 pub(crate) fn check(documents: &[Document]) -> Vec<Finding> {
-    let entries = documents.iter().map(|document| Entry { document: document.clone(), unset: Vec::new() });
-    check_cluster(entries.collect(), None, &mut Schemas::new()).findings
+    check_cluster(Contents::of(documents.iter().cloned().map(Entry::new)), None, &mut Schemas::new()).findings
 }
 
-fn read(path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
+/// The branches at a path, and the stacks there that nothing applies.
+fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Branch>, Vec<Branch>)> {
     ensure!(path == Path::new("-") || path.exists(), "{} does not exist", path.display());
     if path.is_dir() || repository::is_kustomization(path) {
         let repository = discover(path).ok();
-        let tree = repository.as_ref().map_or_else(|| Tree::directory(path), Tree::working_tree);
-        return repository::read(&tree, &absolute(path), vars);
+        let tree = repository.as_ref().map_or_else(|| Ok(Tree::directory(path)), Tree::working_tree)?;
+        let cache = Cache::default();
+        let (files, path) = (Files::new(&tree, &cache), absolute(path));
+        return Ok((Survey::new(&files, &path, vars)?.branches, Survey::strays(&files, &path, vars)?));
     }
-    Ok(match input::read(&[path.to_owned()]).map_err(anyhow::Error::downcast::<input::Error>) {
-        Ok(documents) => {
-            let entries = documents.into_iter().map(|document| Entry::new(document, vars)).collect();
-            Contents { groups: vec![entries], findings: Vec::new() }
+    let contents = match input::read(path).map_err(anyhow::Error::downcast::<input::Error>) {
+        Ok(documents) => Contents::of(documents.into_iter().map(|document| Entry::new(document).substituted(vars))),
+        Err(error) => Contents { findings: vec![error?.into()], ..Contents::default() },
+    };
+    let has_stack = Desired::has_stack(&contents, &contents.documents().collect::<Vec<_>>());
+    let branch = Branch::new(&Tree::directory(path), &absolute(path), contents);
+    Ok((vec![branch.with_stack(has_stack)], Vec::new()))
+}
+
+/// One set of manifests for each stack, with the branch that has the stack. The other branches join the nearest stack.
+/// Those for which none is nearest form a last set.
+fn by_cluster<'a>(branches: &'a [Branch], strays: &'a [Branch]) -> Vec<(Option<&'a Branch>, Contents)> {
+    let stacks: Vec<_> = branches.iter().filter(|branch| branch.has_stack).collect();
+    let others = Layout::of(branches).clusters.into_iter().filter(|cluster| !cluster.has_stack);
+    let layout = Layout { clusters: stacks.iter().map(|stack| Cluster::of(stack)).chain(others).collect() };
+    let mut sets: Vec<_> = stacks.iter().map(|stack| (Some(*stack), stack.contents.clone())).collect();
+    sets.resize_with(layout.clusters.len() + 1, Default::default);
+    for branch in branches.iter().filter(|branch| !branch.has_stack) {
+        match layout.nearest(branch)[..] {
+            [only] if !layout.clusters[only].is_foreign(branch) => {
+                let (stack, contents) = &mut sets[only];
+                contents.append(layout.clusters[only].share(branch, stack.is_some_and(|stack| stack.is_applied)));
+            }
+            _ => sets[layout.clusters.len()].1.append(branch.contents.clone()),
         }
-        Err(error) => Contents { groups: Vec::new(), findings: vec![error?.into()] },
-    })
-}
-
-/// Splits the groups into one set of manifests for each stack. A group without a stack joins the stack that is nearest in
-/// the directory tree. Groups for which no stack is nearest form a set of their own.
-fn by_cluster(groups: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
-    let all = || groups.iter().flatten();
-    let charts = chart_sources(all().map(|entry| &entry.document));
-    let is_stack = |entry: &Entry| entry.document.kind() == STACK || is_release(&entry.document, &charts);
-    let is_shared = |entry: &&Entry| ["ConfigMap", "Secret", "OCIRepository"].contains(&entry.document.kind());
-    let shared: Vec<_> = all().filter(is_shared).cloned().collect();
-    let (mut clusters, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.iter().any(is_stack));
-    let file = |entry: &Entry| absolute(Path::new(&*entry.document.place().file));
-    let stacks: Vec<_> =
-        clusters.iter().filter_map(|group| group.iter().find(|entry| is_stack(entry)).map(file)).collect();
-    clusters.push(Vec::new());
-    for group in others {
-        let own = file(&group[0]);
-        let shared_depth =
-            |stack: &PathBuf| stack.components().zip(own.components()).take_while(|(a, b)| a == b).count();
-        let deepest = stacks.iter().map(shared_depth).max();
-        let nearest: Vec<_> =
-            (0..stacks.len()).filter(|index| Some(shared_depth(&stacks[*index])) == deepest).collect();
-        clusters[if let [only] = nearest[..] { only } else { stacks.len() }].extend(group);
     }
-    clusters.iter_mut().for_each(|entries| entries.extend(shared.iter().cloned()));
-    clusters
+    sets.extend(strays.iter().map(|stray| (None, stray.contents.clone())));
+    let is_shared = |entry: &&Entry| ["ConfigMap", "Secret", "OCIRepository"].contains(&entry.document.kind());
+    let shared = || branches.iter().flat_map(|branch| &branch.contents.entries).filter(is_shared).cloned();
+    sets.iter_mut()
+        .filter(|(_, it)| !it.entries.is_empty())
+        .for_each(|(_, contents)| contents.entries.extend(shared()));
+    sets
 }
 
-fn check_cluster(entries: Vec<Entry>, namespace: Option<&str>, schemas: &mut Schemas) -> Desired {
-    let mut desired = Desired::collect(entries, namespace);
+/// The problems of other applications. Only a Service that lbstack would refuse is an error.
+fn app_findings(desired: &Desired, needs_variables: bool) -> Vec<Finding> {
+    let apps = &desired.apps;
+    let mut found: Vec<_> =
+        apps.broken.iter().cloned().map(Finding::into_warning).chain(apps.malformed.clone()).collect();
+    let mut left_out: Vec<_> = desired.unread.iter().filter(|unread| unread.service.is_some()).collect();
+    if needs_variables {
+        found.extend(apps.unset.clone());
+        left_out.retain(|unread| apps.unset.iter().all(|finding| finding.place.file != unread.place.file));
+    }
+    found.extend(left_out_warning(&left_out).filter(|_| !desired.objects.is_empty()));
+    found
+}
+
+/// One warning for all Services that are left out.
+fn left_out_warning(services: &[&Unread]) -> Option<Finding> {
+    let (first, rest) = services.split_first()?;
+    let mut message = format!("is not checked: {}", first.reason);
+    if !rest.is_empty() {
+        let places = list(rest.iter().take(MAX_NAMED).map(|unread| &unread.place));
+        message += &format!("; also left out: {}, as at {places}", count(rest.len(), "other Service"));
+    }
+    Some(Finding { object: first.object.clone(), ..Finding::at(first.place.clone(), message) }.into_warning())
+}
+
+fn check_cluster(contents: Contents, namespace: Option<&str>, schemas: &mut Schemas) -> Desired {
+    let mut desired = Desired::collect(contents, namespace);
     desired.admit(schemas, None);
     let mut inputs = Inputs { namespaces: desired.namespaces.clone(), ..Inputs::default() };
     for (key, service) in &desired.services {
@@ -136,7 +176,7 @@ fn check_cluster(entries: Vec<Entry>, namespace: Option<&str>, schemas: &mut Sch
     }
     let decision = Simulation::new(inputs, Instant::now(), Timestamp::now()).apply(desired.commit());
     desired.report_evaluation(&decision.evaluation);
-    if decision.configuration.is_some() && !desired.has_errors() {
+    if decision.configuration.is_some() && !desired.has_errors() && desired.apps.malformed.is_empty() {
         let warnings = decision.services.iter().flat_map(|(key, outcome)| {
             let mut messages = [outcome.allocation.disagreements(), outcome.allocation.ignored()].concat();
             if let Allocation::Waiting(waiting) = &outcome.allocation {
@@ -158,7 +198,7 @@ fn text(report: &Report) -> String {
         number => format!(", {}", count(number, "warning")),
     };
     let summary = match (errors, report.objects + report.services) {
-        (0, 0) => format!("{} these files have no lbstack objects{warnings}", Tone::Warning.paint("Nothing to check:")),
+        (0, 0) => format!("{} these files have no lbstack objects{warnings}", Tone::Bad.paint("Nothing to check:")),
         (0, _) => format!("{} {checked}{warnings}", Tone::Good.paint("Valid:")),
         _ => format!("{} {}{warnings}", Tone::Bad.paint("Invalid:"), count(errors, "error")),
     };

@@ -12,6 +12,10 @@ use tempfile::TempDir;
 
 #[path = "commands/bgp.rs"]
 mod bgp;
+#[path = "commands/cases.rs"]
+mod cases;
+#[path = "commands/layouts.rs"]
+mod layouts;
 #[path = "commands/plan.rs"]
 mod plan;
 #[path = "commands/repositories.rs"]

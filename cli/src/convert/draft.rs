@@ -177,7 +177,7 @@ impl Draft {
         self.check_peers();
         self.check_control_plane();
         if self.pools.is_empty() {
-            self.notes.warn("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
+            self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }
         json!({
             "apiVersion": format!("{GROUP}/{VERSION}"),

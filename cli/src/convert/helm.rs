@@ -1,13 +1,78 @@
-//! Finds the Helm values of a chart: in Flux HelmReleases, in plain files, and in ConfigMaps that no release refers to.
+//! Finds the Helm values of a chart: in releases of any kind, in plain files, and in ConfigMaps that no release refers to.
+
+use std::path::Path;
 
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
+use super::files::directory_of;
+use super::metallb;
 use super::source::{Field, Object, of_kind};
 use crate::desired::helm::merge;
-use crate::input;
+use crate::input::field::nest;
+use crate::input::{self, Document};
+use crate::repository::files::{Cache, Files};
+use crate::repository::kinds::items;
+use crate::repository::tree::{Tree, absolute, discover};
+use crate::repository::{Contents, Entry, appliers, charts};
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
+const CHARTS: [&str; 4] = ["kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
+/// The kinds of MetalLB that a chart such as `metallb-config` lists in its values, under their plurals.
+const LISTED_KINDS: [(&str, &str); 6] = [
+    ("ipaddresspools", "IPAddressPool"),
+    ("l2advertisements", "L2Advertisement"),
+    ("bgpadvertisements", "BGPAdvertisement"),
+    ("bgppeers", "BGPPeer"),
+    ("bfdprofiles", "BFDProfile"),
+    ("communities", "Community"),
+];
+
+/// Adds a HelmRelease for each product's chart that an umbrella chart, a kustomization or Argo CD installs. It replaces
+/// the files of its values.
+pub(super) fn add_releases(documents: &mut Vec<Document>) {
+    let is_product = |release: &Entry| {
+        let chart = release.document.value["spec"]["chart"]["spec"]["chart"].as_str().unwrap_or_default();
+        CHARTS.iter().any(|product| chart.contains(product))
+    };
+    let releases: Vec<_> = documents.iter().flat_map(releases_in).filter(is_product).collect();
+    for Entry { document, values, .. } in releases {
+        let file = |document: &Document| absolute(Path::new(&*document.place().file));
+        let used: Vec<_> = values.iter().chain([&document]).map(file).collect();
+        documents.retain(|other| !other.kind().is_empty() || !used.contains(&file(other)));
+        let mut release = document.value.clone();
+        (release["apiVersion"], release["kind"]) = (format!("{FLUX_GROUP}/v2").into(), "HelmRelease".into());
+        // One umbrella chart may install two products.
+        release["metadata"]["name"] = release["spec"]["chart"]["spec"]["chart"].clone();
+        values.iter().for_each(|layer| merge(&mut release["spec"]["values"], &layer.value));
+        documents.push(Document::new(&values.last().unwrap_or(&document).place().file, release));
+    }
+}
+
+fn releases_in(document: &Document) -> Vec<Entry> {
+    let (is_chart, is_application) = (document.place().file.ends_with("Chart.yaml"), document.kind() == "Application");
+    let text = || document.value.to_string();
+    if !(is_chart || is_application || document.value["helmCharts"].is_array())
+        || !CHARTS.iter().any(|it| text().contains(it))
+    {
+        return Vec::new();
+    }
+    let directory = absolute(&directory_of(document).join("."));
+    let repository = discover(&directory).ok();
+    let tree = Tree::directory(repository.as_ref().and_then(|found| found.workdir()).unwrap_or(Path::new(".")));
+    let (cache, problems) = (Cache::default(), &mut Contents::default());
+    let files = Files::new(&tree, &cache);
+    if is_chart {
+        let umbrellas = charts::local(&files, &directory, None, problems);
+        let parts = |it| charts::dependencies(it).map(move |(name, key)| charts::dependency(it, name, key));
+        umbrellas.iter().flat_map(parts).collect()
+    } else if is_application {
+        let sources = appliers::sources(document).into_iter().filter(|source| source.value["chart"].is_string());
+        sources.map(|source| charts::of_application(&files, (document, &source), None, problems)).collect()
+    } else {
+        charts::of_kustomization(&files, &directory, document, problems)
+    }
+}
 
 /// The values of one chart, in the order in which they override each other.
 ///
@@ -39,7 +104,7 @@ fn chart_name(release: &Object) -> &str {
     let name = release.spec().any(&["chart.spec.chart", "chart.name", "chartRef.name"]).value.as_str();
     let name = name.unwrap_or_default().trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let is_known = |chart: &&str| name.contains(chart) && !name.contains("config");
-    ["kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"].into_iter().find(is_known).unwrap_or(name)
+    CHARTS.into_iter().find(is_known).unwrap_or(name)
 }
 
 /// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both.
@@ -49,7 +114,7 @@ fn merged_values(release: &Object, objects: &[Object]) -> Object {
     for source in spec.get("valuesFrom").items() {
         let Some(text) = referenced_text(&source, objects) else { continue };
         if let Some(path) = source.get("targetPath").text() {
-            merge(&mut targeted, &path.rsplit('.').fold(text.into(), |value: Value, key| json!({key: value})));
+            merge(&mut targeted, &nest(&path, text.into()));
             continue;
         }
         match input::parse(&source.get("name").text().unwrap_or_default(), &text) {
@@ -99,10 +164,49 @@ fn referenced_text(source: &Field<'_>, objects: &[Object]) -> Option<String> {
     text
 }
 
-/// Objects that releases deploy through their values, as Bitnami's charts and the `raw` charts allow.
-pub(super) fn extra_objects(document: &input::Document) -> Vec<input::Document> {
-    let values = if document.group() == FLUX_GROUP { &document.value["spec"]["values"] } else { &document.value };
+/// Objects that releases deploy through their values, as Bitnami's charts, the `raw` charts and `metallb-config` allow.
+pub(super) fn extra_objects(document: &Document) -> Vec<Document> {
+    let spec = &document.value["spec"];
+    let values = if document.group() == FLUX_GROUP { &spec["values"] } else { &document.value };
     let lists = ["extraDeploy", "extraObjects", "resources"].into_iter().filter_map(|key| values[key].as_array());
-    let objects = lists.flatten().filter(|value| value["apiVersion"].is_string());
-    objects.map(|value| input::Document::new(&document.place().file, value.clone())).collect()
+    let mut objects: Vec<_> = lists.flatten().filter(|value| value["apiVersion"].is_string()).cloned().collect();
+    if document.group() == FLUX_GROUP && is_config_chart(&json!([spec["chart"], spec["chartRef"]]).to_string()) {
+        for (key, list) in values.as_object().into_iter().flatten() {
+            objects.extend(
+                listed_kind(key).into_iter().flat_map(|kind| items(list).map(move |item| listed_object(kind, item))),
+            );
+        }
+    }
+    objects.into_iter().map(|value| Document::new(&document.place().file, value)).collect()
+}
+
+fn is_config_chart(name: &str) -> bool {
+    name.contains("metallb") && name.contains("config")
+}
+
+fn listed_kind(key: &str) -> Option<&'static str> {
+    LISTED_KINDS.iter().find(|(plural, _)| plural.eq_ignore_ascii_case(key)).map(|(_, kind)| *kind)
+}
+
+/// An item has a name, and a spec or the fields of one.
+fn listed_object(kind: &str, item: &Value) -> Value {
+    let mut spec = item.get("spec").unwrap_or(item).as_object().cloned().unwrap_or_default();
+    spec.retain(|key, _| !["name", "labels"].contains(&key.as_str()));
+    let pools = spec.remove("addressPools");
+    spec.extend(pools.map(|pools| ("ipAddressPools".to_owned(), pools)));
+    let metadata = json!({"name": item["name"], "labels": item["labels"]});
+    json!({"apiVersion": format!("{}/v1beta1", metallb::GROUP), "kind": kind, "metadata": metadata, "spec": spec})
+}
+
+/// Warns about the values of a chart such as `metallb-config` that [`extra_objects`] does not read.
+pub(super) fn report_config_charts(objects: &[Object]) {
+    for release in of_kind(objects, FLUX_GROUP, "HelmRelease").into_iter().filter(|it| is_config_chart(chart_name(it)))
+    {
+        let spec = release.spec();
+        spec.get("valuesFrom")
+            .warn_if_set("is not read for this chart; render it with `helm template` and convert that");
+        for (_, field) in spec.get("values").entries().into_iter().filter(|(key, _)| listed_kind(key).is_none()) {
+            field.warn_if_set("is not a list of MetalLB's objects; it is left out");
+        }
+    }
 }

@@ -189,6 +189,14 @@ fn serves_services(instance: &Instance) -> bool {
             "kube-vip holds the API server's address {address}, which lbstack does not take over; keep kube-vip \
              running with svc_enable=false, or the cluster is cut off"
         ));
+        let bgp = root.any(&["env.bgp_enable", "args.bgp"]);
+        if bgp.is_on(false) {
+            bgp.warn(
+                "kube-vip then keeps its own BGP session from those nodes, and a router accepts only one session per \
+                 node address; keep lbstack's peers off those nodes with nodeSelectors, or give them another \
+                 sourceAddress",
+            );
+        }
     }
     root.any(&["env.svc_enable", "args.services"]).is_on(instance.origin == Origin::Chart)
 }

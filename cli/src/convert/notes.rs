@@ -69,9 +69,11 @@ fn flatten(value: &Value, is_secret: bool) -> String {
         Value::Array(items) => {
             format!("[{}]", items.iter().map(|item| flatten(item, is_secret)).collect::<Vec<_>>().join(", "))
         }
+        // YAML reads an unquoted password in braces as a key.
+        Value::Object(_) if is_secret => HIDDEN.to_owned(),
         Value::Object(map) => {
             // An environment variable has its key in `name`.
-            let is_secret = is_secret || value["name"].as_str().is_some_and(names_secret);
+            let is_secret = value["name"].as_str().is_some_and(names_secret);
             let entry =
                 |(key, value): (&String, &Value)| format!("{key}: {}", flatten(value, is_secret || names_secret(key)));
             format!("{{{}}}", map.iter().map(entry).collect::<Vec<_>>().join(", "))

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::draft::Draft;
 use super::notes::Severity;
-use super::source::{Object, of_kind};
+use super::source::{Field, Object, of_kind};
 use crate::output;
 use crate::repository::kinds::is_load_balancer;
 
@@ -67,6 +67,28 @@ pub(super) fn adapt(objects: &[Object], draft: &mut Draft) {
         }
         annotations(service, draft);
     }
+    objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
+}
+
+/// Warns about the other products' requests in Helm values and Gateways, at any depth.
+fn nested_requests(field: &Field<'_>) {
+    if field.value.is_array() {
+        field.items().iter().for_each(nested_requests);
+    }
+    for (key, inner) in field.entries() {
+        if !warn_of_request(key, field) {
+            nested_requests(&inner);
+        }
+    }
+}
+
+/// Whether `key` is another product's request. It gets a warning unless lbstack's equivalent is beside it.
+fn warn_of_request(key: &str, annotations: &Field<'_>) -> bool {
+    let Some((_, ours)) = REQUESTS.iter().find(|(theirs, _)| *theirs == key) else { return false };
+    if !annotations.get(ours).is_set() {
+        annotations.get(key).warn_if_set(&format!("add the annotation {ours} with the same value before you switch"));
+    }
+    true
 }
 
 fn class(service: &Object) -> &str {
@@ -89,11 +111,10 @@ fn annotations(service: &Object, draft: &Draft) {
     let all = service.root().at("metadata.annotations");
     let starts_with = |key: &str, prefixes: &[&str]| prefixes.iter().any(|prefix| key.starts_with(prefix));
     for (key, field) in all.entries() {
-        if let Some((_, ours)) = REQUESTS.iter().find(|(theirs, _)| *theirs == key) {
-            if !all.get(ours).is_set() {
-                field.warn(&format!("add the annotation {ours} with the same value before you switch"));
-            }
-        } else if starts_with(key, &PREFIXES) && !starts_with(key, &REPORTS) {
+        if warn_of_request(key, &all) {
+            continue;
+        }
+        if starts_with(key, &PREFIXES) && !starts_with(key, &REPORTS) {
             field.warn("lbstack does not read this annotation");
         } else if key.ends_with("/address-pool") && field.value.as_str().is_some_and(|name| !draft.has_pool(name)) {
             field.warn("the stack has no pool of that name; correct the annotation before you switch");

@@ -2,7 +2,6 @@
 
 use crds::condition::Reason;
 use crds::names::{GROUP, VERSION};
-use operator_core::address::request::Request;
 use operator_core::stack::evaluate::Evaluation;
 use operator_core::stack::password::Password;
 use operator_core::stack::validation::ValidationError;
@@ -23,9 +22,6 @@ impl Desired {
             found.extend(violations.into_iter().map(|Violation { field, message }| object.error(&field, message)));
             found.extend(check_values(object, schemas));
             found.extend(check_namespace(object, self.namespace.as_deref()));
-        }
-        for service in self.services.values().filter(|service| service.facts.load_balancer) {
-            found.extend(Request::of(&service.facts).err().map(|refusal| service.error(refusal.message)));
         }
         self.report(found);
     }
@@ -89,8 +85,13 @@ fn leaf(field: &str) -> &str {
 }
 
 impl Service {
+    /// Namespace and name.
+    pub(crate) fn name(&self) -> String {
+        self.origin.as_ref().map_or_else(|| self.facts.key.to_string(), |origin| origin.name.clone())
+    }
+
     pub(crate) fn error(&self, message: String) -> Finding {
-        Finding { object: format!("Service {}", self.facts.key), ..Finding::at(self.place.clone(), message) }
+        Finding { object: format!("Service {}", self.name()), ..Finding::at(self.place.clone(), message) }
     }
 }
 

@@ -1,23 +1,29 @@
-//! Derives the stack that a HelmRelease of lbstack's chart installs. The chart's value `stack` is its spec.
+//! Merges the values of Helm releases, and derives the stack that a release of lbstack's chart installs.
 
 use crds::names::{GROUP, VERSION};
 use serde_json::{Value, json};
 
 use super::Layer;
 use crate::finding::Finding;
-use crate::input::Document;
+use crate::input::field::{follow, nest};
+use crate::input::{Document, Place};
+use crate::repository::Entry;
 use crate::repository::kinds::{CHART, STACK, items};
 
-/// The stack of a release with its layers, strongest first; `None` if the values have no stack.
+/// The stack of a release with its layers, strongest first; `None` if the value `stack`, which is its spec, is empty.
 ///
 /// `find` looks up a ConfigMap or Secret by kind and name.
 pub(super) fn stack_of<'a>(
-    release: &Document,
+    Entry { document: release, values: files, .. }: &Entry,
     mut find: impl FnMut(&str, &str) -> Option<&'a Document>,
     findings: &mut Vec<Finding>,
 ) -> Option<(Document, Vec<Layer>)> {
     let spec = &release.value["spec"];
     let (mut values, mut layers) = (json!({}), Vec::new());
+    for document in files {
+        merge(&mut values, &document.value);
+        layers.insert(0, Layer { document: document.clone(), prefix: "stack" });
+    }
     for (index, reference) in items(&spec["valuesFrom"]).enumerate() {
         let text = |field: &str| reference[field].as_str();
         let source = find(text("kind").unwrap_or_default(), text("name").unwrap_or_default());
@@ -39,13 +45,60 @@ pub(super) fn stack_of<'a>(
     layers.insert(0, Layer { document: release.clone(), prefix: "spec.values.stack" });
     let stack = values.get("stack").filter(|stack| !stack.is_null() && **stack != json!({}))?;
     let namespace = spec["targetNamespace"].as_str().or(release.namespace());
+    let annotations = release.value["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
     let object = json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),
         "kind": STACK,
-        "metadata": {"name": CHART, "namespace": namespace},
+        "metadata": {"name": CHART, "namespace": namespace, "annotations": annotations},
         "spec": stack,
     });
     Some((release.with_value(object), layers))
+}
+
+/// The values of any release.
+#[derive(Default)]
+pub(super) struct Values {
+    pub(super) merged: Value,
+    /// Weakest first.
+    pub(super) layers: Vec<Document>,
+    /// The sources that cannot be read, such as encrypted Secrets.
+    pub(super) unread: Vec<Value>,
+}
+
+impl Values {
+    /// The line that sets a value.
+    pub(super) fn place_of(&self, path: &str) -> Option<Place> {
+        self.layers.iter().rev().find(|layer| follow(&layer.value, path).1.is_some()).map(|layer| layer.place_of(path))
+    }
+}
+
+/// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both.
+pub(super) fn all_values<'a>(release: &Entry, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
+    let mut values = Values { merged: json!({}), layers: release.values.clone(), unread: Vec::new() };
+    let (release, mut targeted) = (&release.document, Vec::new());
+    for reference in items(&release.value["spec"]["valuesFrom"]) {
+        let text = |field: &str| reference[field].as_str().unwrap_or_default();
+        let source = find(text("kind"), text("name"));
+        let data = source.map(|source| [&source.value["data"], &source.value["stringData"]]);
+        if !text("targetPath").is_empty() {
+            let is_readable = source.is_some_and(|source| source.kind() == "ConfigMap" && !source.is_encrypted());
+            let value = data.into_iter().flatten().find_map(|map| map.get(text("valuesKey")));
+            // The placeholder has the form of a variable, so that an address which depends on it counts as unknown.
+            let placeholder = || format!("${{{}}}", text("valuesKey")).into();
+            let known = value.filter(|_| is_readable).cloned().unwrap_or_else(placeholder);
+            targeted.push(Document::new(&release.place().file, nest(text("targetPath"), known)));
+            values.unread.extend(value.filter(|_| !is_readable && text("targetPath").contains("oadBalancer")).cloned());
+        } else if let Ok(document) = read(reference, source) {
+            values.layers.extend(document);
+        } else {
+            values.unread.push(json!([reference, data]));
+        }
+    }
+    values.layers.extend(release.embedded(&["spec", "valuesContent"]).and_then(Result::ok).unwrap_or_default());
+    values.layers.extend(release.part("spec.values").into_iter().chain(targeted));
+    values.layers.retain(|layer| layer.value.is_object());
+    values.layers.iter().for_each(|layer| merge(&mut values.merged, &layer.value));
+    values
 }
 
 enum Problem {

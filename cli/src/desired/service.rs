@@ -1,8 +1,10 @@
 //! Reads Services from manifests.
 
-use operator_core::address::ServiceFacts;
+use std::net::IpAddr;
+
 use operator_core::address::request::is_request_annotation;
 use operator_core::address::view::ServiceView;
+use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
 use serde_json::Value;
 
 use crate::finding::Finding;
@@ -19,6 +21,23 @@ pub(crate) fn facts(document: &mut Document) -> Result<ServiceFacts, Finding> {
     })?;
     view.metadata.namespace.get_or_insert_with(|| "default".to_owned());
     Ok(view.facts())
+}
+
+/// The addresses in `spec.loadBalancerIP` and in the annotations of any product.
+pub(crate) fn named_addresses(facts: &ServiceFacts) -> Vec<IpAddr> {
+    let texts = facts.load_balancer_ip.iter().chain(facts.annotations.values());
+    texts.flat_map(|text| text.split([',', '"'])).filter_map(|part| part.trim().parse().ok()).collect()
+}
+
+/// Gives an inferred Service the families of the addresses that it names, as its chart or controller presumably does.
+pub(super) fn assume_families(facts: &mut ServiceFacts) {
+    let named: Vec<_> = named_addresses(facts).into_iter().map(Family::of).collect();
+    if facts.families.is_empty() && named.contains(&Family::V6) {
+        facts.families = [Family::V4, Family::V6].into_iter().filter(|family| named.contains(family)).collect();
+        if facts.families.len() > 1 && facts.policy == FamilyPolicy::SingleStack {
+            facts.policy = FamilyPolicy::PreferDualStack;
+        }
+    }
 }
 
 /// Whether the address of a Service may depend on a field.

@@ -125,6 +125,12 @@ impl Document {
         format!("{} {}", self.kind(), self.name()).trim().to_owned()
     }
 
+    /// Kind, namespace and name.
+    pub(crate) fn qualified_title(&self) -> String {
+        let namespace = self.namespace().map(|name| format!("{name}/")).unwrap_or_default();
+        format!("{} {namespace}{}", self.kind(), self.name())
+    }
+
     /// Whether SOPS has encrypted some of its values.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.value["sops"].get("mac").is_some()
@@ -144,6 +150,13 @@ impl Document {
     /// The same place with another value: what a tool has made of this object.
     pub(crate) fn with_value(&self, value: Value) -> Self {
         Self { lines: self.lines.clone(), ..Self::new(&self.file, value) }
+    }
+
+    /// The value at `path` as a document of its own, with its lines.
+    pub(crate) fn part(&self, path: &str) -> Option<Self> {
+        let (steps, value) = field::follow(&self.value, path);
+        let value = value.filter(|value| !value.is_null())?.clone();
+        Some(Self { lines: self.lines.follow(steps).clone(), ..Self::new(&self.file, value) })
     }
 
     /// The line on which the string at `keys` begins.

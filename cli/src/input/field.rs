@@ -14,6 +14,12 @@ pub(crate) fn join(parent: &str, key: &str) -> String {
     if parent.is_empty() { key.to_owned() } else { format!("{parent}.{key}") }
 }
 
+/// The maps that hold `value` at a path in the notation of `helm --set`, where `\.` is a dot within a key.
+pub(crate) fn nest(path: &str, value: Value) -> Value {
+    let path = path.replace("\\.", "\0");
+    path.rsplit('.').fold(value, |inner, key| serde_json::json!({key.replace('\0', "."): inner}))
+}
+
 /// Calls `each` with the path and the value of every string below `path`.
 pub(crate) fn for_each_string(value: &mut Value, path: &str, each: &mut impl FnMut(&str, &mut Value)) {
     match value {

@@ -83,7 +83,7 @@ fn values_of(document: &Document) -> impl Iterator<Item = (String, String)> {
 }
 
 /// Reads a `.env` file; `None` if the text has another format.
-fn read_assignments(text: &str) -> Option<Vec<(String, String)>> {
+pub(crate) fn read_assignments(text: &str) -> Option<Vec<(String, String)>> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
     let read = |line: &str| {
         let (name, value) = assignment(line.strip_prefix("export ").unwrap_or(line))?;
@@ -102,6 +102,14 @@ pub(crate) struct Vars(BTreeMap<String, String>);
 pub(crate) struct Unset {
     pub(crate) field: String,
     pub(crate) name: String,
+}
+
+impl Unset {
+    /// The variable's name and encrypted value, if one of `sources` has it.
+    pub(crate) fn ciphertext(&self, sources: &[&Document]) -> Option<(String, Value)> {
+        let maps = sources.iter().rev().flat_map(|source| [&source.value["stringData"], &source.value["data"]]);
+        maps.filter_map(|map| map.get(&self.name)).map(|value| (self.name.clone(), value.clone())).next()
+    }
 }
 
 /// Whether `text` refers to a variable.

@@ -4,15 +4,18 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::configuration::{self, Edit};
-use super::report::{Impact, Plan};
+use super::report::{Impact, Plan, worst};
 use super::services::Action;
 use crate::finding::Finding;
 use crate::output::{self, Tone, count, list, safe, table};
+use crate::repository::Unread;
 
 /// Without `--all`, a section shows this many rows. That keeps a comment below GitHub's limit of 65,536 characters.
 const MAX_ROWS: usize = 50;
 /// Without `--all`, this many Services that keep their addresses are shown.
 const MAX_UNCHANGED: usize = 10;
+/// Without `--all`, this many of the things that were not read are shown.
+const MAX_UNREAD: usize = 10;
 const MAX_CELL_CHARS: usize = 300;
 
 struct Section {
@@ -38,8 +41,19 @@ impl Section {
     }
 }
 
-pub(super) fn text(plan: &Plan, all: bool) -> String {
-    let mut text = format!("Comparing {} with {}\n", safe(&plan.base), safe(&plan.head));
+pub(super) fn text(plans: &[Plan], all: bool) -> String {
+    let mut text = format!("Comparing {} with {}\n", safe(&plans[0].base), safe(&plans[0].head));
+    text.extend(plans.iter().map(|plan| cluster_text(plan, all)));
+    if plans.len() > 1 {
+        let (tone, impact) = impact(worst(plans));
+        text += &format!("\n{} {}\n", tone.paint(&format!("{impact}:")), overall(plans));
+    }
+    text
+}
+
+fn cluster_text(plan: &Plan, all: bool) -> String {
+    let heading = |name: &String| format!("\n{}\n", Tone::Heading.paint(&format!("Cluster {name}")));
+    let mut text = plan.cluster.as_ref().map(heading).unwrap_or_default();
     text += &format!("Services are from {}\n\n", safe(&plan.services_from.to_string()));
     for section in sections(plan, all) {
         let more = section.more();
@@ -50,13 +64,24 @@ pub(super) fn text(plan: &Plan, all: bool) -> String {
     if !plan.findings.is_empty() || !plan.notes.is_empty() {
         text.push('\n');
     }
-    let (tone, impact) = impact(plan);
+    let (tone, impact) = impact(plan.result);
     text + &format!("{} {}\n", tone.paint(&format!("{impact}:")), summary(plan))
 }
 
-pub(super) fn markdown(plan: &Plan, all: bool) -> String {
+pub(super) fn markdown(plans: &[Plan], all: bool) -> String {
+    let mut text = format!("### lbstack plan: {}\n\n", word(worst(plans)));
+    for plan in plans {
+        let heading = |name: &String| format!("**Cluster {}: {}**\n\n", output::markdown(name), word(plan.result));
+        text += &plan.cluster.as_ref().map(heading).unwrap_or_default();
+        text += &cluster_markdown(plan, all);
+        text += if plans.len() > 1 { "\n" } else { "" };
+    }
+    text
+}
+
+fn cluster_markdown(plan: &Plan, all: bool) -> String {
     let code = output::markdown;
-    let mut text = format!("### lbstack plan: {}\n\n{}\n\n", impact(plan).1.to_lowercase(), summary(plan));
+    let mut text = format!("{}\n\n", summary(plan));
     let findings =
         plan.findings.iter().map(|found| vec![word(found.severity), found.place.to_string(), found.description()]);
     let findings = Section::new("Findings", &["SEVERITY", "PLACE", "PROBLEM"], findings, limit(all));
@@ -89,7 +114,8 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
             change.service.clone(),
             list(&change.before),
             list(&change.after),
-            change.detail.clone(),
+            change.detail.clone()
+                + &change.inferred_from.as_ref().map(|it| format!("; inferred from {it}")).unwrap_or_default(),
         ]
     });
     let changed = plan.services.iter().filter(|change| change.action != Action::Keep).count();
@@ -108,6 +134,10 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
             change.nodes.as_ref().map(|nodes| if nodes.len() > 5 { count(nodes.len(), "node") } else { list(nodes) });
         vec![word(change.action), change.peer.clone(), nodes.unwrap_or_default(), change.reason.clone()]
     });
+    let unread = |title, found: &[Unread], limit| {
+        let rows = found.iter().map(|it| vec![it.place.to_string(), it.object.clone(), it.reason.clone()]);
+        Section::new(title, &["PLACE", "OBJECT", "REASON"], rows, limit)
+    };
     [
         Section::new("Configuration", &["ACTION", "OBJECT", "FIELD", "BEFORE", "AFTER"], edits, limit(all)),
         Section::new("Services", &["ACTION", "SERVICE", "BEFORE", "AFTER", "DETAIL"], services, service_limit),
@@ -118,6 +148,8 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
             limit(all),
         ),
         Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all)),
+        unread("Changed, with an unknown effect", &plan.unknown.edited, limit(all)),
+        unread("Not read", &plan.unknown.not_read, if all { usize::MAX } else { MAX_UNREAD }),
     ]
     .into_iter()
     .filter(|section| !section.rows.is_empty())
@@ -150,12 +182,21 @@ fn word(variant: impl Serialize) -> String {
     value(&json!(variant))
 }
 
-fn impact(plan: &Plan) -> (Tone, &'static str) {
-    match plan.result {
+fn impact(result: Impact) -> (Tone, &'static str) {
+    match result {
         Impact::Safe => (Tone::Good, "Safe"),
+        Impact::Unknown => (Tone::Warning, "Unknown"),
         Impact::Disruptive => (Tone::Bad, "Disruptive"),
         Impact::Invalid => (Tone::Bad, "Invalid"),
     }
+}
+
+fn overall(plans: &[Plan]) -> String {
+    list(
+        plans
+            .iter()
+            .map(|plan| format!("{} is {}", safe(plan.cluster.as_deref().unwrap_or_default()), word(plan.result))),
+    ) + "."
 }
 
 fn summary(plan: &Plan) -> String {
@@ -173,6 +214,12 @@ fn summary(plan: &Plan) -> String {
     }
     for group in plan.sessions.chunk_by(|a, b| a.action == b.action) {
         clauses.push(format!("the sessions with {} {}", count(group.len(), "peer"), word(group[0].action)));
+    }
+    if plan.unknown.removes {
+        clauses.push("the change may affect Services that this plan cannot see".to_owned());
+    }
+    if !plan.unknown.edited.is_empty() {
+        clauses.push(clause(plan.unknown.edited.len(), "edit", ("has an unknown effect", "have an unknown effect")));
     }
     if clauses.is_empty() { "no Service or session is affected.".to_owned() } else { list(clauses) + "." }
 }

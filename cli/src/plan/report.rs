@@ -2,21 +2,25 @@
 
 use std::fmt;
 
+use crds::configuration::Content;
 use operator_core::decision::Decision;
 use serde::Serialize;
 
-use super::announcements::{self, Node, Speakers, Withdrawal};
+use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
 use super::configuration::{self, Edit};
-use super::services::{self, ServiceChange};
+use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
+use super::unknown::{self, Unknown};
 use crate::desired::Desired;
 use crate::finding::Finding;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+/// The worst comes last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Impact {
     #[default]
     Safe,
+    Unknown,
     Disruptive,
     Invalid,
 }
@@ -45,6 +49,11 @@ impl fmt::Display for Source {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Plan {
     pub(super) result: Impact,
+    /// The change affects lbstack's configuration or a Service, or may.
+    pub(super) changed: bool,
+    /// `None` if the repository has only one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) cluster: Option<String>,
     pub(super) base: String,
     pub(super) head: String,
     pub(super) services_from: Source,
@@ -52,6 +61,8 @@ pub(super) struct Plan {
     pub(super) services: Vec<ServiceChange>,
     pub(super) withdrawn: Vec<Withdrawal>,
     pub(super) sessions: Vec<SessionChange>,
+    #[serde(skip_serializing_if = "Unknown::is_empty")]
+    pub(super) unknown: Unknown,
     pub(super) findings: Vec<Finding>,
     /// The assumptions that a reader should know. They hold no text of the user's.
     pub(super) notes: Vec<String>,
@@ -80,7 +91,25 @@ impl Plan {
         let is_disruptive = self.services.iter().any(|change| change.action.is_disruptive())
             || self.sessions.iter().any(|change| change.action.is_disruptive())
             || !self.withdrawn.is_empty();
-        self.result = if is_disruptive { Impact::Disruptive } else { Impact::Safe };
+        services::name_inferred(&mut self.services, &mut self.withdrawn, [old, new]);
+        let none = Content::default();
+        let (former, next) = (content_of(before).unwrap_or(&none), content_of(after).unwrap_or(&none));
+        if self.services_from == Source::Repository && (unknown::removes(former, next) || (had_stack && !has_stack)) {
+            self.unknown.add_removal(old);
+        }
+        self.result = match (is_disruptive, self.unknown.is_empty()) {
+            (true, _) => Impact::Disruptive,
+            (false, false) => Impact::Unknown,
+            (false, true) => Impact::Safe,
+        };
+        let is_new = |change: &ServiceChange| !matches!(change.action, Action::Keep | Action::Wait);
+        self.changed = self.result != Impact::Safe
+            || is_suspended != old.commit().stack.is_some_and(|stack| stack.is_suspended)
+            || before.evaluation.spec != after.evaluation.spec
+            || !self.configuration.is_empty()
+            || !self.sessions.is_empty()
+            || self.services.iter().any(is_new)
+            || services::waiting(before).ne(services::waiting(after));
 
         let mut note = |applies: bool, text: &str| self.notes.extend(applies.then(|| text.to_owned()));
         note(is_suspended, "The stack is suspended. Changes to the configuration take effect only when it is resumed.");
@@ -91,8 +120,71 @@ impl Plan {
             "The nodes are unknown, so this plan assumes that each selector and interface matches some node.",
         );
         note(
-            self.services_from == Source::Repository,
+            self.unknown.removes,
+            "The change removes addresses or announcements, and the repository does not show every Service. For a certain \
+             answer, plan with a cluster, or pass the output of `kubectl get svc -A -o yaml` to --services.",
+        );
+        note(
+            !self.unknown.edited.is_empty(),
+            "For a certain answer on the edits, render both versions, as with `helm template`, and plan those two directories.",
+        );
+        note(
+            self.services_from == Source::Repository && !self.unknown.removes,
             "The addresses are those that a new cluster would give out. For the real ones, use a cluster or --services FILE.",
         );
     }
+}
+
+pub(super) fn worst(plans: &[Plan]) -> Impact {
+    plans.iter().map(|plan| plan.result).max().unwrap_or_default()
+}
+
+/// The plans of several clusters in the form of one, with the worst result and the lists of all.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Several<'a> {
+    result: Impact,
+    changed: bool,
+    base: &'a str,
+    head: &'a str,
+    services_from: &'a Source,
+    configuration: Vec<&'a Edit>,
+    services: Vec<&'a ServiceChange>,
+    withdrawn: Vec<&'a Withdrawal>,
+    sessions: Vec<&'a SessionChange>,
+    findings: Vec<&'a Finding>,
+    notes: Vec<&'a String>,
+    clusters: &'a [Plan],
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(super) enum Combined<'a> {
+    One(&'a Plan),
+    Several(Box<Several<'a>>),
+}
+
+/// The JSON form of at least one plan.
+pub(super) fn combined(plans: &[Plan]) -> Combined<'_> {
+    fn all<'a, T>(plans: &'a [Plan], list: impl Fn(&'a Plan) -> &'a Vec<T>) -> Vec<&'a T> {
+        plans.iter().flat_map(list).collect()
+    }
+    let first = &plans[0];
+    if plans.len() == 1 {
+        return Combined::One(first);
+    }
+    Combined::Several(Box::new(Several {
+        result: worst(plans),
+        changed: plans.iter().any(|plan| plan.changed),
+        base: &first.base,
+        head: &first.head,
+        services_from: &first.services_from,
+        configuration: all(plans, |plan| &plan.configuration),
+        services: all(plans, |plan| &plan.services),
+        withdrawn: all(plans, |plan| &plan.withdrawn),
+        sessions: all(plans, |plan| &plan.sessions),
+        findings: all(plans, |plan| &plan.findings),
+        notes: all(plans, |plan| &plan.notes),
+        clusters: plans,
+    }))
 }

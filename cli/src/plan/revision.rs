@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{anyhow, ensure};
 use git2::{Commit, ErrorCode, Repository};
 
 use crate::desired::Desired;
 use crate::input::vars::VarArgs;
 use crate::input::{MAX_FILE_BYTES, read_bytes};
-use crate::repository;
+use crate::repository::Contents;
+use crate::repository::files::{Cache, Files};
+use crate::repository::layout::Branch;
+use crate::repository::survey::Survey;
 use crate::repository::tree::{Tree, absolute, normalize};
 
 /// A version of the manifests.
@@ -77,7 +80,14 @@ fn version<'repo>(repository: Discovered<'repo>, name: &str) -> anyhow::Result<V
     if commit.is_none() && Path::new(name).exists() {
         return Ok(Version::Path(name.into()));
     }
-    let repository = repository.map_err(no_repository).with_context(|| format!("{name} is not a file or directory"))?;
+    let repository = repository.map_err(|error| {
+        let is_refused = error.code() == ErrorCode::Owner;
+        if is_refused {
+            no_repository(error)
+        } else {
+            no_repository(error).context(format!("{name} is not a file or directory"))
+        }
+    })?;
     match commit {
         Some(commit) => Ok(Version::Commit { repository, commit, name: name.to_owned() }),
         None if name == "HEAD" && repository.head().is_err_and(|error| error.code() == ErrorCode::UnbornBranch) => {
@@ -97,6 +107,10 @@ fn merge_base<'repo>(base: &Version<'repo>, head: &Version<'repo>) -> anyhow::Re
 }
 
 fn no_repository(error: &git2::Error) -> anyhow::Error {
+    if error.code() == ErrorCode::Owner {
+        let fix = "if you trust it, run `git config --global --add safe.directory PATH`";
+        return anyhow!("{}; {fix}", error.message());
+    }
     anyhow!("{}; run this in a git repository, or name two files or directories", error.message())
 }
 
@@ -106,40 +120,85 @@ fn shallow_hint(repository: &Repository) -> &'static str {
 
 /// Reads the manifests of versions.
 pub(super) struct Reader<'a> {
-    path: &'a Path,
+    /// The directory of one cluster. Without it, reading starts at the root.
+    path: Option<&'a Path>,
     vars: &'a VarArgs,
     namespace: Option<&'a str>,
     /// Files of variables from outside the repository. A pipe can be read only once.
     outside: BTreeMap<PathBuf, Vec<u8>>,
+    cache: Cache,
+}
+
+/// A version as it was read.
+#[derive(Default)]
+struct Reading {
+    root: PathBuf,
+    survey: Survey,
+    /// If the survey found no stack, those that a kustomization omits.
+    strays: Vec<Branch>,
+}
+
+impl Reading {
+    /// The branches, with paths that can be compared between versions.
+    fn branches(mut self, with_strays: bool) -> Vec<Branch> {
+        self.survey.branches.extend(self.strays.into_iter().filter(|_| with_strays));
+        self.survey.branches.iter_mut().for_each(|branch| branch.strip_prefix(&self.root));
+        self.survey.branches
+    }
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(path: &'a Path, vars: &'a VarArgs, namespace: Option<&'a str>) -> Self {
-        Self { path, vars, namespace, outside: BTreeMap::new() }
+    pub(super) fn new(path: Option<&'a Path>, vars: &'a VarArgs, namespace: Option<&'a str>) -> Self {
+        Self { path, vars, namespace, outside: BTreeMap::new(), cache: Cache::default() }
     }
 
-    pub(super) fn read(&mut self, version: &Version<'_>) -> anyhow::Result<Desired> {
-        let (tree, path) = match version {
-            Version::Commit { repository, commit, .. } => (Tree::commit(repository, commit)?, absolute(self.path)),
-            Version::WorkingTree(repository) => (Tree::working_tree(repository), absolute(self.path)),
-            Version::Path(root) => {
-                let path = normalize(&absolute(root).join(self.path));
-                ensure!(path.starts_with(absolute(root)), "--path must be relative to {}", root.display());
-                (Tree::directory(root), path)
+    pub(super) fn is_one_cluster(&self) -> bool {
+        self.path.is_some()
+    }
+
+    pub(super) fn collect(&self, contents: Contents) -> Desired {
+        Desired::collect(contents, self.namespace)
+    }
+
+    /// Reads the old and the new version. A stack that nothing applies counts only if neither has another one.
+    pub(super) fn read_both(&mut self, base: &Version<'_>, head: &Version<'_>) -> anyhow::Result<[Vec<Branch>; 2]> {
+        let (old, mut new) = (self.survey(base)?, self.survey(head)?);
+        new.survey.drop_orphans(&old.survey, (&old.root, &new.root));
+        let with_strays = !old.survey.has_lbstack() && !new.survey.has_lbstack();
+        Ok([old, new].map(|reading| reading.branches(with_strays)))
+    }
+
+    pub(super) fn read(&mut self, version: &Version<'_>) -> anyhow::Result<Vec<Branch>> {
+        Ok(self.survey(version)?.branches(true))
+    }
+
+    fn survey(&mut self, version: &Version<'_>) -> anyhow::Result<Reading> {
+        let tree = match version {
+            Version::Commit { repository, commit, .. } => Tree::commit(repository, commit)?,
+            Version::WorkingTree(repository) => Tree::working_tree(repository)?,
+            Version::Path(root) => Tree::directory(root),
+            Version::Empty => return Ok(Reading::default()),
+        };
+        let path = match (self.path, version) {
+            (None, _) => tree.root.clone(),
+            (Some(path), Version::Path(root)) => {
+                let path = normalize(&tree.root.join(path));
+                ensure!(path.starts_with(&tree.root), "--path must be relative to {}", root.display());
+                path
             }
-            Version::Empty => return Ok(Desired::default()),
+            (Some(path), _) => absolute(path),
         };
         let vars = self.vars.load_with(|file| self.read_variables(&tree, file))?;
-        let contents = repository::read(&tree, &path, &vars)?;
-        let mut desired = Desired::collect(contents.groups.into_iter().flatten().collect(), self.namespace);
-        desired.report(contents.findings);
-        Ok(desired)
+        let files = Files::new(&tree, &self.cache);
+        let survey = Survey::new(&files, &path, &vars)?;
+        let strays = if survey.has_lbstack() { Vec::new() } else { Survey::strays(&files, &path, &vars)? };
+        Ok(Reading { root: tree.root.clone(), survey, strays })
     }
 
     /// A file of variables that is in the repository is read at each version, since the commit may change it.
     fn read_variables(&mut self, tree: &Tree<'_>, file: &Path) -> anyhow::Result<Vec<u8>> {
         if tree.is_file(&absolute(file)) && absolute(file).starts_with(&tree.root) {
-            return tree.read(&absolute(file));
+            return tree.read(&absolute(file)).or_else(|error| tree.ensure_delivered().and(Err(error)));
         }
         if !self.outside.contains_key(file) {
             self.outside.insert(file.to_owned(), read_bytes(file, MAX_FILE_BYTES)?);

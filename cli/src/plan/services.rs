@@ -1,6 +1,6 @@
 //! Computes how the addresses of each Service change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use operator_core::address::allocation::{Assignment, Grant, Kept, Retiring};
@@ -8,6 +8,9 @@ use operator_core::address::{Allocation, ServiceKey};
 use operator_core::decision::{Decision, Outcome};
 use serde::Serialize;
 
+use super::announcements::Withdrawal;
+use crate::desired::Desired;
+use crate::input::Place;
 use crate::output::list;
 
 /// In the order of the report: the worst first.
@@ -38,6 +41,9 @@ pub(super) struct ServiceChange {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) retiring: Vec<IpAddr>,
     pub(super) detail: String,
+    /// The values or the Gateway that make a Service which has no manifest.
+    #[serde(rename = "inferredFrom", skip_serializing_if = "Option::is_none")]
+    pub(super) inferred_from: Option<Place>,
 }
 
 /// One entry for each Service that lbstack serves before or after.
@@ -48,6 +54,28 @@ pub(super) fn compare(before: &Decision, after: &Decision) -> Vec<ServiceChange>
     let mut changes: Vec<_> = keys.into_iter().filter_map(change).collect();
     changes.sort_by_key(|change| change.action);
     changes
+}
+
+/// Gives the inferred Services their likely names and their origins.
+pub(super) fn name_inferred(changes: &mut [ServiceChange], withdrawn: &mut [Withdrawal], versions: [&Desired; 2]) {
+    let services = versions.into_iter().flat_map(|version| &version.services);
+    let inferred: BTreeMap<_, _> =
+        services.filter(|(_, service)| service.origin.is_some()).map(|(key, it)| (key.to_string(), it)).collect();
+    for change in changes {
+        if let Some(service) = inferred.get(&change.service) {
+            (change.service, change.inferred_from) = (service.name(), Some(service.place.clone()));
+        }
+    }
+    for name in withdrawn.iter_mut().flat_map(|withdrawal| &mut withdrawal.services) {
+        if let Some(service) = inferred.get(name) {
+            *name = service.name();
+        }
+    }
+}
+
+/// The Services that do not get what they ask for.
+pub(super) fn waiting(decision: &Decision) -> impl Iterator<Item = &ServiceKey> {
+    decision.services.iter().filter(|(_, outcome)| outcome.allocation.waits_for().is_some()).map(|(key, _)| key)
 }
 
 /// Whether lbstack is responsible for the addresses in the Service's status.
@@ -81,7 +109,7 @@ fn change(key: &ServiceKey, old: Option<&Outcome>, new: Option<&Outcome>, drain_
     if !retiring.is_empty() {
         detail += &format!("; {} stays for {}", list(&retiring), duration(drain_for));
     }
-    Some(ServiceChange { action, service: key.to_string(), before, after, retiring, detail })
+    Some(ServiceChange { action, service: key.to_string(), before, after, retiring, detail, inferred_from: None })
 }
 
 fn describe(outcome: &Outcome) -> String {

@@ -92,7 +92,7 @@ impl World {
     pub(super) fn from_cluster(
         cluster: &Cluster,
         namespace: Option<&str>,
-        versions: [&Desired; 2],
+        versions: &[&Desired],
     ) -> anyhow::Result<Self> {
         let live = Installation::find(cluster, namespace)?;
         let named = |namespace: serde_json::Value| {
@@ -118,6 +118,11 @@ impl World {
         let written = written.into_iter().map(|object| Document::new("the cluster", object)).collect();
         let namespace = live.configuration.is_some().then_some(live.namespace);
         Ok(Self { written, namespace, ..Self::new(Source::Cluster(cluster.server.clone()), inputs) })
+    }
+
+    /// The Services of a cluster or a file; `None` if they are those of the repository.
+    pub(super) fn live_services(&self) -> Option<&[ServiceFacts]> {
+        (self.source != Source::Repository).then_some(&self.inputs.services)
     }
 
     pub(super) fn active_configuration(&self) -> Option<&Configuration> {

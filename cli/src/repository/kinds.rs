@@ -1,12 +1,18 @@
 //! Selects the objects of a repository that concern lbstack.
 
+use operator_core::address::request::is_request_annotation;
 use serde_json::Value;
 
+use super::appliers::is_applier;
 use crate::input::Document;
 
 pub(crate) const STACK: &str = "LoadBalancerStack";
 /// The name of the Helm chart.
 pub(crate) const CHART: &str = "lbstack";
+/// The kind that stands for a Helm release which is not Flux's. It is no valid kind, so no manifest has it.
+pub(crate) const RELEASE: &str = "Helm release";
+/// Groups whose objects describe Services without making any.
+const POLICY_GROUPS: [&str; 3] = ["apiextensions.k8s.io", "kyverno.io", "admissionregistration.k8s.io"];
 
 /// The items of a list; none for any other value.
 pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -30,11 +36,54 @@ pub(crate) fn is_flux_kustomization(document: &Document) -> bool {
     document.group() == "kustomize.toolkit.fluxcd.io" && document.kind() == "Kustomization"
 }
 
+/// Whether an object is the Deployment of lbstack's operator.
+pub(crate) fn is_operator(document: &Document) -> bool {
+    document.kind() == "Deployment" && document.name().contains("lbstack-operator")
+}
+
+pub(crate) fn is_gateway(document: &Document) -> bool {
+    document.group() == "gateway.networking.k8s.io" && document.kind() == "Gateway"
+}
+
+/// Whether an object is a release of any chart. `HelmChart` is the kind of k3s and RKE2.
+pub(crate) fn is_any_release(document: &Document) -> bool {
+    ["HelmRelease", RELEASE].contains(&document.kind()) || document.group() == "helm.cattle.io"
+}
+
+/// Whether the text of one document is a CustomResourceDefinition.
+pub(super) fn is_definition(text: &str) -> bool {
+    text.contains("\nkind: CustomResourceDefinition")
+}
+
+/// Whether a text that cannot be parsed concerns lbstack itself. An annotation of a Service does not count.
+pub(super) fn mentions_lbstack(text: &str) -> bool {
+    let is_annotation = |rest: &str| rest.starts_with(".dev/") && !rest.starts_with(".dev/v1");
+    text.contains(STACK) || text.split(CHART).skip(1).any(|rest| !is_annotation(rest))
+}
+
+/// Whether a value asks for a `LoadBalancer` Service or for an address, at any depth.
+pub(super) fn mentions_load_balancer(value: &Value) -> bool {
+    let is_request = |(key, inner): (&String, &Value)| {
+        key == "loadBalancerIP" || is_request_annotation(key) || mentions_load_balancer(inner)
+    };
+    *value == "LoadBalancer"
+        || items(value).any(mentions_load_balancer)
+        || value.as_object().is_some_and(|map| map.iter().any(is_request))
+}
+
+/// Whether an object has a controller that makes a `LoadBalancer` Service from it, as an `EnvoyProxy` may.
+pub(crate) fn embeds_load_balancer(document: &Document) -> bool {
+    document.group().contains('.')
+        && !POLICY_GROUPS.contains(&document.group())
+        && !is_applier(document)
+        && mentions_load_balancer(&document.value["spec"])
+}
+
 /// Whether an object is a HelmRelease of lbstack's chart. `charts` names the OCIRepositories that hold the chart.
 pub(crate) fn is_release(document: &Document, charts: &[String]) -> bool {
     let spec = &document.value["spec"];
     let reference = spec["chartRef"]["name"].as_str().unwrap_or_default();
-    document.kind() == "HelmRelease"
+    ["HelmRelease", RELEASE].contains(&document.kind())
         && (names_chart(&spec["chart"]["spec"]["chart"])
             || reference == CHART
             || charts.iter().any(|name| name == reference))
@@ -53,9 +102,13 @@ fn names_chart(path: &Value) -> bool {
 /// Whether an object may affect addresses or sessions, so that it is worth keeping in memory.
 pub(crate) fn may_matter(document: &Document) -> bool {
     is_lbstack(document)
-        || is_flux_kustomization(document)
-        || ["HelmRelease", "OCIRepository"].contains(&document.kind())
+        || is_operator(document)
+        || is_applier(document)
+        || is_any_release(document)
+        || is_gateway(document)
+        || document.kind() == "OCIRepository"
         || ["Service", "ConfigMap", "Secret", "Namespace", "Node"].iter().any(|kind| is_core(document, kind))
+        || embeds_load_balancer(document)
 }
 
 /// The names of the ConfigMaps and Secrets from which an object takes values or passwords.

@@ -24,8 +24,8 @@ impl Blamer {
     /// `None` outside a clone, and if it is unclear which of its manifests are this cluster's.
     pub(super) fn open(path: &Path, vars: &Vars) -> Option<Self> {
         let repository = discover(path).ok()?;
-        let contents = repository::read(&Tree::working_tree(&repository), &absolute(path), vars).ok()?;
-        let desired = Desired::collect(contents.groups.into_iter().flatten().collect(), None);
+        let contents = repository::read(&Tree::working_tree(&repository).ok()?, &absolute(path), vars).ok()?;
+        let desired = Desired::collect(contents, None);
         if desired.is_ambiguous {
             warn("this directory has the manifests of several clusters; pass --path DIR to see files and commits");
             return None;

@@ -26,8 +26,7 @@ fn saved_forms_and_unrelated_files_change_nothing() {
     let encrypted = "apiVersion: ENC[AES256_GCM,data:eA==]\nkind: ENC[AES256_GCM,data:eA==]\nsops: {mac: x}\n";
     let unrelated = [
         ("secret.sops.yaml", encrypted),
-        ("chart/Chart.yaml", "name: x"),
-        ("chart/templates/service.yaml", "type: LoadBalancer\n{{ end }}: ["),
+        ("docs/page.yaml", "{{ end }}: ["),
         ("broken.yaml", "a: ["),
         ("list.json", "[1, 2]"),
         (".github/stack.yaml", &stack(&pool(7, 8))),
@@ -100,11 +99,9 @@ fn patched_or_generated_object_is_not_guessed_without_kustomize() {
 }
 
 #[test]
-fn several_clusters_need_a_path() {
+fn path_is_one_cluster() {
     let other = stack(&pool(7, 8));
-    assert!(
-        plan(&[("other/stack.yaml", &other)], "apps/stack.yaml", stack, "")
-            .contains("name the directory of one cluster")
-    );
-    assert_eq!(plan(&[("other/stack.yaml", &other)], "apps/stack.yaml", stack, "--path apps"), DRAINS);
+    let plan = |arguments| plan(&[("other/stack.yaml", &other)], "apps/stack.yaml", stack, arguments);
+    assert!(plan("--path .").contains("name the directory of one cluster"));
+    assert_eq!([plan("--path apps"), plan("")], [DRAINS; 2]);
 }

@@ -108,5 +108,5 @@ fn repeated_key_missing_file_and_unrelated_file_are_told_apart() {
     let clone = Checkout::with(&[("twice.yaml", &stack("pools: [], pools: []")), ("other.yaml", "a: 1")]);
     clone.run("validate twice.yaml").expect(1, &["twice.yaml:5: error: ", "pools is given twice"]);
     clone.run("validate absent.yaml").expect(1, &["absent.yaml does not exist"]);
-    clone.run("validate other.yaml").expect(0, &["Nothing to check"]);
+    clone.run("validate other.yaml").expect(1, &["Nothing to check"]);
 }

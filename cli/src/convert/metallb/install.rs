@@ -43,6 +43,7 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     for values in helm::values(objects, "metallb", is_of_chart) {
         chart_values(&values, draft);
     }
+    helm::report_config_charts(objects);
 }
 
 /// Whether a container of this name and image is MetalLB's speaker.

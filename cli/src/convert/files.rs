@@ -1,0 +1,129 @@
+//! Reads the files of a conversion. A directory may be a whole repository, so its unrelated files are passed over.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::bail;
+
+use super::source::Object;
+use super::{from_cluster, helm};
+use crate::input::{self, Document};
+use crate::output::list;
+use crate::repository::layout::{is_shared, shared_depth, site};
+
+/// Words, in lower case, of the files that may configure one of the products.
+const PRODUCT_WORDS: [&str; 16] = [
+    "metallb",
+    "kube-vip",
+    "kubevip",
+    "purelb",
+    "openelb",
+    "porter.kubesphere",
+    "network.kubesphere.io",
+    "ciliumloadbalancer",
+    "ciliuml2",
+    "ciliumbgp",
+    "addresspool",
+    "address-pools",
+    "peer-address",
+    "bgppeer",
+    "l2advertisement",
+    "bgpadvertisement",
+];
+/// Two directories that differ in these names belong to different clusters.
+const ENVIRONMENTS: [&str; 9] =
+    ["prod", "production", "staging", "stage", "dev", "development", "test", "testing", "qa"];
+
+/// The documents to convert.
+#[derive(Default)]
+pub(super) struct Input {
+    pub(super) documents: Vec<Document>,
+    /// The files that were found in a directory and mention no product.
+    pub(super) unrelated: BTreeSet<Arc<str>>,
+}
+
+pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
+    let mut input = Input::default();
+    for path in paths {
+        if path.is_dir() {
+            input::manifest_files(path)?.iter().try_for_each(|file| input.add_found(file))?;
+        } else {
+            input.documents.extend(input::read(path)?);
+        }
+    }
+    helm::add_releases(&mut input.documents);
+    Ok(input)
+}
+
+impl Input {
+    /// Adds a file that the user has not named.
+    fn add_found(&mut self, file: &Path) -> anyhow::Result<()> {
+        let name = input::display_name(file);
+        let bytes = input::read_bytes(file, input::MAX_FILE_BYTES)?;
+        let decoded = input::decode(&name, bytes.clone());
+        let text = decoded.clone().unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
+        let (is_related, is_template) = (mentions_product(&text), input::is_template(&text));
+        if is_template && !is_related && file.iter().any(|name| name == "templates") {
+            return Ok(());
+        }
+        let documents = match decoded.and_then(|text| input::parse(&name, &text)) {
+            Err(_) if is_template || !is_related => return Ok(()),
+            parsed => parsed?,
+        };
+        // Settings of other tools, such as a list of tasks, mention a product in passing.
+        let is_meant = |document: &Document| match document.value.as_object() {
+            Some(_) if !document.kind().is_empty() => is_related,
+            Some(map) => {
+                map.keys().any(|key| mentions_product(key)) || (mentions_product(&name) && name.contains("values"))
+            }
+            None => false,
+        };
+        if !documents.iter().any(is_meant) {
+            self.unrelated.insert(name.as_str().into());
+        }
+        self.documents.extend(documents);
+        Ok(())
+    }
+}
+
+fn mentions_product(text: &str) -> bool {
+    let text = text.to_lowercase();
+    PRODUCT_WORDS.iter().any(|word| text.contains(word))
+}
+
+pub(super) fn directory_of(document: &Document) -> PathBuf {
+    Path::new(&*document.place().file).parent().unwrap_or(Path::new("")).to_owned()
+}
+
+/// Fails if the objects are those of several clusters, whose pools must never end up in one stack.
+pub(super) fn ensure_one_cluster(objects: &[Object]) -> anyhow::Result<()> {
+    let is_product = |object: &&Object| from_cluster::is_configuration(object) && !object.name().is_empty();
+    let configuration: Vec<_> = objects.iter().filter(is_product).map(|it| (directory_of(&it.document), it)).collect();
+    let mut clusters = BTreeSet::new();
+    for (index, (here, one)) in configuration.iter().enumerate() {
+        for (there, other) in &configuration[..index] {
+            let depth = shared_depth(here, there);
+            let forks = [here, there].map(|directory| directory.iter().take(depth + 1).collect::<PathBuf>());
+            let is_nested = here.starts_with(there) || there.starts_with(here);
+            if !is_nested && !forks.iter().any(|fork| is_shared(fork)) && are_of_two_clusters(&forks, [one, other]) {
+                clusters.extend(forks);
+            }
+        }
+    }
+    let is_innermost = |fork: &&PathBuf| !clusters.iter().any(|other| other != *fork && other.starts_with(fork));
+    let names: Vec<_> = clusters.iter().filter(is_innermost).map(|fork| input::display_name(fork)).collect();
+    if let [others @ .., last] = &names[..] {
+        bail!("these files describe {} clusters; convert {} or {last}", names.len(), list(others));
+    }
+    Ok(())
+}
+
+/// `forks` are the directories at which the paths of two objects part.
+fn are_of_two_clusters(forks: &[PathBuf; 2], [one, other]: [&Object; 2]) -> bool {
+    let is_site = |fork: &PathBuf| site(fork) == Some(fork) || ENVIRONMENTS.iter().any(|name| fork.ends_with(name));
+    let (one, other) = (&one.document, &other.document);
+    let differs = ["spec", "data"].iter().any(|key| one.value[key] != other.value[key]);
+    let has_addresses = one.kind().ends_with("Pool") || ["Eip", "ServiceGroup", "ConfigMap"].contains(&one.kind());
+    forks.iter().all(is_site) || (has_addresses && one.title() == other.title() && differs)
+}

@@ -1,0 +1,116 @@
+//! Applies the old and then the new version of one cluster to a simulation.
+
+use std::iter::successors;
+use std::path::Path;
+
+use operator_core::decision::{Decision, Simulation};
+use operator_core::stack::accept::digest_of_offered;
+
+use super::clusters::Change;
+use super::matching::{self, Matches};
+use super::report::{Impact, Plan};
+use super::revision::{Reader, Version};
+use super::world::{self, World};
+use crate::desired::Desired;
+use crate::finding::Finding;
+use crate::repository::layout::Layout;
+use crate::schema::Schemas;
+
+/// How many commits before an invalid base are searched for a valid one.
+const MAX_ANCESTORS: usize = 20;
+
+/// Gives access to the commits before the old version.
+pub(super) struct History<'a, 'args> {
+    pub(super) base: &'a Version<'a>,
+    pub(super) reader: &'a mut Reader<'args>,
+    pub(super) layout: &'a Layout,
+}
+
+/// Works out the effect of a change, and writes it into `plan`.
+pub(super) fn fill(
+    plan: &mut Plan,
+    Change { index, mut old, mut new, .. }: Change,
+    mut world: World,
+    history: History<'_, '_>,
+    schemas: &mut Schemas,
+) -> anyhow::Result<()> {
+    plan.services_from = world.source.clone();
+    plan.unknown.keep_left_out(&old, &mut new);
+    let live = world.live_services();
+    let Matches { matched, unmatched } = live.map(|live| matching::adopt(&mut old, &mut new, live)).unwrap_or_default();
+    plan.unknown.edited.extend(unmatched);
+    plan.unknown.add_edits((&old, &new), live, &matched);
+    let active = world.active_configuration().cloned();
+    let mut simulation = world.start(&old, &new);
+
+    // The operator keeps the last valid configuration, so an invalid base is not what the cluster runs.
+    let mut before = apply_base(&mut simulation, &mut old, schemas);
+    let mut ancestors = successors(history.base.parent(), Version::parent).take(MAX_ANCESTORS);
+    let mut start = "the cluster's configuration".to_owned();
+    while old.has_errors()
+        && !new.has_errors()
+        && before.configuration.is_none()
+        && let Some(ancestor) = ancestors.next()
+    {
+        let contents = history.layout.contents(index, &history.reader.read(&ancestor)?);
+        before = apply_base(&mut simulation, &mut history.reader.collect(contents), schemas);
+        start = format!("commit {ancestor}");
+    }
+
+    new.admit(schemas, Some(&old).filter(|old| !old.has_errors()));
+    let after = simulation.apply(world::changes(&simulation, &before, &old, &new));
+    new.report_evaluation(&after.evaluation);
+    new.report(app_findings(&old, &new));
+    if !new.has_errors() {
+        new.report(errors_of_base(&old, before.configuration.is_some()));
+    }
+    if new.has_errors() {
+        (plan.result, plan.changed, plan.unknown) = (Impact::Invalid, true, Default::default());
+    } else {
+        if old.has_errors() {
+            plan.notes.push(format!("The old version is invalid, so this plan starts from {start}."));
+        } else if active.is_some() && offered(active.as_ref()) != offered(before.configuration.as_ref()) {
+            plan.notes.push(
+                "The cluster does not run the old version. This plan shows only what the new one adds to it."
+                    .to_owned(),
+            );
+        }
+        plan.compare(&before, &after, &world.nodes, (&old, &new));
+    }
+    plan.findings = new.findings;
+    Ok(())
+}
+
+/// The problems of other applications. One is an error only if this change brings it.
+fn app_findings(old: &Desired, new: &Desired) -> Vec<Finding> {
+    let errors = |version: &Desired| [&version.apps.malformed[..], &version.apps.broken[..]].concat();
+    let identity = |it: &Finding| (Path::new(&*it.place.file).file_name().map(ToOwned::to_owned), it.description());
+    let known: Vec<_> = errors(old).iter().map(identity).collect();
+    let errors = errors(new).into_iter().map(|it| if known.contains(&identity(&it)) { it.into_warning() } else { it });
+    errors.chain(new.apps.unset.iter().cloned().map(Finding::into_warning)).collect()
+}
+
+/// Applies a version unless the API server would refuse it.
+fn apply_base(simulation: &mut Simulation, version: &mut Desired, schemas: &mut Schemas) -> Decision {
+    version.admit(schemas, None);
+    if version.has_errors() {
+        return simulation.state();
+    }
+    let decision = simulation.apply(version.commit());
+    version.report_evaluation(&decision.evaluation);
+    decision
+}
+
+/// The errors of the old version. They are warnings if the plan has another valid state to start from.
+fn errors_of_base(old: &Desired, has_start: bool) -> Vec<Finding> {
+    let fix = if has_start { "" } else { "; no earlier version is valid either, so run `lbstack validate` instead" };
+    let errors = old.findings.iter().filter(|finding| finding.is_error()).map(|finding| {
+        let finding = Finding::at(finding.place.clone(), format!("in the old version: {}{fix}", finding.description()));
+        if has_start { finding.into_warning() } else { finding }
+    });
+    errors.collect()
+}
+
+fn offered(configuration: Option<&crds::Configuration>) -> Option<String> {
+    configuration.map(|configuration| digest_of_offered(&configuration.content))
+}

@@ -1,0 +1,110 @@
+//! Applies kustomize's patches, and selects their targets.
+//!
+//! A strategic merge patch is applied as kustomize does for a kind without a schema: maps are merged and lists are
+//! replaced. That is exact for custom resources. Of a Service it can lose ports, which matter only for sharing.
+
+use regex::Regex;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::input::Document;
+
+/// An object as a target sees it. `former` has the names and namespaces that it had in inner kustomizations.
+#[derive(Clone, Copy)]
+pub(super) struct Candidate<'a> {
+    pub(super) document: &'a Document,
+    pub(super) former: &'a [String],
+}
+
+impl Candidate<'_> {
+    /// Whether the `target` of a patch, or the `select` of a replacement, selects the object.
+    pub(super) fn is_selected_by(self, target: &Value) -> bool {
+        let document = self.document;
+        let fits = |field: &str, text: &str| matches(target[field].as_str().unwrap_or_default(), text);
+        let fits_once = |field: &str, text: &str| fits(field, text) || self.former.iter().any(|old| fits(field, old));
+        let selects = |field: &str, map: &str| {
+            target[field].as_str().is_none_or(|selector| selects(selector, &document.value["metadata"][map]))
+        };
+        fits("kind", document.kind())
+            && fits("group", document.group())
+            && fits_once("name", document.name())
+            && document.namespace().is_none_or(|namespace| fits_once("namespace", namespace))
+            && selects("labelSelector", "labels")
+            && selects("annotationSelector", "annotations")
+    }
+}
+
+/// The target of a patch that has none: the object that it names.
+pub(super) fn own_target(patch: &Document) -> Value {
+    json!({"kind": patch.kind(), "name": patch.name(), "namespace": patch.namespace()})
+}
+
+/// Whether a whole text matches a regular expression. An empty one matches everything.
+fn matches(pattern: &str, text: &str) -> bool {
+    let is_expression = pattern.contains(['*', '+', '?', '|', '[', '(', '^', '$']);
+    pattern.is_empty()
+        || pattern == text
+        || (is_expression && Regex::new(&format!("^(?:{pattern})$")).is_ok_and(|regex| regex.is_match(text)))
+}
+
+/// Evaluates a selector in kubectl's notation: `a=b,c!=d,e in (f,g),h notin (i),j,!k`.
+fn selects(selector: &str, labels: &Value) -> bool {
+    let mut in_list = false;
+    let requirements = selector.split(|character| {
+        in_list = (in_list || character == '(') && character != ')';
+        character == ',' && !in_list
+    });
+    requirements.map(str::trim).filter(|text| !text.is_empty()).all(|text| {
+        let operators = [("!=", false), ("==", true), ("=", true), (" notin", false), (" in", true)];
+        let split = operators.iter().find_map(|(operator, wanted)| Some((text.split_once(operator)?, *wanted)));
+        let Some(((key, values), wanted)) = split else {
+            return labels.get(text.trim_start_matches('!')).is_some() != text.starts_with('!');
+        };
+        let mut values = values.split(',').map(|value| value.trim_matches([' ', '(', ')']));
+        values.any(|value| labels[key.trim()] == value) == wanted
+    })
+}
+
+/// The effect of a patch on one object.
+pub(super) enum Outcome {
+    Applied,
+    Deleted,
+    /// The patch is malformed or does not fit. Only kustomize can say why.
+    Failed,
+}
+
+pub(super) fn apply(patch: &Value, object: &mut Value) -> Outcome {
+    if patch.is_array() {
+        let operations = json_patch::Patch::deserialize(patch).ok();
+        let is_applied = operations.is_some_and(|operations| json_patch::patch(object, &operations).is_ok());
+        return if is_applied { Outcome::Applied } else { Outcome::Failed };
+    }
+    let Some(mut fields) = patch.as_object().cloned() else { return Outcome::Failed };
+    if patch["$patch"] == "delete" {
+        return Outcome::Deleted;
+    }
+    // These fields only address the patch.
+    fields.retain(|key, _| !["apiVersion", "kind"].contains(&key.as_str()));
+    if let Some(metadata) = fields.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.retain(|key, _| !["name", "namespace"].contains(&key.as_str()));
+    }
+    merge(object, &fields.into());
+    Outcome::Applied
+}
+
+fn merge(object: &mut Value, patch: &Value) {
+    let Some(fields) = patch.as_object() else { return patch.clone_into(object) };
+    if !object.is_object() || patch["$patch"] == "replace" {
+        *object = json!({});
+    }
+    for (key, value) in fields.iter().filter(|(key, _)| *key != "$patch") {
+        if value.is_null() || value["$patch"] == "delete" {
+            object.as_object_mut().map(|map| map.remove(key));
+        } else {
+            merge(&mut object[key], value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

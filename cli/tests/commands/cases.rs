@@ -1,0 +1,186 @@
+//! The inputs in `tests/repositories`, each of which once gave a wrong answer.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::{Checkout, Run, lbstack};
+
+fn copy(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let target = to.join(entry.file_name());
+        if entry.path().is_dir() { copy(&entry.path(), &target) } else { _ = fs::copy(entry.path(), target).unwrap() }
+    }
+}
+
+/// A repository with one commit of a case's files.
+fn case(name: &str) -> Checkout {
+    let clone = Checkout::with(&[]);
+    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/repositories").join(name), clone.0.path());
+    clone.commit();
+    clone
+}
+
+impl Checkout {
+    fn edit(&self, name: &str, from: &str, to: &str) -> &Self {
+        let text = fs::read_to_string(self.0.path().join(name)).unwrap();
+        assert!(text.contains(from), "{from} is not in {name}");
+        self.write(name, &text.replace(from, to))
+    }
+
+    fn git(&self, line: &str) {
+        let output = Command::new("git").args(line.split(' ')).current_dir(&self.0).output().unwrap();
+        assert!(output.status.success(), "git {line}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+fn warnings(run: &Run) -> usize {
+    run.text.matches("warning:").count()
+}
+
+#[test]
+fn withdrawal_names_the_service_in_helm_values() {
+    let clone = case("plan-safe-without-services");
+    for new in ["new", "deleted"] {
+        assert_eq!(clone.plan(&format!("./old ./{new}")), "3: withdraw 192.0.2.5 layer 2", "{new}");
+    }
+    let parts = ["shop/web", "inferred from new/web.yaml:10", "Not read", "HelmRelease shop/web", "Disruptive: "];
+    clone.run("plan ./old ./new").expect(3, &parts);
+}
+
+#[test]
+fn edit_of_a_release_moves_or_deletes_its_service() {
+    let clone = case("plan-ignores-release-edit");
+    for source in ["--services services.yaml", "--offline"] {
+        assert_eq!(clone.plan(&format!("./old ./new {source}")), "3: move shop/web 192.0.2.9");
+        assert_eq!(clone.plan(&format!("./old ./deleted {source}")), "3: lose shop/web");
+    }
+}
+
+#[test]
+fn plan_in_a_subdirectory_reads_the_whole_repository() {
+    let clone = case("plan-safe-in-subfolder/repo");
+    clone.edit("infra/stack.yaml", "- name: main", "- name: main\n      advertise: None");
+    lbstack(&clone.0.path().join("infra"), "plan").expect(3, &["shop/web", "Disruptive: "]);
+    // The directory has no Services, so they are elsewhere.
+    clone.run("plan --path infra").expect(3, &["Unknown: ", "--services"]);
+}
+
+#[test]
+fn only_the_cluster_that_changes_is_planned() {
+    let clone = case("plan-several-clusters/repo");
+    clone.run("plan -o json").expect(0, &["\"changed\": false"]);
+    clone.edit("clusters/a/stack.yaml", "/28", "/27");
+    clone.run("plan").expect(0, &["Cluster clusters/a", "192.0.2.0/27", "Safe: "]).hides("clusters/b");
+    clone.edit("clusters/b/stack.yaml", "/28", "/29");
+    clone.run("plan").expect(3, &["Unknown: clusters/a is safe, clusters/b is unknown."]);
+    clone.run("plan -o json").expect(3, &["{\n  \"result\": \"unknown\",\n  \"changed\": true", "\"clusters\": ["]);
+    clone.run("plan -o markdown").expect(3, &["### lbstack plan: unknown\n", "**Cluster `clusters/a`: safe**"]);
+}
+
+#[test]
+fn files_outside_a_sparse_checkout_still_exist() {
+    let clone = case("plan-checkout-kinds/repo");
+    clone.git("sparse-checkout set infra");
+    assert!(!clone.0.path().join("apps").exists());
+    clone.run("plan").expect(0, &["1 Service keeps its address"]);
+    clone.edit("infra/stack.yaml", "192.0.2.0/28", "192.0.2.16/28");
+    assert_eq!(clone.plan(""), "0: drain shop/web 192.0.2.0");
+}
+
+#[test]
+fn repository_of_another_user_names_the_setting_of_git() {
+    let clone = case("plan-checkout-kinds/repo");
+    // Only root can give a directory away, and `make test` runs as root.
+    if std::os::unix::fs::chown(&clone.0, Some(1001), None).is_ok() {
+        clone.run("plan HEAD --offline").expect(1, &["safe.directory"]).hides("not a file");
+    }
+}
+
+#[test]
+fn partial_clone_fails_until_the_old_files_are_fetched() {
+    let origin = case("plan-partial-clone/repo");
+    origin.git("config uploadpack.allowFilter true");
+    origin.edit("stack.yaml", "  bgpPeers", "#").commit();
+    for filter in ["blob:none", "tree:0"] {
+        let clone = Checkout(TempDir::new().unwrap());
+        clone.git(&format!("clone -q --filter={filter} file://{} .", origin.0.path().display()));
+        clone.run("plan HEAD~1").expect(1, &["this clone is partial; run `git fetch --refetch --no-filter`"]);
+        clone.git("fetch --refetch --no-filter");
+        assert_eq!(clone.plan("HEAD~1"), "3: close router");
+    }
+}
+
+#[test]
+fn variables_come_from_a_patched_in_or_self_applying_kustomization() {
+    for layout in ["patched", "root"] {
+        let clone = case(&format!("flux-variables-not-found/{layout}"));
+        clone.run("validate .").expect(0, &["Valid: 1 lbstack object"]).hides("warning");
+        clone.run("plan").expect(0, &["Safe: "]);
+    }
+}
+
+#[test]
+fn unrelated_app_gives_at_most_one_warning() {
+    let unused = case("unrelated-app-blocks/unused").run("validate .");
+    assert_eq!(warnings(unused.expect(0, &["Service shop/web: is not checked", "Valid: "])), 1);
+    case("unrelated-app-blocks/helm").run("validate .").expect(0, &["1 LoadBalancer Service"]).hides("warning");
+}
+
+#[test]
+fn stack_is_checked_in_every_layout() {
+    for layout in ["argo", "artifact", "chart"] {
+        let run = case(&format!("validate-misses-stack/{layout}")).run("validate .");
+        run.expect(1, &["stack.yaml:7: error: ", "did you mean addresses?"]).hides("warning");
+    }
+}
+
+#[test]
+fn convert_refuses_to_merge_clusters() {
+    let clone = case("convert-merges-clusters");
+    for name in ["same-names", "other-names"] {
+        let message = format!("these files describe 2 clusters; convert {name}/clusters/prod or {name}/clusters/test");
+        clone.run(&format!("convert {name}")).expect(1, &[&message]).hides("LoadBalancerStack");
+        clone.run(&format!("convert {name}/clusters/prod")).expect(0, &["192.0.2.0/28"]);
+    }
+}
+
+#[test]
+fn convert_reads_values_wherever_a_chart_is_installed() {
+    let clone = case("convert-misses-chart-values");
+    clone.run("convert umbrella").expect(0, &["loadBalancerClass: example.com/second"]).hides("warning");
+    clone
+        .run("convert config-chart")
+        .expect(0, &["192.0.2.0/28", "l2Advertisements", "ignoreExcludeLabel"])
+        .hides("warning");
+    clone.run("convert inline").expect(0, &["192.0.2.10-192.0.2.20"]);
+    let application = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: lb}\n\
+                       spec: {source: {chart: metallb, helm: {values: 'loadBalancerClass: example.com/argo'}}}";
+    clone
+        .write("argo/app.yaml", application)
+        .run("convert argo")
+        .expect(1, &["example.com/argo", "error: the input has no pools"]);
+}
+
+#[test]
+fn convert_is_silent_about_unrelated_files_and_names_annotations_in_values() {
+    let clone = case("convert-stops-at-unrelated-yaml");
+    for name in ["quoted", "block"] {
+        clone.run(&format!("convert {name}")).expect(0, &["192.0.2.0/28"]).hides("warning");
+    }
+    let run = case("convert-wrong-warnings").run("convert .");
+    assert_eq!(warnings(run.expect(0, &["web.yaml:10: HelmRelease web: ", "lbipam.cilium.io/ips"])), 1, "{}", run.text);
+}
+
+#[test]
+fn convert_hides_a_password_in_braces() {
+    case("convert-prints-braced-password").run("convert peer.yaml").expect(1, &["(hidden)"]).hides("example-secret");
+}
+
+#[test]
+fn convert_warns_that_kube_vip_keeps_its_session() {
+    case("convert-kube-vip-bgp-api").run("convert kube-vip.yaml").expect(0, &["only one session per node address"]);
+}
