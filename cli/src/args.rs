@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use runtime::probe::Check;
 
-use crate::{convert, ledger, plan, status, validate, why};
+use crate::{convert, init, ledger, manifests, plan, status, validate, why};
 
 /// GitOps-native load balancer for bare-metal Kubernetes.
 ///
@@ -24,6 +24,13 @@ pub(crate) struct Args {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Print the manifests that install this version
+    Manifests(manifests::Args),
+    /// Read a cluster and print a first stack for it
+    ///
+    /// Proposes a few free addresses in the nodes' subnet, with a comment for each choice. Warns on standard error about
+    /// other load balancers and about settings that would break announcements.
+    Init(init::Args),
     /// Check manifests without a cluster
     ///
     /// Reports what the API server or the operator would refuse, with file, line, field and fix.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
+use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::api::{GetParams, ListParams};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::Request;
@@ -96,6 +97,12 @@ impl Cluster {
     /// The namespace of the kubeconfig's context.
     pub(crate) fn default_namespace(&self) -> &str {
         self.client.default_namespace()
+    }
+
+    /// The version of the API server.
+    pub(crate) fn version(&self) -> anyhow::Result<Info> {
+        let version = self.wait("the version", self.client.apiserver_version())?;
+        version.with_context(|| format!("{} is not a Kubernetes API server; check --context", self.server))
     }
 
     /// All objects of a resource, in one namespace or in all. Empty if the cluster does not serve the resource.

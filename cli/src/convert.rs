@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use self::draft::Draft;
 use self::files::Input;
+pub(crate) use self::metallb::is_speaker as is_metallb_speaker;
 use self::notes::{Notes, Severity};
 use self::source::Object;
 use crate::cluster::ClusterArgs;

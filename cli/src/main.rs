@@ -17,9 +17,11 @@ mod convert;
 mod coverage;
 mod desired;
 mod finding;
+mod init;
 mod input;
 mod ledger;
 mod live;
+mod manifests;
 mod output;
 mod plan;
 mod repository;
@@ -47,6 +49,8 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Plan(args) => return plan::run(&args),
         Command::Convert(args) => return convert::run(&args),
         Command::Probe(args) => return ask(&args),
+        Command::Init(args) => init::run(&args)?,
+        Command::Manifests(args) => manifests::run(&args)?,
         Command::Status(args) => status::run(&args)?,
         Command::Why(args) => why::run(&args)?,
         Command::Ledger(args) => ledger::run(&args)?,

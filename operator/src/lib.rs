@@ -25,6 +25,7 @@ mod wake;
 mod watch;
 
 pub use args::Args;
+pub use preconditions::ensure_supported;
 
 use crate::context::{Context, Links};
 use crate::leader::{Fence, Leader};

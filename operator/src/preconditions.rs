@@ -10,6 +10,7 @@ use anyhow::{anyhow, bail};
 use crds::schema;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::Api;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -31,6 +32,14 @@ pub(crate) async fn check(client: &kube::Client, namespace: &str) -> anyhow::Res
 async fn check_version(client: &kube::Client) -> anyhow::Result<()> {
     let info = retry(|| client.apiserver_version()).await;
     let info = info.map_err(|error| anyhow!("asking the API server for its version: {}", reason(&error)))?;
+    ensure_supported(&info)
+}
+
+/// Checks the version of an API server.
+///
+/// # Errors
+/// If it is too old for lbstack.
+pub fn ensure_supported(info: &Info) -> anyhow::Result<()> {
     let number = |text: &str| text.trim_end_matches(|c: char| !c.is_ascii_digit()).parse::<u32>().unwrap_or_default();
     let found = (number(&info.major), number(&info.minor));
     if found < OLDEST_KUBERNETES {

@@ -47,7 +47,7 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
 }
 
 /// Whether a container of this name and image is MetalLB's speaker.
-pub(in crate::convert) fn is_speaker(name: &str, image: &str) -> bool {
+pub(crate) fn is_speaker(name: &str, image: &str) -> bool {
     image.contains("metallb") && (name.contains("speaker") || image.contains("speaker"))
 }
 

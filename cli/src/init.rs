@@ -1,0 +1,137 @@
+//! `lbstack init`: reads a cluster and prints a first stack for it, with a comment for each choice.
+//!
+//! [`survey`] does all the reading. [`subnets`], [`pools`] and [`neighbors`] draw their conclusions from its result.
+
+use anyhow::bail;
+use crds::names::{GROUP, LOAD_BALANCER_CLASS, VERSION, label};
+use operator_core::address::AddressRange;
+
+use self::survey::Survey;
+use crate::cluster::ClusterArgs;
+use crate::live::DEFAULT_NAMESPACE;
+use crate::{manifests, output};
+
+mod neighbors;
+mod pools;
+mod subnets;
+mod survey;
+
+const NAMESPACE_HELP: &str = "The stack's namespace [default: the operator's, or lbstack-system]";
+
+const EXAMPLES: &str = "\
+Examples:
+  lbstack init > stack.yaml
+  lbstack init --subnet 10.0.8.0/22 | kubectl apply -f -
+  lbstack init --context kind-second --offset 1";
+
+#[derive(Debug, Default, clap::Args)]
+#[command(after_help = EXAMPLES)]
+#[command(mut_arg("namespace", |arg| arg.value_parser(manifests::namespace).help(NAMESPACE_HELP)))]
+pub(crate) struct Args {
+    /// A subnet to take addresses from; may be repeated [default: those of the nodes]
+    #[arg(long, value_name = "CIDR", value_delimiter = ',', value_parser = subnets::parse)]
+    subnet: Vec<AddressRange>,
+    /// The block of ten addresses to use; give each cluster on a network its own [default: the first with free addresses]
+    #[arg(long, value_name = "NUMBER")]
+    offset: Option<u8>,
+    /// Print a stack although the cluster has one
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
+    let cluster = args.cluster.connect()?;
+    operator::ensure_supported(&cluster.version()?)?;
+    let proposal = propose(&Survey::read(&cluster)?, args)?;
+    output::print(&proposal.stack)?;
+    proposal.warnings.iter().for_each(|warning| output::warn(warning));
+    Ok(())
+}
+
+/// A stack as YAML, and the things that the user has to check or change.
+#[derive(Debug, Default)]
+struct Proposal {
+    stack: String,
+    warnings: Vec<String>,
+}
+
+impl Proposal {
+    /// Appends a line. It may quote the cluster, so it is escaped: a line break would end a comment.
+    fn line(&mut self, text: &str) {
+        self.stack += &output::safe(text);
+        self.stack.push('\n');
+    }
+}
+
+fn propose(survey: &Survey, args: &Args) -> anyhow::Result<Proposal> {
+    // Applying a new stack would replace the pools that are in use.
+    if let Some(stack) = survey.stacks.first().filter(|_| !args.force) {
+        bail!(
+            "the cluster already has the LoadBalancerStack {}; edit that one, or pass --force to print another",
+            survey::qualified_name(stack)
+        );
+    }
+    let mut proposal = Proposal { warnings: survey.unread.clone(), ..Proposal::default() };
+    let namespace = args.cluster.namespace.as_deref().or(survey.operator_namespace.as_deref());
+    proposal.line(&format!("apiVersion: {GROUP}/{VERSION}"));
+    proposal.stack += "kind: LoadBalancerStack\nmetadata:\n  name: lbstack\n";
+    proposal.line(match &survey.operator_namespace {
+        Some(_) => "  # The stack must be in the operator's namespace.",
+        None => "  # Install the operator in this namespace first; `lbstack manifests` prints its manifests.",
+    });
+    proposal.line(&format!("  namespace: {:?}", namespace.unwrap_or(DEFAULT_NAMESPACE)));
+    proposal.line("spec:");
+    add_class(survey, &mut proposal);
+    add_pools(survey, args, &mut proposal)?;
+    if survey.excludes_all_nodes() {
+        proposal.line("  speakers:");
+        proposal.line(&format!("    # Every node has the label {}.", label::EXCLUDE_FROM_LOAD_BALANCERS));
+        proposal.line("    # Without this setting, none of them would announce an address.");
+        proposal.line("    ignoreExcludeLabel: true");
+    }
+    proposal.warnings.extend(neighbors::ipvs_without_strict_arp(survey));
+    Ok(proposal)
+}
+
+/// Two controllers must not write the status of one Service, so lbstack leaves Services without a class to the other.
+fn add_class(survey: &Survey, proposal: &mut Proposal) {
+    let others = neighbors::load_balancers(survey);
+    proposal.warnings.extend(others.iter().map(|other| other.advice.clone()));
+    if let Some(other) = others.iter().find(|other| other.serves_default_class) {
+        proposal.line(&format!("  # {} serves the Services without a class. Remove this when it is gone.", other.name));
+        proposal.line(&format!("  loadBalancerClass: {LOAD_BALANCER_CLASS}"));
+        proposal.warnings.push(format!(
+            "while {} runs, this stack serves only Services with `spec.loadBalancerClass: {LOAD_BALANCER_CLASS}`",
+            other.name
+        ));
+    }
+}
+
+fn add_pools(survey: &Survey, args: &Args, proposal: &mut Proposal) -> anyhow::Result<()> {
+    let segments = subnets::segments(survey, &args.subnet, &mut proposal.warnings)?;
+    let mut proposed = Vec::new();
+    proposal.line("  # Pools are announced with ARP and NDP, so the network needs no configuration.");
+    proposal.line("  pools:");
+    for (index, segment) in segments.iter().enumerate() {
+        let suffix = if index == 0 { String::new() } else { format!("-{}", index + 1) };
+        proposal.line(&format!("    - name: default{suffix}"));
+        proposal.line("      addresses:");
+        for subnet in segment {
+            let block = pools::choose(subnet.range, args.offset, &survey.used)?;
+            proposal.line(&format!("        # {subnet}"));
+            block.comments().iter().for_each(|comment| proposal.line(&format!("        # {comment}")));
+            block.ranges().iter().for_each(|range| proposal.line(&format!("        - {range:?}")));
+            proposed.extend(block.ranges());
+        }
+    }
+    proposal.warnings.push(format!(
+        "lbstack cannot see your DHCP range or other hosts; check that they do not use {}",
+        output::list(proposed)
+    ));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

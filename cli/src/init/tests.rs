@@ -1,0 +1,236 @@
+use clap::Parser;
+use crds::names::{LOAD_BALANCER_CLASS, label};
+use serde_json::{Value, json};
+
+use super::survey::{Survey, host_address};
+use super::{Args, propose};
+use crate::{input, validate};
+
+#[derive(Parser)]
+struct Command {
+    #[command(flatten)]
+    args: Args,
+}
+
+/// The output of `init`, with its stack parsed and validated.
+#[derive(Debug)]
+struct Output {
+    stack: Value,
+    text: String,
+    warnings: String,
+}
+
+impl Output {
+    /// The addresses of each pool.
+    fn pools(&self) -> Value {
+        self.stack["spec"]["pools"].as_array().unwrap().iter().map(|pool| pool["addresses"].clone()).collect()
+    }
+}
+
+fn init(survey: &Survey, flags: &str) -> Result<Output, String> {
+    let command = Command::try_parse_from(["init"].into_iter().chain(flags.split_whitespace()));
+    let proposal = propose(survey, &command.map_err(|error| error.to_string())?.args);
+    let proposal = proposal.map_err(|error| error.to_string())?;
+    let documents = input::parse("stack", &proposal.stack).unwrap();
+    let findings: Vec<_> = validate::check(&documents).iter().map(ToString::to_string).collect();
+    assert!(findings.is_empty(), "{findings:?} in\n{}", proposal.stack);
+    Ok(Output { stack: documents[0].value.clone(), text: proposal.stack, warnings: proposal.warnings.join("\n") })
+}
+
+/// A cluster with one node for each entry, which lists that node's addresses.
+fn cluster(nodes: &[&str]) -> Survey {
+    let node = |(index, addresses): (usize, &&str)| {
+        let addresses: Vec<_> = addresses.split(' ').map(|it| json!({"type": "InternalIP", "address": it})).collect();
+        json!({"metadata": {"name": format!("n{index}")}, "status": {"addresses": addresses}})
+    };
+    Survey::of_nodes(nodes.iter().enumerate().map(node).collect())
+}
+
+fn annotated(address: &str, key: &str, value: &str) -> Survey {
+    let mut survey = cluster(&[address]);
+    survey.nodes[0]["metadata"]["annotations"] = json!({key: value});
+    survey
+}
+
+fn with_daemon_set(metadata: &Value, container: &Value) -> Survey {
+    let daemon_set = json!({"metadata": metadata, "spec": {"template": {"spec": {"containers": [container]}}}});
+    Survey { daemon_sets: vec![daemon_set], ..cluster(&["10.0.0.2"]) }
+}
+
+fn pool(addresses: &str) -> Value {
+    json!({"metadata": {"namespace": "metallb-system", "name": "old"}, "spec": {"addresses": [addresses]}})
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    parts.iter().for_each(|part| assert!(text.contains(part), "{part:?} is not in:\n{text}"));
+}
+
+#[test]
+fn kind_cluster_gets_one_pool_and_a_dhcp_reminder() {
+    let output = init(&cluster(&["172.18.0.2", "172.18.0.3"]), "").unwrap();
+    let expected = json!({"pools": [{"name": "default", "addresses": ["172.18.0.240-172.18.0.249"]}]});
+    assert_eq!(output.stack["spec"], expected);
+    assert_contains(&output.text, &["172.18.0.0/24, with 2 nodes", "assumed", "--offset 1", "lbstack manifests"]);
+    assert_contains(&output.warnings, &["DHCP", "172.18.0.240-172.18.0.249"]);
+    assert_eq!(output.warnings.lines().count(), 1);
+}
+
+#[test]
+fn each_subnet_gets_a_pool_with_the_ipv6_subnet_of_its_nodes() {
+    let survey = cluster(&["fd00:2::5 10.0.2.5", "10.0.1.5", "fd00:3::5"]);
+    let expected = json!([
+        ["10.0.1.240-10.0.1.249"],
+        ["10.0.2.240-10.0.2.249", "fd00:2::fff0-fd00:2::fff9"],
+        ["fd00:3::fff0-fd00:3::fff9"],
+    ]);
+    assert_eq!(init(&survey, "").unwrap().pools(), expected);
+}
+
+#[test]
+fn annotations_of_network_plugins_give_the_prefix_length() {
+    for (key, value) in [
+        ("projectcalico.org/IPv4Address", "10.0.0.70/26"),
+        ("k8s.ovn.org/node-primary-ifaddr", r#"{"ipv4":"10.0.0.70/26","ipv6":"fd00::5/64"}"#),
+    ] {
+        let output = init(&annotated("10.0.0.70", key, value), "").unwrap();
+        assert_eq!(output.pools(), json!([["10.0.0.112-10.0.0.121"]]));
+        assert_contains(&output.text, &[key]);
+    }
+}
+
+#[test]
+fn nodes_without_a_known_subnet_need_the_flag() {
+    let host_route = annotated("10.0.0.5", "projectcalico.org/IPv4Address", "10.0.0.5/32");
+    for survey in [cluster(&["203.0.113.9"]), cluster(&["node.example.com"]), host_route] {
+        assert_contains(&init(&survey, "").unwrap_err(), &["pass --subnet"]);
+    }
+    assert_contains(&init(&cluster(&[]), "").unwrap_err(), &["no nodes"]);
+    assert_contains(&init(&cluster(&["10.0.0.5 2001:db8::5"]), "").unwrap().warnings, &["2001:db8::5"]);
+}
+
+#[test]
+fn subnet_flag_takes_host_bits_and_merges_nested_subnets() {
+    let output = init(&cluster(&["10.0.8.5"]), "--subnet 10.0.8.5/22,10.0.9.0/24 --subnet fd00::/64").unwrap();
+    assert_eq!(output.pools(), json!([["10.0.11.240-10.0.11.249", "fd00::fff0-fd00::fff9"]]));
+    assert_contains(&output.warnings, &["no Node lists an address in fd00::/64"]);
+}
+
+#[test]
+fn bad_flags_are_refused_with_their_cause() {
+    for (flags, cause) in [
+        ("--subnet 10.0.0.0", "prefix length"),
+        ("--subnet 10.0.0.0/33", "neither a CIDR"),
+        ("--subnet 10.0.0.0/30", "no room"),
+        ("--subnet 127.0.0.0/8", "127.0.0.0/8"),
+        ("--offset 25", "outside subnet 10.0.0.0/24"),
+        ("-n Lb", "lower-case"),
+    ] {
+        assert_contains(&init(&cluster(&["10.0.0.2"]), flags).unwrap_err(), &[cause]);
+    }
+}
+
+#[test]
+fn addresses_of_nodes_services_and_pools_are_left_out() {
+    let mut survey = cluster(&["10.0.0.241"]);
+    let service = json!({
+        "metadata": {"namespace": "shop", "name": "web"},
+        "spec": {"type": "LoadBalancer", "loadBalancerIP": "10.0.0.243", "externalIPs": ["10.0.0.244"]},
+        "status": {"loadBalancer": {"ingress": [{"ip": "10.0.0.245"}]}},
+    });
+    survey.add_service(&serde_json::from_value(service).unwrap());
+    survey.add_pool(&pool("10.0.0.248/29"));
+    let output = init(&survey, "").unwrap();
+    assert_eq!(output.pools(), json!([["10.0.0.240", "10.0.0.242", "10.0.0.246-10.0.0.247"]]));
+    assert_contains(&output.text, &["Node n0, Service shop/web, IPAddressPool metallb-system/old"]);
+}
+
+#[test]
+fn gateways_and_broadcast_addresses_are_left_out() {
+    let pools = |flags| init(&cluster(&["10.0.0.2"]), flags).unwrap().pools();
+    assert_eq!(pools("--subnet 10.0.0.0/29"), json!([["10.0.0.3-10.0.0.5"]]));
+    assert_eq!(pools("--offset 24"), json!([["10.0.0.3-10.0.0.9"]]));
+    assert_eq!(pools("--subnet 10.0.0.0/23 --offset 25"), json!([["10.0.0.246-10.0.0.254"]]));
+}
+
+#[test]
+fn offset_moves_the_block_and_a_full_block_is_skipped_only_by_default() {
+    let mut survey = cluster(&["10.0.0.2"]);
+    assert_eq!(init(&survey, "--offset 1").unwrap().pools(), json!([["10.0.0.230-10.0.0.239"]]));
+    survey.add_pool(&pool("10.0.0.240/28"));
+    assert_contains(&init(&survey, "").unwrap().text, &["10.0.0.230-10.0.0.239", "--offset 2"]);
+    assert_contains(&init(&survey, "--offset 0").unwrap_err(), &["metallb-system/old"]);
+    survey.add_pool(&pool("10.0.0.0/24"));
+    assert_contains(&init(&survey, "").unwrap_err(), &["no free address"]);
+}
+
+#[test]
+fn exclude_label_is_ignored_only_if_every_node_has_it() {
+    let mut survey = cluster(&["10.0.1.2", "10.0.2.2"]);
+    survey.nodes[0]["metadata"]["labels"] = json!({label::EXCLUDE_FROM_LOAD_BALANCERS: ""});
+    let output = init(&survey, "").unwrap();
+    assert_eq!(output.pools(), json!([["10.0.2.240-10.0.2.249"]]));
+    assert_eq!(output.stack["spec"]["speakers"], Value::Null);
+    survey.nodes.truncate(1);
+    assert_eq!(init(&survey, "").unwrap().stack["spec"]["speakers"], json!({"ignoreExcludeLabel": true}));
+}
+
+#[test]
+fn servicelb_keeps_the_services_without_a_class() {
+    let k3s = |arguments| annotated("10.0.0.2", "k3s.io/node-args", arguments);
+    let labels = json!({"labels": {"svccontroller.k3s.cattle.io/svcname": "traefik"}});
+    for survey in [k3s(r#"["server","--disable","traefik"]"#), with_daemon_set(&labels, &json!({}))] {
+        let output = init(&survey, "").unwrap();
+        assert_eq!(output.stack["spec"]["loadBalancerClass"], LOAD_BALANCER_CLASS);
+        assert_contains(&output.warnings, &["--disable=servicelb", LOAD_BALANCER_CLASS]);
+    }
+    for arguments in [r#"["server","--disable","traefik,servicelb"]"#, r#"["agent"]"#] {
+        assert_eq!(init(&k3s(arguments), "").unwrap().stack["spec"]["loadBalancerClass"], Value::Null);
+    }
+}
+
+#[test]
+fn metallb_points_to_convert_and_keeps_its_class() {
+    for (argument, class) in [("--port=7472", json!(LOAD_BALANCER_CLASS)), ("--lb-class=old", Value::Null)] {
+        let speaker = json!({"name": "speaker", "image": "quay.io/metallb/speaker:v0.15.2", "args": [argument]});
+        let output = init(&with_daemon_set(&json!({"namespace": "lb", "name": "speaker"}), &speaker), "").unwrap();
+        assert_contains(&output.warnings, &["DaemonSet lb/speaker", "lbstack convert --from-cluster"]);
+        assert_eq!(output.stack["spec"]["loadBalancerClass"], class);
+    }
+}
+
+#[test]
+fn ipvs_is_reported_unless_it_has_strict_arp() {
+    for strict in [false, true] {
+        let file = format!("mode: ipvs\nipvs:\n  strictARP: {strict}\n");
+        let flag = format!("ipvs-strict-arp={strict}");
+        let proxy = json!({"command": ["kube-proxy", "--proxy-mode=ipvs", format!("--{flag}")]});
+        let k3s = json!(["agent", "--kube-proxy-arg", "proxy-mode=ipvs", "--kube-proxy-arg", flag]);
+        for (survey, fix) in [
+            (Survey { kube_proxy: json!({"data": {"config.conf": file}}), ..cluster(&["10.0.0.2"]) }, "ConfigMap"),
+            (with_daemon_set(&json!({"name": "kube-proxy"}), &proxy), "DaemonSet"),
+            (annotated("10.0.0.2", "k3s.io/node-args", &k3s.to_string()), "--kube-proxy-arg"),
+        ] {
+            let warnings = init(&survey, "").unwrap().warnings;
+            assert_eq!(warnings.contains("strictARP") && warnings.contains(fix), !strict, "{warnings}");
+        }
+    }
+}
+
+#[test]
+fn stack_goes_into_the_operators_namespace_and_replaces_none_by_accident() {
+    let mut survey = Survey { operator_namespace: Some("123".to_owned()), ..cluster(&["10.0.0.2"]) };
+    survey.stacks.push(json!({"metadata": {"namespace": "123", "name": "main"}}));
+    assert_contains(&init(&survey, "").unwrap_err(), &["123/main", "--force"]);
+    assert_eq!(init(&survey, "--force").unwrap().stack["metadata"]["namespace"], "123");
+    assert_eq!(init(&survey, "--force -n other").unwrap().stack["metadata"]["namespace"], "other");
+}
+
+#[test]
+fn api_server_address_is_read_from_its_url() {
+    for (url, address) in
+        [("https://10.0.0.9:6443", "10.0.0.9"), ("https://[fd00::9]/path", "fd00::9"), ("https://api.example.com", "")]
+    {
+        assert_eq!(host_address(url), address.parse().ok());
+    }
+}

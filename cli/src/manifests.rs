@@ -1,0 +1,112 @@
+//! `lbstack manifests`: prints the objects of `kustomize/base`, from a copy that is compiled into the binary.
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+
+use crate::live::DEFAULT_NAMESPACE;
+use crate::{input, output};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The image that the manifests name. `make dist` writes it as an archive.
+const DEFAULT_IMAGE: &str = concat!("lbstack:", env!("CARGO_PKG_VERSION"));
+
+macro_rules! files {
+    ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("../../kustomize/operator/", $name)))),*] };
+}
+
+/// The kustomization and its resources. A test fails if one is missing here.
+const FILES: &[(&str, &str)] = &files![
+    "kustomization.yaml",
+    "namespace.yaml",
+    "operator-rbac.yaml",
+    "operator-policy.yaml",
+    "speaker-rbac.yaml",
+    "speaker-policy.yaml",
+    "operator.yaml",
+];
+
+const EXAMPLES: &str = "\
+Examples:
+  lbstack manifests | kubectl apply --server-side -f -
+  lbstack manifests --image registry.example.com/lbstack > infra/lb/install.yaml";
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// The image of the operator and the speakers; without a tag or digest, the tag is this version
+    #[arg(long, value_name = "REF", default_value = DEFAULT_IMAGE, value_parser = image)]
+    image: String,
+    /// The namespace to install into
+    #[arg(short, long, value_name = "NAME", default_value = DEFAULT_NAMESPACE, value_parser = namespace)]
+    namespace: String,
+    /// Leave out the Namespace object, so that kubectl neither relabels nor deletes a namespace that others use
+    #[arg(long)]
+    existing_namespace: bool,
+}
+
+pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
+    let mut text = format!("# The manifests of lbstack {VERSION}, printed by `lbstack manifests`.\n");
+    for object in objects(args)? {
+        text += "---\n";
+        text += &serde_yaml::to_string(&object)?;
+    }
+    output::print(&text)
+}
+
+/// The stack's CRD comes first, so that it is established by the time that a stack follows.
+fn objects(args: &Args) -> anyhow::Result<Vec<Value>> {
+    let crd = crds::schema::all().into_iter().next().context("the binary has no CRDs")?;
+    let mut objects = vec![serde_json::to_value(crd)?];
+    let kustomization = read("kustomization.yaml")?.pop().unwrap_or_default();
+    for file in kustomization["resources"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        for mut object in read(file)? {
+            for (key, value) in kustomization["labels"][0]["pairs"].as_object().into_iter().flatten() {
+                object["metadata"]["labels"][key] = value.clone();
+            }
+            substitute(&mut object, args);
+            objects.push(object);
+        }
+    }
+    objects.retain(|object| !args.existing_namespace || object["kind"] != "Namespace");
+    Ok(objects)
+}
+
+fn read(file: &str) -> anyhow::Result<Vec<Value>> {
+    let (_, text) = FILES.iter().find(|(name, _)| *name == file).with_context(|| format!("{file} is not in FILES"))?;
+    Ok(input::parse(file, text)?.into_iter().map(|document| document.value).collect())
+}
+
+/// Replaces every string that is exactly the default namespace or the default image.
+fn substitute(value: &mut Value, args: &Args) {
+    match value {
+        Value::String(text) if text == DEFAULT_NAMESPACE => text.clone_from(&args.namespace),
+        Value::String(text) if text == DEFAULT_IMAGE => text.clone_from(&args.image),
+        Value::Array(items) => items.iter_mut().for_each(|item| substitute(item, args)),
+        Value::Object(map) => map.values_mut().for_each(|item| substitute(item, args)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Parses the value of `--image`. The kubelet would read a missing tag as `latest`, which may be another version.
+fn image(text: &str) -> anyhow::Result<String> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c);
+    let last = text.rsplit('/').next().unwrap_or_default();
+    ensure!(
+        text.chars().all(is_allowed) && !text.contains("//") && !last.split([':', '@']).any(str::is_empty),
+        "write an image as in registry.example.com/lbstack:{VERSION}, without a scheme"
+    );
+    Ok(if last.contains([':', '@']) { text.to_owned() } else { format!("{text}:{VERSION}") })
+}
+
+/// Parses the name of a namespace, which is a label as in RFC 1123.
+pub(crate) fn namespace(text: &str) -> anyhow::Result<String> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    ensure!(
+        (1..=63).contains(&text.len()) && text.chars().all(is_allowed) && text.trim_matches('-') == text,
+        "a namespace has 1 to 63 lower-case letters and digits, with hyphens only between them"
+    );
+    Ok(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests;
