@@ -15,8 +15,10 @@ VERSION = $(shell sed -n 's/^version = "\(.*\)"$$/\1/p' Cargo.toml)
 LAB_PROGRAMS = $${LBSTACK_LAB_BIN:-$$(tests/e2e/tools/build)}
 INSTALLER_PROGRAMS = $${LBSTACK_LAB_BIN:-$$(tests/e2e/tools/build installers)}
 IMAGE = docker.io/library/lbstack:$(VERSION)
-# The architectures that `make release` builds, unless BINARIES names prebuilt binaries: "amd64=PATH arm64=PATH".
-ARCHES ?= amd64 arm64
+# ARCHES names the architectures to build, unless BINARIES names prebuilt binaries: "amd64=PATH arm64=PATH".
+HOST_ARCH = $(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
+ALL_ARCHES := amd64 arm64
+binaries = $(if $(BINARIES),"$(BINARIES)",$$(release/build $(or $(ARCHES),$(1))))
 AREA ?=
 # How long `make sim` and `make bench AREA=layer2` run 500 nodes on a lossy network. Each has its own default.
 MINUTES ?=
@@ -34,9 +36,10 @@ LANES := "platform changes install lab upgrade" "wire services bgp"
 CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 rebooting_node
 
 # Steps that fail quickly come first.
-STEPS := setup fmt shellcheck clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
+STEPS := setup fmt shellcheck workflows clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
 .PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
+.PHONY: dist cross-tools test-arm64 check-tag sign github-release
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -58,6 +61,9 @@ fmt: ## Check the formatting
 
 shellcheck: ## Lint the shell scripts
 	@.ci/shellcheck
+
+workflows: ## Lint the GitHub Actions workflows, and check that they only call these recipes
+	@.ci/workflows
 
 clippy: ## Lint everything; a warning fails
 	@$(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
@@ -104,9 +110,29 @@ image: ## Build the static binary and its image, target/image/lbstack.tar
 	@RUSTFLAGS="-C target-feature=+crt-static" $(CARGO) build $(LOCKED) --release --target $(TRIPLE) -p lbstack
 	@tests/e2e/tools/image target/image/lbstack.tar $(IMAGE) /lbstack $(BINARY)
 
-release: ## Push the image, the chart and the manifests, and write target/dist/install.yaml: make release REGISTRY=registry.example.com
+dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
+	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }
+	@binaries=$(call binaries,$(HOST_ARCH)); release/dist $$binaries
+
+release: ## Push the image, the chart and the manifests, and write target/dist: make release REGISTRY=registry.example.com
 	@[ -n "$(REGISTRY)" ] || { echo "make release: name the registry, such as REGISTRY=registry.example.com" >&2; exit 1; }
-	@binaries=$(if $(BINARIES),"$(BINARIES)",$$(release/build $(ARCHES))); release/publish $(REGISTRY) $$binaries
+	@binaries=$(call binaries,$(ALL_ARCHES)); release/publish $(REGISTRY) $$binaries
+
+sign: ## Sign what `make release` has published: make sign REGISTRY=registry.example.com COSIGN_FLAGS="--key cosign.key"
+	@release/sign "$(REGISTRY)" $(COSIGN_FLAGS)
+
+check-tag: ## Check that TAG is the tag of this version
+	@[ "$${TAG:-}" = v$(VERSION) ] || { echo "make check-tag: TAG is '$${TAG:-}', but the version in Cargo.toml needs v$(VERSION)" >&2; exit 1; }
+
+github-release: ## Attach the signed files of target/dist to a new GitHub release
+	@release/github
+
+cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
+	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))
+
+test-arm64: setup tools cross-tools ## Build for arm64 without optimization, and run validate, plan and the operator under qemu-user
+	@$(BUILD) --bin lab
+	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"
 
 e2e: ## Run the lab tests except those marked long, in two labs side by side (needs `make tools debug-image`)
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run

@@ -14,6 +14,8 @@ mod helm;
 mod helm_release;
 #[path = "install/monitoring.rs"]
 mod monitoring;
+#[path = "install/quick_start.rs"]
+mod quick_start;
 #[path = "install/release.rs"]
 mod release;
 #[path = "install/terraform.rs"]
@@ -21,6 +23,8 @@ mod terraform;
 
 fn main() {
     let areas = [
+        // These run first, while the cluster has no Flux.
+        ("quick_start", quick_start::TESTS),
         ("release", release::TESTS),
         ("helm_release", helm_release::TESTS),
         ("terraform", terraform::TESTS),

@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[("the_image_has_a_platform_index_lab
 
 pub(crate) const REGISTRY: &str = "127.0.0.1:5000";
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
-const ARCH: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+pub(crate) const ARCH: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 
 static RUNNING: OnceLock<Process> = OnceLock::new();
 
@@ -29,7 +29,7 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
     let registry = start_registry(lab)?;
     let mut make = tool(lab, "make");
     make.current_dir(repository()).env("DIST", dist(lab)).env_remove("MAKEFLAGS");
-    make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={ARCH}=target/debug/lbstack")]);
+    make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)]);
     command::output(&mut make)?;
     // A node has its own loopback, so the lab pulls the image for it.
     let (file, image) = (lab.site().directory.join("images/pulled.tar"), image());
@@ -40,6 +40,18 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
     lab.say("released");
     RUNNING.get_or_init(|| registry);
     Ok(())
+}
+
+/// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs quickly.
+pub(crate) fn binaries(lab: &Lab) -> Result<String> {
+    if let Ok(binaries) = std::env::var("BINARIES") {
+        return Ok(binaries);
+    }
+    let stripped = lab.site().directory.join("lbstack");
+    if !stripped.exists() {
+        command::output(lab.command("strip").arg("-o").arg(&stripped).arg(repository().join("target/debug/lbstack")))?;
+    }
+    Ok(format!("{ARCH}={}", stripped.display()))
 }
 
 /// The directory with `install.yaml` and the packaged chart.
