@@ -4,6 +4,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use crate::live::DEFAULT_NAMESPACE;
+use crate::repository::kinds::items;
 use crate::{input, output};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -11,18 +12,21 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const DEFAULT_IMAGE: &str = concat!("lbstack:", env!("CARGO_PKG_VERSION"));
 
 macro_rules! files {
-    ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("../../kustomize/operator/", $name)))),*] };
+    ($($path:literal),* $(,)?) => { [$(($path, include_str!(concat!("../../kustomize/", $path)))),*] };
 }
 
-/// The kustomization and its resources. A test fails if one is missing here.
+/// The kustomizations and their resources. A test fails if one is missing here.
 const FILES: &[(&str, &str)] = &files![
-    "kustomization.yaml",
-    "namespace.yaml",
-    "operator-rbac.yaml",
-    "operator-policy.yaml",
-    "speaker-rbac.yaml",
-    "speaker-policy.yaml",
-    "operator.yaml",
+    "operator/kustomization.yaml",
+    "operator/namespace.yaml",
+    "operator/operator-rbac.yaml",
+    "operator/operator-policy.yaml",
+    "operator/speaker-rbac.yaml",
+    "operator/speaker-policy.yaml",
+    "operator/operator.yaml",
+    "components/fast-failover/kustomization.yaml",
+    "components/fast-failover/policy.yaml",
+    "components/fast-failover/rbac.yaml",
 ];
 
 const EXAMPLES: &str = "\
@@ -42,6 +46,9 @@ pub(crate) struct Args {
     /// Leave out the Namespace object, so that kubectl neither relabels nor deletes a namespace that others use
     #[arg(long)]
     existing_namespace: bool,
+    /// Add the permission that spec.fastFailover.pods needs, and the policy that limits it
+    #[arg(long)]
+    fast_failover: bool,
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
@@ -57,17 +64,25 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
 fn objects(args: &Args) -> anyhow::Result<Vec<Value>> {
     let crd = crds::schema::all().into_iter().next().context("the binary has no CRDs")?;
     let mut objects = vec![serde_json::to_value(crd)?];
-    let kustomization = read("kustomization.yaml")?.pop().unwrap_or_default();
-    for file in kustomization["resources"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        for mut object in read(file)? {
-            for (key, value) in kustomization["labels"][0]["pairs"].as_object().into_iter().flatten() {
-                object["metadata"]["labels"][key] = value.clone();
-            }
-            substitute(&mut object, args);
-            objects.push(object);
-        }
+    objects.extend(build("operator")?);
+    if args.fast_failover {
+        objects.extend(build("components/fast-failover")?);
     }
     objects.retain(|object| !args.existing_namespace || object["kind"] != "Namespace");
+    objects.iter_mut().for_each(|object| substitute(object, args));
+    Ok(objects)
+}
+
+/// Builds a kustomization that uses only `resources` and `labels`.
+fn build(directory: &str) -> anyhow::Result<Vec<Value>> {
+    let kustomization = read(&format!("{directory}/kustomization.yaml"))?.pop().unwrap_or_default();
+    let mut objects = Vec::new();
+    for file in items(&kustomization["resources"]).filter_map(Value::as_str) {
+        objects.extend(read(&format!("{directory}/{file}"))?);
+    }
+    for (key, value) in items(&kustomization["labels"]).filter_map(|labels| labels["pairs"].as_object()).flatten() {
+        objects.iter_mut().for_each(|object| object["metadata"]["labels"][key] = value.clone());
+    }
     Ok(objects)
 }
 

@@ -19,7 +19,7 @@ fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Option<&'a Value> {
 
 #[test]
 fn kustomization_uses_only_the_fields_that_the_command_implements() {
-    let kustomization = read("kustomization.yaml").unwrap().remove(0);
+    let kustomization = read("operator/kustomization.yaml").unwrap().remove(0);
     let fields: Vec<_> = kustomization.as_object().unwrap().keys().collect();
     assert_eq!(fields, ["apiVersion", "kind", "labels", "resources"]);
     let objects = manifests("");
@@ -29,7 +29,10 @@ fn kustomization_uses_only_the_fields_that_the_command_implements() {
 
 #[test]
 fn flags_move_every_object_and_set_the_image() {
-    let objects = manifests("-n edge --image example.com/lb:7");
+    let objects = manifests("-n edge --image example.com/lb:7 --fast-failover");
+    let patches_pods =
+        |objects: &[Value]| objects.iter().any(|object| object["rules"].to_string().contains("pods/status"));
+    assert!(patches_pods(&objects) && !patches_pods(&manifests("")));
     assert!(objects.iter().all(|object| !object.to_string().contains("lbstack-system")));
     assert_eq!(of_kind(&objects, "Namespace").unwrap()["metadata"]["name"], "edge");
     assert_eq!(of_kind(&objects, "ClusterRoleBinding").unwrap()["subjects"][0]["namespace"], "edge");

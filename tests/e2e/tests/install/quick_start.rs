@@ -1,6 +1,5 @@
 //! The README's quick start, and the files of `make dist`. These tests use neither Flux nor a registry.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -10,7 +9,7 @@ use e2e::lab::Lab;
 use e2e::platform::{GENEROUS, NAMESPACE, workload};
 use e2e::tools::repository;
 use e2e::wait::until;
-use e2e::{command, image};
+use e2e::{command, image, site};
 use serde_json::{Value, json};
 
 use crate::cluster::{self, APPS};
@@ -101,21 +100,18 @@ fn unpacked_command_line(lab: &Lab) -> Result<()> {
         |line: &str| command::output(Command::new(&program).env_clear().current_dir(&home).args(line.split(' ')));
     lbstack("validate after.yaml")?;
     ensure!(lbstack("plan before.yaml after.yaml --offline")?.contains("192.0.2.240"), "the plan lacks the address");
-    let built = shell(lab, "kubectl kustomize kustomize/base")?;
-    ensure!(objects(&lbstack("manifests")?)? == objects(&built)?, "`lbstack manifests` differs from kustomize/base");
-    Ok(())
-}
 
-/// The objects of a manifest as JSON, without the blank lines that kustomize adds to folded strings.
-fn objects(manifest: &str) -> Result<BTreeSet<String>> {
-    let objects: Vec<Value> = serde_yaml::from_multiple(manifest)?;
-    Ok(objects.iter().map(|object| object.to_string().replace("\\n\\n", "\\n")).collect())
+    // kustomize gives both sides one order and format, except that it adds blank lines to folded strings.
+    site::write(&home.join("all.yaml"), lbstack("manifests")?)?;
+    site::write(&home.join("kustomization.yaml"), "resources: [all.yaml]")?;
+    let compare = "diff --ignore-blank-lines <(kubectl kustomize kustomize/base) -";
+    shell(lab, &format!("kubectl kustomize {} | {compare}", home.display())).map(drop)
 }
 
 fn crowded_cluster(lab: &Lab) -> Result<()> {
     let crowd = workload::manifest(&crowd());
     let file = lab.site().directory.join("crowd.yaml");
-    e2e::site::write(&file, &crowd)?;
+    site::write(&file, &crowd)?;
     lab.apply(&crowd)?;
     let mut init = lab.command("lbstack");
     init.arg("init").env("KUBECONFIG", lab.site().identity("reader", "reader", "readers")?);
