@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{anyhow, bail};
 use crds::LoadBalancerStackStatus;
-use crds::condition::{self, ConditionType};
+use crds::condition::ConditionType;
 use kube::ResourceExt as _;
 use operator_core::address::view::ServiceView;
 use serde::Deserialize as _;
@@ -66,8 +66,10 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     });
     let content = live.configuration.clone().unwrap_or_default().content;
     let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
-    let partial = stack.and_then(|stack| condition::get(&stack.conditions, ConditionType::MembershipPartial).cloned());
-    let facts = Facts { content: &content, speakers: speakers.collect(), ledger: live.ledger()?, partial };
+    let mut slow_failover = stack.unwrap_or_default().conditions;
+    let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
+    slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
+    let facts = Facts { content: &content, speakers: speakers.collect(), ledger: live.ledger()?, slow_failover };
     let mut chain = match args.subject.parse::<IpAddr>() {
         Ok(address) => trace::address(&facts, address, &services),
         Err(_) => {

@@ -18,8 +18,8 @@ pub(super) struct Facts<'a> {
     /// By node; `None` if the speaker is not ready.
     pub(super) speakers: BTreeMap<String, Option<SpeakerStatus>>,
     pub(super) ledger: Ledger,
-    /// The stack's condition `MembershipPartial`.
-    pub(super) partial: Option<Condition>,
+    /// The stack's conditions that report a slow failover.
+    pub(super) slow_failover: Vec<Condition>,
 }
 
 impl Facts<'_> {

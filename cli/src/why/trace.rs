@@ -112,8 +112,6 @@ fn announcement(
             advertisement_link(L2_ADVERTISEMENT, "layer 2", found.implicit.as_deref(), (&found.name, found.origin))
         }));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Layer2, links).then_some(Protocol::Layer2));
-        let partial = facts.partial.iter().map(|found| format!("{}: {}", found.reason, found.message));
-        links.extend(partial.map(|message| Link::new("Warning", State::Warning, message)));
     }
     if !bgp.is_empty() {
         links.extend(bgp.iter().map(|found| {

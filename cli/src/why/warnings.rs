@@ -3,29 +3,47 @@
 use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
-use crds::speaker::Protocol;
+use crds::speaker::{AddressFamily, Protocol, SessionState};
 use operator_core::address::warnings::{self, Warning};
 
 use super::chain::{Facts, Link, State};
 use super::nodes;
 
-/// Adds the warnings about the address, about the peers that should get it, and about the nodes that announce it.
+/// Adds the warnings about the address, about the peers that should get it, about the nodes that announce it, and
+/// about failover.
 pub(super) fn add(facts: &Facts<'_>, address: IpAddr, peers: &[&str], links: &mut Vec<Link>) {
     let announces = |node: &String| {
         [Protocol::Layer2, Protocol::Bgp].into_iter().any(|protocol| nodes::announces(facts, node, address, protocol))
     };
     let applies = |warning: &Warning| match &warning.peer {
+        Some(peer) if warning.reason == AnnouncementReason::FamilyNotSent.as_str() => {
+            peers.contains(&peer.as_str()) && lacks_family(facts, peer, AddressFamily::of(address))
+        }
         Some(peer) => peers.contains(&peer.as_str()),
         None if warning.addresses.is_empty() => warning.nodes.iter().any(announces),
         // The node's own link reports a conflict.
         None => warning.names(&(address..=address)) && warning.reason != AnnouncementReason::AddressConflict.as_str(),
     };
-    for mut warning in warnings::collect(facts.ready_speakers()).into_iter().filter(applies) {
-        warning.addresses.clear();
-        let (step, state) = if warning.degrades() { ("Warning", State::Warning) } else { ("Note", State::Info) };
-        let link = Link::new(step, state, warning.problem());
-        if links.iter().all(|known| known.message != link.message) {
-            links.push(Link { fix: warning.fix, ..link });
+    let of_speakers = warnings::collect(facts.ready_speakers()).into_iter().filter(applies).map(link);
+    let of_stack = facts.slow_failover.iter().map(|found| format!("{}: {}", found.reason, found.message));
+    // The two addresses of a dual-stack Service share most warnings.
+    for link in of_speakers.chain(of_stack.map(|message| Link::new("Warning", State::Warning, message))) {
+        if links.iter().all(|known| (&known.message, &known.fix) != (&link.message, &link.fix)) {
+            links.push(link);
         }
     }
+}
+
+/// Whether some established session with the peer cannot send this family.
+fn lacks_family(facts: &Facts<'_>, peer: &str, family: AddressFamily) -> bool {
+    let mut sessions =
+        facts.ready_speakers().filter_map(|(_, status)| status.bgp.as_ref()).flat_map(|bgp| &bgp.sessions);
+    sessions.any(|it| it.peer == peer && it.state == SessionState::Established && !it.families.contains(&family))
+}
+
+fn link(mut warning: Warning) -> Link {
+    // The chain is about one address; the others would only distract.
+    warning.addresses.clear();
+    let (step, state) = if warning.degrades() { ("Warning", State::Warning) } else { ("Note", State::Info) };
+    Link { fix: warning.fix.take(), ..Link::new(step, state, warning.problem()) }
 }
