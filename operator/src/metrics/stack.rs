@@ -1,7 +1,7 @@
 //! Metrics of the stack controller. `config_loaded_bool` and `config_stale_bool` are named after MetalLB's.
 
 use super::add;
-use crds::announcement::AnnouncementReason;
+use crds::announcement::{AnnouncementReason, Severity};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_core::address::warnings::Warning;
 use prometheus_client::metrics::counter::Counter;
@@ -9,6 +9,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use std::collections::BTreeSet;
 
 pub(crate) struct Metrics {
     pub(crate) reconciles: Counter,
@@ -40,17 +41,18 @@ impl Metrics {
             config_stale: add(registry, "k8s_client_config_stale_bool", stale),
             config_number: add(registry, "config_number", "Number of the active configuration"),
             conditions: add(registry, "stack_condition", "1 while a condition of the stack is True"),
-            warnings: add(registry, "stack_warning", "1 for each reason that makes the stack Degraded"),
+            warnings: add(registry, "stack_warning", "1 while this reason makes the stack Degraded"),
         }
     }
 
-    /// Replaces the reasons of `Degraded`. A reason of a newer release counts as `Unknown`, which bounds the series.
+    /// Sets the reasons of `Degraded`. Every reason has a series. Those of a newer release share the reason `Unknown`.
     pub(crate) fn set_warnings(&self, warnings: &[Warning]) {
-        self.warnings.clear();
-        for known in warnings.iter().map(|warning| AnnouncementReason::parse(&warning.reason)) {
-            let reason = known.map_or("Unknown", AnnouncementReason::as_str);
-            let fix = known.and_then(AnnouncementReason::fix).unwrap_or("run `lbstack status`");
-            self.warnings.get_or_create(&[("reason", reason), ("fix", fix)]).set(1);
+        let present: BTreeSet<_> = warnings.iter().map(|warning| AnnouncementReason::parse(&warning.reason)).collect();
+        let known = AnnouncementReason::ALL.iter().copied().filter(|reason| reason.severity() > Severity::Info);
+        for reason in known.map(Some).chain([None]) {
+            let name = reason.map_or("Unknown", AnnouncementReason::as_str);
+            let fix = reason.and_then(AnnouncementReason::fix).unwrap_or("run `lbstack status`");
+            self.warnings.get_or_create(&[("reason", name), ("fix", fix)]).set(i64::from(present.contains(&reason)));
         }
     }
 
