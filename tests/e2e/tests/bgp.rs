@@ -27,6 +27,8 @@ mod last_route;
 mod outbid;
 #[path = "bgp/passwords.rs"]
 mod passwords;
+#[path = "bgp/readiness.rs"]
+mod readiness;
 #[path = "bgp/sessions.rs"]
 mod sessions;
 #[path = "bgp/shell.rs"]
@@ -42,6 +44,7 @@ fn main() {
         ("sessions", sessions::TESTS),
         ("bfd", bfd::TESTS),
         ("passwords", passwords::TESTS),
+        ("readiness", readiness::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
         ("last_route", last_route::TESTS),
