@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use e2e::control_plane::Grace;
 use e2e::enclosure;
 use e2e::lab::{Lab, LabOptions};
 use e2e::platform::STACK;
@@ -88,6 +89,10 @@ fn run() -> Result<()> {
         // They have endpoints: three kube-proxies that put 5,000 into the kernel every second leave no processor time to anybody else.
         Area::Many => Duration::from_secs(20),
     };
+    if asked.area == Area::Failover {
+        // Kubernetes' default. It decides how long a dead node's pods stay endpoints without the switch.
+        options.grace = Grace(Duration::from_secs(50));
+    }
     let lab = Lab::start(enclosure, &options)?;
     let versions = [("kubernetes", kubernetes(&lab)?), ("kernel", kernel()?)];
     let measured = measure(&lab, &asked, &versions, &mut report);
