@@ -277,11 +277,13 @@ impl Task {
         let established = SessionState::Established;
         let unchanged = (state == established) == (self.status.state == established);
         let bfd = self.bfd.as_ref().map(bfd::Subscription::status).unwrap_or_default();
-        // While BGP is down, BFD is down for the same reason, unless the router waits for BFD.
         let config = self.session.config();
-        let not_up = bfd.not_up.map(|not_up| not_up.to_string());
-        let (cause, effect) =
-            if state == established { (None, not_up) } else { (not_up.filter(|_| config.bfd_strict), None) };
+        // While BGP is down, BFD is down for the same reason, unless the router waits for BFD. It goes first only if the
+        // settings or the router's packets show that.
+        let not_up = bfd.not_up.filter(|_| state == established || self.session.starts_bfd_first());
+        let is_cause = state != established && (config.bfd_strict || not_up.is_some_and(|it| it.has_seen_router()));
+        let not_up = not_up.map(|not_up| not_up.to_string());
+        let (cause, effect) = if is_cause { (not_up, None) } else { (None, not_up) };
         let problems = [
             cause,
             self.session.error().map(|error| error.describe(config)),

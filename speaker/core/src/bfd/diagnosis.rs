@@ -73,6 +73,13 @@ pub struct NotUp {
     profile: Profile,
 }
 
+impl NotUp {
+    /// Whether the router sends BFD packets at all.
+    pub fn has_seen_router(&self) -> bool {
+        self.seen.is_some()
+    }
+}
+
 impl fmt::Display for NotUp {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (own_port, other) = (port(self.multihop), !self.multihop);

@@ -39,25 +39,26 @@ fn diagnosis(lab: &Lab) -> Result<()> {
         (("b", "internal"), 4, json!({"peerASN": 64500, "ttlSecurity": 2}), Some(false)),
         (("c", "silent"), 5, json!({}), None),
     ];
-    let configure = |sets_mode: bool, minimum_ttl: Option<u8>| {
+    // FRR 10.3 refuses BGP while BFD is down, so the stack need not become Ready.
+    let submit = |sets_mode: bool, minimum_ttl: Option<u8>| {
         let peers = cases.iter().map(|((node, name), router, settings, multihop)| {
             let mode = multihop.filter(|_| sets_mode);
             let shared = json!({"bfdProfile": "bfd", "nodeSelectors": on(&[node]), "bfdMultiHop": mode});
             merged(peer(name, *router, shared), settings.clone())
         });
         let profiles = [bfd_profile(), merged(bfd_profile(), json!({"name": "bird", "minimumTtl": minimum_ttl}))];
-        cluster.configure(json!({"bgpPeers": peers.collect::<Vec<_>>(), "bfdProfiles": profiles}))
+        cluster.submit(json!({"bgpPeers": peers.collect::<Vec<_>>(), "bfdProfiles": profiles}))
     };
 
-    configure(false, None)?;
+    submit(false, None)?;
     for (session, _, _, multihop) in &cases {
         let words = multihop.map_or("no packet arrives".to_owned(), |mode| format!("set bfdMultiHop: {mode}"));
         let status = cluster.wait_session(*session, "lastError", &["BFD is not up", &words])?;
         lab.say(format_args!("{session:?}: {}", status["lastError"]));
     }
-    configure(true, None)?;
+    submit(true, None)?;
     cluster.wait_session(("a", "bird"), "lastError", &["TTL 64", "set minimumTtl: 64"])?;
-    configure(true, Some(64))?;
+    submit(true, Some(64))?;
     silent.daemon.configure("router bgp 64501\nneighbor nodes bfd")?;
     cases.iter().try_for_each(|((node, peer), ..)| {
         let healthy = [("/state", json!("Established")), ("/bfd", json!("Up")), ("/lastError", Value::Null)];
@@ -65,25 +66,26 @@ fn diagnosis(lab: &Lab) -> Result<()> {
     })
 }
 
-/// FRR has strict mode only since 10.4. The test does what that mode does: the neighbor is shut down until BFD is up.
+/// FRR 8.4 lacks strict mode, so the test does what that mode does: the neighbors are shut down until BFD is up. Node
+/// `a` has the setting, and node `b` must notice by itself that the router waits.
 fn strict_mode(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    let lines = "neighbor nodes shutdown\nbfd\npeer 192.168.33.21\ndetect-multiplier 10";
+    let lines = "neighbor nodes shutdown
+        bfd
+        peer 192.168.33.21\ndetect-multiplier 10\nexit
+        peer 192.168.33.22\ndetect-multiplier 10";
     let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, lines))?;
-    let submit = |strict: Option<bool>| {
-        let settings = json!({"bfdProfile": "bfd", "bfdStrictMode": strict, "nodeSelectors": on(&["a"])});
-        cluster.submit(json!({"bgpPeers": [peer("router", 2, settings)], "bfdProfiles": [bfd_profile()]}))
-    };
-    submit(None)?;
-    cluster.wait_session(("a", "router"), "lastError", &["strict mode", "bfdStrictMode: true"])?;
-
-    submit(Some(true))?;
+    let peers = [("a", Some(true)), ("b", None)].map(|(node, strict)| {
+        peer(node, 2, json!({"bfdProfile": "bfd", "bfdStrictMode": strict, "nodeSelectors": on(&[node])}))
+    });
+    cluster.submit(json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()]}))?;
+    cluster.wait_session(("b", "b"), "lastError", &["strict mode", "bfdStrictMode: true"])?;
     until("BFD to be up at the router", TIMEOUT, || {
-        expect(&router.daemon.show("bfd peers")?, &[("/0/status", json!("up"))])
+        expect(&router.daemon.show("bfd peers")?, &[("/0/status", json!("up")), ("/1/status", json!("up"))])
     })?;
     router.daemon.configure("router bgp 64501\nno neighbor nodes shutdown")?;
-    router.wait_route(&cluster.expose("web")?, &["a"])?;
-    expect(&router.daemon.show("bfd peers counters")?, &[("/0/session-down", json!(0))])
+    router.wait_route(&cluster.expose("web")?, &["a", "b"])?;
+    expect(&router.daemon.show("bfd peers counters")?, &[("/0/session-down", json!(0)), ("/1/session-down", json!(0))])
 }
 
 /// Checks both halves of what `plan` says about removing `bfdProfile`.
