@@ -18,6 +18,7 @@ use crate::repository::tree::discover;
 use crate::schema::Schemas;
 
 mod announcements;
+mod approval;
 mod clusters;
 mod configuration;
 mod matching;

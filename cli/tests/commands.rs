@@ -10,6 +10,10 @@ use git2::{IndexAddOption, Repository, Signature};
 use serde_json::Value;
 use tempfile::TempDir;
 
+#[path = "commands/action.rs"]
+mod action;
+#[path = "commands/approval.rs"]
+mod approval;
 #[path = "commands/bgp.rs"]
 mod bgp;
 #[path = "commands/cases.rs"]
@@ -30,6 +34,12 @@ struct Run {
 }
 
 impl Run {
+    fn of(command: &mut Command) -> Self {
+        let output = command.output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        Self { code: output.status.code().unwrap(), text }
+    }
+
     #[track_caller]
     fn expect(&self, code: i32, parts: &[&str]) -> &Self {
         assert_eq!(self.code, code, "{}", self.text);
@@ -50,11 +60,7 @@ impl Run {
 fn lbstack(directory: &Path, line: &str) -> Run {
     let mut command = Command::new(env!("CARGO_BIN_EXE_lbstack"));
     command.env_clear().env("PATH", directory).env("KUBECONFIG", directory.join("absent"));
-    let output = command.args(line.split(' ')).current_dir(directory).output().unwrap();
-    Run {
-        code: output.status.code().unwrap(),
-        text: String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
-    }
+    Run::of(command.args(line.split(' ')).current_dir(directory))
 }
 
 struct Checkout(TempDir);

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::approval::Approval;
 use super::configuration::{self, Edit};
 use super::report::{Impact, Plan, worst};
 use super::services::Action;
@@ -138,6 +139,7 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
         let rows = found.iter().map(|it| vec![it.place.to_string(), it.object.clone(), it.reason.clone()]);
         Section::new(title, &["PLACE", "OBJECT", "REASON"], rows, limit)
     };
+    let reasons = plan.approval.iter().flat_map(|approval| &approval.reasons).map(|reason| vec![reason.clone()]);
     [
         Section::new("Configuration", &["ACTION", "OBJECT", "FIELD", "BEFORE", "AFTER"], edits, limit(all)),
         Section::new("Services", &["ACTION", "SERVICE", "BEFORE", "AFTER", "DETAIL"], services, service_limit),
@@ -150,6 +152,7 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
         Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all)),
         unread("Changed, with an unknown effect", &plan.unknown.edited, limit(all)),
         unread("Not read", &plan.unknown.not_read, if all { usize::MAX } else { MAX_UNREAD }),
+        Section::new("Needs approval", &["THE CHANGE"], reasons, limit(all)),
     ]
     .into_iter()
     .filter(|section| !section.rows.is_empty())
@@ -221,6 +224,7 @@ fn summary(plan: &Plan) -> String {
     if !plan.unknown.edited.is_empty() {
         clauses.push(clause(plan.unknown.edited.len(), "edit", ("has an unknown effect", "have an unknown effect")));
     }
+    clauses.extend(plan.approval.as_ref().map(Approval::clause));
     if clauses.is_empty() { "no Service or session is affected.".to_owned() } else { list(clauses) + "." }
 }
 

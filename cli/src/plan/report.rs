@@ -7,6 +7,7 @@ use operator_core::decision::Decision;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
+use super::approval::Approval;
 use super::configuration::{self, Edit};
 use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
@@ -63,6 +64,8 @@ pub(super) struct Plan {
     pub(super) sessions: Vec<SessionChange>,
     #[serde(skip_serializing_if = "Unknown::is_empty")]
     pub(super) unknown: Unknown,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) approval: Option<Approval>,
     pub(super) findings: Vec<Finding>,
     /// The assumptions that a reader should know. They hold no text of the user's.
     pub(super) notes: Vec<String>,
@@ -113,7 +116,7 @@ impl Plan {
 
         let mut note = |applies: bool, text: &str| self.notes.extend(applies.then(|| text.to_owned()));
         note(is_suspended, "The stack is suspended. Changes to the configuration take effect only when it is resumed.");
-        note(had_stack && !has_stack, "The stack is deleted, and its speakers with it.");
+        note(had_stack && !has_stack && !former.require_approval, "The stack is deleted, and its speakers with it.");
         let selects_nodes = self.configuration.iter().flat_map(|edit| &edit.fields).any(|field| field.selects_nodes());
         note(
             selects_nodes && nodes.is_empty(),

@@ -3,9 +3,10 @@
 use std::iter::successors;
 use std::path::Path;
 
-use operator_core::decision::{Decision, Simulation};
+use operator_core::decision::{Commit, Decision, Simulation};
 use operator_core::stack::accept::digest_of_offered;
 
+use super::approval;
 use super::clusters::Change;
 use super::matching::{self, Matches};
 use super::report::{Impact, Plan};
@@ -58,7 +59,7 @@ pub(super) fn fill(
     }
 
     new.admit(schemas, Some(&old).filter(|old| !old.has_errors()));
-    let after = simulation.apply(world::changes(&simulation, &before, &old, &new));
+    let after = simulation.apply(Commit { assumes_approval: true, ..world::changes(&simulation, &before, &old, &new) });
     new.report_evaluation(&after.evaluation);
     new.report(app_findings(&old, &new));
     if !new.has_errors() {
@@ -76,6 +77,7 @@ pub(super) fn fill(
             );
         }
         plan.compare(&before, &after, &world.nodes, (&old, &new));
+        approval::add(plan, &before, &after, new.stack().is_some());
     }
     plan.findings = new.findings;
     Ok(())

@@ -1,0 +1,28 @@
+name: lbstack plan
+description: Shows what a pull request does to the addresses, announcements and BGP sessions of lbstack.
+branding: {icon: git-pull-request, color: blue}
+inputs:
+  version:
+    description: "The release of lbstack to run, such as 0.3.0. Default: that of this action."
+  repository:
+    description: "The repository that publishes the release, as owner/name. Default: that of this action."
+  arguments:
+    description: Further arguments of `lbstack plan`, separated by spaces, such as `--path clusters/prod`.
+  kubeconfig:
+    description: "The text of a kubeconfig for reading the live Services. Default: the plan reads only the repository."
+  token:
+    description: The token that writes the comment. It needs the permission `pull-requests` set to `write`.
+    default: ${{ github.token }}
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: '"$GITHUB_ACTION_PATH/installers/github/plan"'
+      env:
+        INPUT_VERSION: ${{ inputs.version }}
+        INPUT_REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
+        INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_KUBECONFIG: ${{ inputs.kubeconfig }}
+        GH_TOKEN: ${{ inputs.token }}
+        PULL_REQUEST: ${{ github.event.pull_request.number }}
+        PUSHED_AFTER: ${{ github.event.before }}

@@ -1,0 +1,124 @@
+//! The script of `action.yml`, with a directory in place of the release and a stand-in for `gh`.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use super::*;
+
+/// Keeps the one comment of a pull request in the file `comment`. It refuses to write if the file `fork` exists.
+const GH: &str = r#"#!/usr/bin/env bash
+cd "${0%/*}" || exit
+[[ $* != *--method* ]] || [ ! -e fork ] || { echo "the token may not write" >&2; exit 1; }
+last=${*: -1}
+case $* in
+  *"POST repos/team/fleet/issues/7/comments "*) cat "${last#body=@}" >> comment ;;
+  *"PATCH repos/team/fleet/issues/comments/42 "*) cat "${last#body=@}" > comment ;;
+  *"DELETE repos/team/fleet/issues/comments/42") rm comment ;;
+  *"--paginate repos/team/fleet/issues/7/comments "*)
+    jq -n --arg body "$(cat comment 2> /dev/null)" '[{id: 1, body: "Looks good"}, {id: 42, $body}]' | jq "$last" ;;
+  *) exit 2 ;;
+esac
+"#;
+
+/// A runner with a checkout whose base branch has a pool and two Services.
+struct Runner {
+    checkout: Checkout,
+    home: TempDir,
+}
+
+impl Runner {
+    fn new() -> Self {
+        let checkout = Checkout::with(&[("stack.yaml", &stack(&pool(1, 3))), ("web.yaml", &services())]);
+        let repository = Repository::open(&checkout.0).unwrap();
+        repository
+            .reference("refs/remotes/origin/main", repository.head().unwrap().target().unwrap(), false, "")
+            .unwrap();
+        let runner = Self { checkout, home: TempDir::new().unwrap() };
+        runner.script("gh", GH);
+        // The archive holds a wrapper, because compressing the debug binary would take seconds.
+        runner.script("lbstack", &format!("#!/bin/sh\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_lbstack")));
+        let publish = format!(
+            "mkdir -p {RELEASE} && cd {RELEASE} && for arch in amd64 arm64; do \
+             tar -czf lbstack-{VERSION}-linux-$arch.tar.gz -C \"$OLDPWD\" lbstack; done && sha256sum *.gz > checksums.txt"
+        );
+        assert!(Command::new("bash").args(["-c", &publish]).current_dir(&runner.home).status().unwrap().success());
+        runner
+    }
+
+    fn script(&self, name: &str, text: &str) {
+        let path = self.home.path().join(name);
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.home.path().join(name)).unwrap_or_default()
+    }
+
+    /// Commits a file to the pull request, and runs the action.
+    fn push(&self, name: &str, text: &str) -> Run {
+        self.checkout.write(name, text).commit();
+        let (root, home) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), self.home.path());
+        fs::write(home.join("summary"), "").unwrap();
+        let mut command = Command::new(root.join("installers/github/plan"));
+        command.env_clear().current_dir(&self.checkout.0).envs([
+            ("PATH", format!("{}:{}", home.display(), std::env::var("PATH").unwrap())),
+            ("GITHUB_ACTION_PATH", root.display().to_string()),
+            ("GITHUB_SERVER_URL", format!("file://{}", home.display())),
+            ("GITHUB_STEP_SUMMARY", format!("{}/summary", home.display())),
+        ]);
+        command.envs([("GITHUB_REPOSITORY", "team/fleet"), ("GITHUB_BASE_REF", "main"), ("PULL_REQUEST", "7")]);
+        Run::of(command.env("INPUT_REPOSITORY", "mirror/lbstack"))
+    }
+}
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const RELEASE: &str = concat!("mirror/lbstack/releases/download/v", env!("CARGO_PKG_VERSION"));
+
+#[test]
+fn the_action_keeps_one_comment_up_to_date() {
+    let runner = Runner::new();
+    runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe"]);
+    assert!(runner.read("comment").contains("lbstack plan: safe"));
+
+    runner.push("stack.yaml", &stack(&format!("onRemoval: Release, {}", pool(2, 9)))).expect(3, &[]);
+    let (comment, summary) = (runner.read("comment"), runner.read("summary"));
+    assert!(summary.starts_with("### lbstack plan: disruptive"), "{summary}");
+    assert_eq!(comment.split_once('\n').unwrap().1, summary);
+
+    runner.push("stack.yaml", &stack(&pool(1, 3))).expect(0, &[]);
+    assert_eq!(runner.read("comment"), "", "the change was reverted");
+}
+
+#[test]
+fn the_action_is_silent_when_nothing_changed() {
+    let runner = Runner::new();
+    assert_eq!(runner.push("README.md", "# Fleet\n").expect(0, &[]).text, "");
+    assert_eq!(runner.read("comment") + &runner.read("summary"), "");
+}
+
+#[test]
+fn the_action_reports_on_a_fork_and_exits_with_the_code_of_the_plan() {
+    let runner = Runner::new();
+    runner.script("fork", "");
+    runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe", "::notice::"]);
+    assert!(runner.read("summary").contains("lbstack plan: safe"));
+    runner.push("stack.yaml", &stack(&pool(9, 1))).expect(1, &["lbstack plan: invalid"]);
+}
+
+#[test]
+fn the_action_reports_a_plan_that_cannot_run() {
+    let runner = Runner::new();
+    Repository::open(&runner.checkout.0).unwrap().find_reference("refs/remotes/origin/main").unwrap().delete().unwrap();
+    runner.push("README.md", "# Fleet\n").expect(1, &[]);
+    let summary = runner.read("summary");
+    assert!(summary.contains("lbstack plan: failed") && summary.contains("origin/main"), "{summary}");
+}
+
+#[test]
+fn the_action_refuses_an_archive_with_another_checksum() {
+    let runner = Runner::new();
+    for arch in ["amd64", "arm64"] {
+        runner.script(&format!("{RELEASE}/lbstack-{VERSION}-linux-{arch}.tar.gz"), "damaged");
+    }
+    runner.push("README.md", "# Fleet\n").expect(1, &["does not match checksums.txt"]);
+}

@@ -1,0 +1,51 @@
+//! `plan` for a stack with `requireApproval`.
+
+use super::*;
+
+fn guarded(first: u8, more: &str) -> String {
+    stack(&format!("requireApproval: true, {}, {more}", pool(first, 9)))
+}
+
+/// The approval in a plan with live Services, none of which has an address.
+fn approval(checkout: &Checkout, code: i32) -> Value {
+    let run = checkout.run("plan --services live.json -o json");
+    serde_json::from_str::<Value>(&run.expect(code, &[]).text).unwrap()["approval"].take()
+}
+
+fn checkout() -> Checkout {
+    Checkout::with(&[
+        ("stack.yaml", &guarded(1, "")),
+        ("live.json", r#"{"apiVersion": "v1", "kind": "List", "items": []}"#),
+    ])
+}
+
+#[test]
+fn a_held_change_is_safe_only_with_its_id() {
+    let checkout = checkout();
+    checkout.write("stack.yaml", &guarded(5, ""));
+    let needed = approval(&checkout, 3);
+    let id = needed["id"].as_str().unwrap();
+    assert_eq!(needed["approved"], false);
+    checkout
+        .run("plan --offline")
+        .expect(3, &[&format!("`approved: {id}`"), "removes 192.0.2.1-192.0.2.4 from pool main"]);
+
+    checkout.write("stack.yaml", &guarded(5, &format!("approved: {id}")));
+    assert_eq!(approval(&checkout, 0)["approved"], true);
+    checkout.write("stack.yaml", &guarded(6, &format!("approved: {id}")));
+    assert_ne!(approval(&checkout, 3)["id"], id);
+}
+
+#[test]
+fn an_approval_of_an_earlier_commit_is_unknown_without_a_cluster() {
+    let checkout = checkout();
+    checkout.write("stack.yaml", &guarded(1, "approved: change-0123456789ab"));
+    checkout.run("plan --offline").expect(3, &["Unknown:", "may release a change from an earlier commit"]);
+}
+
+#[test]
+fn deleting_a_guarded_stack_keeps_the_speakers() {
+    let checkout = checkout();
+    checkout.write("stack.yaml", "");
+    checkout.run("plan --offline").expect(3, &["keeps its configuration and speakers"]).hides("its speakers with it");
+}
