@@ -34,6 +34,9 @@ impl Desired {
             let is_reported = |error: &&ValidationError| self.has_errors() && !error.field.starts_with("spec.");
             found
                 .extend(evaluation.errors.iter().filter(|error| !is_reported(error)).map(|error| locate(stack, error)));
+            found.extend(
+                evaluation.warnings.iter().map(|warning| stack.error("spec.valuesFrom", warning).into_warning()),
+            );
         }
         for result in &evaluation.direct {
             let Some(object) = self.object(result.kind, &result.name) else { continue };

@@ -110,3 +110,18 @@ fn repeated_key_missing_file_and_unrelated_file_are_told_apart() {
     clone.run("validate absent.yaml").expect(1, &["absent.yaml does not exist"]);
     clone.run("validate other.yaml").expect(1, &["Nothing to check"]);
 }
+
+#[test]
+fn cidr_with_leading_zeros_in_values_is_accepted_with_a_warning() {
+    let validate = |entry: &str| {
+        let values = format!(
+            "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: values}}\ndata:\n  values.yaml: |\n    pools:\n    \
+             - name: main\n      addresses: [{entry}]\n"
+        );
+        Checkout::with(&[("stack.yaml", &stack("valuesFrom: [{name: values}]")), ("values.yaml", &values)])
+            .run("validate .")
+    };
+    validate("192.000.002.016/28").expect(0, &["warning: ", "pool main in valuesFrom", "write 192.0.2.16/28"]);
+    // No release accepted this form.
+    validate("192.0.2.010").expect(1, &["leading zero"]);
+}

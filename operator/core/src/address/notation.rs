@@ -41,6 +41,18 @@ pub fn host_bit_notes(spec: &IPAddressPoolSpec) -> impl Iterator<Item = String> 
         .map(|network| format!("{network} has host bits and means {}-{}", network.network(), network.broadcast()))
 }
 
+/// Rewrites each CIDR with leading zeros in decimal, as 0.1.0 read it. Returns one warning for each.
+pub fn remove_leading_zeros(spec: &mut IPAddressPoolSpec) -> Vec<String> {
+    let rewrite = |entry: &mut String| {
+        let is_padded = matches!(crds::range::parse(entry), Err(ParseError::LeadingZero(_)));
+        let decimal = entry.trim().parse::<IpNet>().ok().filter(|_| is_padded)?.to_string();
+        let warning = format!("{entry:?} has a leading zero, which some programs read as octal; write {decimal}");
+        *entry = decimal;
+        Some(warning)
+    };
+    spec.addresses.iter_mut().chain(&mut spec.exclude).filter_map(rewrite).collect()
+}
+
 fn items(entry: &str) -> Result<Vec<String>, RangeError> {
     let mut items = Vec::new();
     for part in tidy(entry).split([',', ';', '\n', '\u{ff0c}']) {

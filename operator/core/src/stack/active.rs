@@ -3,6 +3,7 @@
 //! The number increases by one whenever the content changes. It never decreases, even if the ConfigMap is edited or
 //! deleted, because the stack's status records it too.
 
+use crate::address::notation::remove_leading_zeros;
 use crate::digest::digest_of;
 use crds::Configuration;
 use crds::configuration::Content;
@@ -27,7 +28,11 @@ impl Stored {
         let Some(config_map) = config_map else { return Self::Absent };
         let text = config_map["data"][object::CONFIGURATION_KEY].as_str().unwrap_or_default();
         match serde_json::from_str::<Configuration>(text) {
-            Ok(read) if written_digest(text).as_deref() == Some(&read.digest) => Self::Intact(Box::new(read)),
+            Ok(mut read) if written_digest(text).as_deref() == Some(&read.digest) => {
+                // 0.1.0 stored a CIDR as it was written.
+                read.content.pools.iter_mut().for_each(|pool| drop(remove_leading_zeros(&mut pool.spec)));
+                Self::Intact(Box::new(read))
+            }
             Ok(read) => Self::Damaged(read.number),
             Err(_) => Self::Damaged(written_number(text).unwrap_or_default()),
         }

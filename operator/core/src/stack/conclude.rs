@@ -42,6 +42,8 @@ pub struct ApplyResults {
     pub left: Vec<(String, Option<String>, bool)>,
     /// The errors that the user must fix.
     pub errors: Vec<ValidationError>,
+    /// What the user should correct, although it is accepted.
+    pub warnings: Vec<String>,
     /// A pruning error that will be retried.
     pub prune_failure: Option<String>,
 }
@@ -230,9 +232,10 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
         let (number, pools) = observed.configuration.map_or((0, 0), |c| (c.number, c.content.pools.len()));
         let (pools, speakers) = (counted(pools, "pool"), observed.fleet.summary());
         let sessions = observed.sessions.summary().map(|ratio| format!(", {ratio} BGP sessions")).unwrap_or_default();
+        let note = applied.warnings.first().map(|warning| format!("; warning: {warning}")).unwrap_or_default();
         let warnings = degraded::summary(observed);
         return StackState::Good(format!(
-            "Configuration {number} is active: {pools}, {speakers} speakers ready{sessions}{warnings}"
+            "Configuration {number} is active: {pools}, {speakers} speakers ready{sessions}{note}{warnings}"
         ));
     };
     let broken = broken(observed);

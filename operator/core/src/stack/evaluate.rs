@@ -7,7 +7,7 @@ use super::merge::merge;
 use super::object::Kind;
 use super::password::Passwords;
 use super::validation::{Scope, ValidationError};
-use crate::address::Holdings;
+use crate::address::{Holdings, notation};
 use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Content, Origin};
@@ -43,6 +43,8 @@ pub struct Evaluation {
     pub content: Option<Content>,
     /// The errors of the stack.
     pub errors: Vec<ValidationError>,
+    /// What the user should correct in the stack's values, although it is accepted.
+    pub warnings: Vec<String>,
     /// The results of the direct objects.
     pub direct: Vec<DirectResult>,
     /// The passwords of the peers that were accepted as written.
@@ -77,8 +79,9 @@ pub fn evaluate(
     // Until a stack is accepted, the operator's default class applies.
     let empty = Content { load_balancer_class: class.to_owned(), ..Content::default() };
     let title = if let StackPresence::Here(stack) = presence { stack.title() } else { String::new() };
+    let mut warnings = Vec::new();
     let (merged, mut errors) = match presence {
-        StackPresence::Here(stack) => match merged(manifests, settings, stack) {
+        StackPresence::Here(stack) => match merged(manifests, settings, stack, &mut warnings) {
             Ok(spec) => (Some(spec), Vec::new()),
             Err(error) => (None, vec![*error]),
         },
@@ -109,8 +112,15 @@ pub fn evaluate(
         Approval::needed(present, &accepted.content, spec.as_ref().and_then(|spec| spec.approved.as_deref()));
     let refusal = approval.as_ref().filter(|_| !settings.assumes_approval).and_then(|needed| needed.refusal(&title));
     let content = is_wanted.then_some(accepted.content);
-    let mut evaluation =
-        Evaluation { spec, content, errors, direct: accepted.direct, passwords: accepted.passwords, approval };
+    let mut evaluation = Evaluation {
+        spec,
+        content,
+        errors,
+        warnings,
+        direct: accepted.direct,
+        passwords: accepted.passwords,
+        approval,
+    };
     if let Some(error) = refusal {
         evaluation.hold(present, error);
     }
@@ -145,10 +155,17 @@ fn merged(
     manifests: &(impl Manifests + ?Sized),
     settings: Settings<'_>,
     stack: &Stack,
+    warnings: &mut Vec<String>,
 ) -> Result<LoadBalancerStackSpec, Box<ValidationError>> {
     stack.spec.as_ref().map_err(Clone::clone)?;
     // Merge the raw spec: an empty list in it overrides the values, but the typed form would omit it.
-    let spec = merge(&stack.title(), &stack.object["spec"], &documents(manifests, stack)?)?;
+    let documents = documents(manifests, stack)?;
+    let mut spec = merge(&stack.title(), &stack.object["spec"], &documents)?;
+    // The API server refuses leading zeros in a stack, but 0.1.0 accepted them in values.
+    for pool in spec.pools.iter_mut().filter(|_| !documents.is_empty()) {
+        let found = notation::remove_leading_zeros(&mut pool.spec);
+        warnings.extend(found.into_iter().map(|warning| format!("pool {} in valuesFrom: {warning}", pool.name)));
+    }
     let names_image = spec.speakers.as_ref().is_some_and(|speakers| speakers.image.is_some());
     if settings.needs_image && !names_image { Err(Box::new(no_image(stack))) } else { Ok(spec) }
 }

@@ -67,6 +67,7 @@ impl Controller {
         let holdings = holdings.as_deref();
         let evaluation = self.evaluate(presence, holdings);
         applied.errors.clone_from(&evaluation.errors);
+        applied.warnings.clone_from(&evaluation.warnings);
         let is_good = evaluation.errors.is_empty();
         let attempt = Attempt { pass: Pass::AsWritten, presence, evaluation, holdings };
         let done = self.activate(attempt, ownership, applied, wake).await;

@@ -84,3 +84,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_stored_cidr_with_leading_zeros_is_read_as_decimal() {
+    let mut stored = content(&["a"]);
+    stored.pools[0].spec.addresses = vec!["192.000.002.016/28".to_owned()];
+    let Stored::Intact(read) = Stored::read(Some(&config_map(&text(&next(None, 0, stored))))) else {
+        panic!("damaged")
+    };
+    assert_eq!(read.content.pools[0].spec.addresses, ["192.0.2.16/28"]);
+}
