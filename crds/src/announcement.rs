@@ -135,6 +135,8 @@ reasons! {
          bfdProfile";
     SessionLimited = "SessionLimited", Warning, "an established BGP session reports an error",
         "correct the peer or the router; `lbstack status` shows each session's last error";
+    RolloutStuck = "RolloutStuck", Warning, "new speaker pods do not start, so the old ones keep running",
+        "remove the cause, or roll the change back";
     OffSubnet = "OffSubnet", Info, "the address is in no subnet of the interface that answers for it",
         "if clients cannot connect, route the pool to that segment, or name the right interface in an L2Advertisement";
 }

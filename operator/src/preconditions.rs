@@ -20,8 +20,7 @@ const OLDEST_KUBERNETES: (u32, u32) = (1, 32);
 const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 /// The fix for a missing stack CRD.
-pub(crate) const APPLY_STACK_CRD: &str =
-    "apply it: kubectl apply --server-side -f kustomize/base/loadbalancerstacks.lbstack.dev.yaml";
+pub(crate) const APPLY_STACK_CRD: &str = "with helm template, add --include-crds; in a checkout, run kubectl apply --server-side -f kustomize/base/loadbalancerstacks.lbstack.dev.yaml";
 
 /// Fails if Kubernetes is too old for our CRDs and policies, or if the namespace does not exist.
 pub(crate) async fn check(client: &kube::Client, namespace: &str) -> anyhow::Result<()> {

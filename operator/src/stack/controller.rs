@@ -154,6 +154,11 @@ impl Controller {
             planned: done.planned,
             active: self.active.as_ref(),
             has_written,
+            is_superseded: self
+                .own
+                .as_ref()
+                .zip(stack.as_ref())
+                .is_some_and(|(own, stack)| own.is_superseded(&stack.object)),
             holdings,
             fast_failover: self.links.fast_failover.borrow().clone().unwrap_or(ConditionUpdate::Unchanged),
         };

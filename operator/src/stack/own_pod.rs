@@ -3,7 +3,7 @@
 
 use crate::connect::reason;
 use crate::context::Context;
-use crds::names::label;
+use crds::names::{annotation, label};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use operator_core::stack::children::daemonset::OwnPod;
@@ -44,6 +44,7 @@ fn from_pod(pod: Pod) -> OwnPod {
         pull_policy: container.image_pull_policy,
         pull_secrets: spec.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect(),
         telemetry: telemetry.map(|variable| json!(variable)).collect(),
+        revision: pod.metadata.annotations.unwrap_or_default().remove(annotation::OPERATOR_REVISION),
     }
 }
 

@@ -62,6 +62,8 @@ pub(crate) struct Outcome<'a> {
     pub(crate) planned: Option<BTreeSet<ObjectId>>,
     pub(crate) active: Option<&'a Configuration>,
     pub(crate) has_written: bool,
+    /// A Helm upgrade is replacing this operator.
+    pub(crate) is_superseded: bool,
     /// Every kind has been listed and the holdings are known.
     pub(crate) has_seen_all: bool,
     pub(crate) holdings: Option<Arc<Holdings>>,
@@ -146,6 +148,7 @@ impl Reporter {
         let daemonset = cache.get(Watched::Objects(Kind::DaemonSet), &self.context.namespace, SPEAKER);
         let nodes: Vec<_> = cache.all(Watched::Nodes).map(Node::read).collect();
         let mut fleet = fleet(cache, &nodes, daemonset, stack, now);
+        fleet.awaits_operator = outcome.is_superseded;
         match daemonset.filter(|_| !fleet.missing.is_empty() || !fleet.is_rolled_out) {
             Some(set) => fleet.obstacles = self.obstacles.poll(&self.context, set, &fleet.wanted, &mut wake).await,
             None => self.obstacles = Obstacles::default(),
@@ -197,7 +200,8 @@ impl Reporter {
         }
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let is_undecided = status::ready(&stack.status) == Ready::Unknown;
-        self.is_working |= outcome.has_written || is_new || is_undecided || status::is_reconciling(&stack.status);
+        let is_changing = outcome.has_written || outcome.is_superseded;
+        self.is_working |= is_changing || is_new || is_undecided || status::is_reconciling(&stack.status);
     }
 
     /// Returns the time until which a change in progress stays unreported.
@@ -395,6 +399,7 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         generation: stack.generation,
         requested_at: stack.requested_at.as_deref(),
         stack_state,
+        warning_summary: String::new(),
         steps: Vec::new(),
         condition_updates: Vec::new(),
         configuration: None,
@@ -429,6 +434,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     let has_planned = outcome.planned.is_some() && outcome.applied.errors.is_empty();
     let is_before_plan = outcome.evaluation.is_none() && !stack.is_suspended;
     Report {
+        warning_summary: degraded::summary(observed_state),
         steps: if has_planned || is_before_plan { steps } else { Vec::new() },
         condition_updates,
         configuration: outcome.active,

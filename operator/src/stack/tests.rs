@@ -17,6 +17,7 @@ mod cluster;
 mod draining;
 mod interrupted;
 mod neighbors;
+mod rollout;
 mod stackless;
 mod traced;
 

@@ -20,6 +20,9 @@ use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::stack::ReadyPolicy;
 use std::collections::{BTreeMap, BTreeSet};
 
+const AWAITS_OPERATOR: &str = "waiting for the operator of this Helm revision, which rolls out the speakers; if this \
+                               stays, check the pods of Deployment lbstack-operator";
+
 /// The result of the writes of one step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Run {
@@ -122,6 +125,7 @@ fn step(name: StepName, applied: &ApplyResults, observed: &ObservedState<'_>) ->
         }
         StepName::Speakers => match speakers_problem(observed.fleet) {
             Some(cause) => waiting(cause.message),
+            None if observed.fleet.awaits_operator => waiting(AWAITS_OPERATOR.to_owned()),
             // A restart of the speakers without a change of the stack is harmless, and is not reported.
             None if !observed.fleet.is_rolled_out && observed.is_working => {
                 waiting(explained("rolling out the speakers' new version".to_owned(), observed.fleet))

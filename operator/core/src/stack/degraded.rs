@@ -3,16 +3,35 @@
 use crate::address::warnings::Warning;
 use crate::address::{AddressRange, Holdings};
 use crate::stack::conclude::ObservedState;
+use crate::stack::fleet::Fleet;
 use crate::stack::status::ConditionUpdate;
 use crate::text::listed_with;
+use crds::announcement::AnnouncementReason;
 use crds::condition::Reason;
 use crds::configuration::Content;
 use std::collections::BTreeSet;
 
+const SUMMARY_PREFIX: &str = "; Degraded: ";
+
 /// Everything that makes the stack `Degraded`. The condition, `Ready`'s message and the metric show this list.
 #[must_use]
 pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
-    observed.holdings.map(Holdings::degrading).unwrap_or_default()
+    let mut warnings = observed.holdings.map(Holdings::degrading).unwrap_or_default();
+    warnings.extend(stuck_rollout(observed.fleet));
+    warnings
+}
+
+/// New speaker pods do not start while the old ones still run. A node without any makes the stack not `Ready`.
+fn stuck_rollout(fleet: &Fleet) -> Option<Warning> {
+    let reason = AnnouncementReason::RolloutStuck;
+    (fleet.is_ready() && !fleet.is_rolled_out && !fleet.obstacles.is_empty()).then(|| Warning {
+        reason: reason.as_str().to_owned(),
+        message: format!("{}; {}", reason.meaning(), listed_with(&fleet.obstacles, "; ")),
+        fix: reason.fix().map(str::to_owned),
+        peer: None,
+        nodes: Vec::new(),
+        addresses: Vec::new(),
+    })
 }
 
 /// The stack's condition. It stays unchanged while the speakers' reports are unknown.
@@ -33,9 +52,15 @@ pub(super) fn of_pool(content: &Content, holdings: &Holdings, name: &str) -> Opt
 }
 
 /// The end of `Ready`'s message, which `kubectl get` shows; empty without warnings.
-pub(super) fn summary(observed: &ObservedState<'_>) -> String {
+#[must_use]
+pub fn summary(observed: &ObservedState<'_>) -> String {
     let reasons: BTreeSet<_> = warnings(observed).into_iter().map(|it| it.reason).collect();
-    if reasons.is_empty() { String::new() } else { format!("; Degraded: {}", Vec::from_iter(reasons).join(", ")) }
+    if reasons.is_empty() { String::new() } else { format!("{SUMMARY_PREFIX}{}", Vec::from_iter(reasons).join(", ")) }
+}
+
+/// An earlier message of `Ready` with the present [`summary`].
+pub(super) fn with_summary(message: &str, summary: &str) -> String {
+    format!("{}{summary}", message.split_once(SUMMARY_PREFIX).map_or(message, |(before, _)| before))
 }
 
 fn message<'a>(warnings: impl Iterator<Item = &'a Warning>) -> Option<String> {

@@ -97,6 +97,8 @@ pub struct Fleet {
     pub is_excluded: bool,
     /// Every counted Node runs the wanted pod template.
     pub is_rolled_out: bool,
+    /// A new operator is about to change that template. [`evaluate`] leaves it false.
+    pub awaits_operator: bool,
     /// When to evaluate again, because the grace period of a new Node ends.
     pub look_again: Option<SignedDuration>,
 }

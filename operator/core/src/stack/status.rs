@@ -5,6 +5,7 @@
 
 use crate::address::Holdings;
 use crate::stack::debounce::{Debouncer, KstatusUpdate, Ready, StackState};
+use crate::stack::degraded;
 use crate::stack::inventory::Inventory;
 use crate::stack::plan::StepName;
 use crds::condition::{self, ConditionType, Reason, condition};
@@ -79,6 +80,8 @@ pub struct Report<'a> {
     pub requested_at: Option<&'a str>,
     /// The overall state.
     pub stack_state: StackState,
+    /// The result of [`degraded::summary`].
+    pub warning_summary: String,
     /// The steps, in order. An empty list leaves the steps in the status unchanged.
     pub steps: Vec<StepOutcome>,
     /// The other conditions, in the order in which they appear in the status.
@@ -171,7 +174,14 @@ fn conditions(
         let ready = new(ConditionType::Ready, *state == Ready::True, cause.reason, &cause.message);
         if *state == Ready::Unknown { Condition { status: "Unknown".to_owned(), ..ready } } else { ready }
     });
-    let mut wanted = Vec::from_iter(ready.or_else(|| kept(ConditionType::Ready)));
+    // `Ready` stays True during a change, which may never end. Its message must still show the warnings.
+    let still_ready = kept(ConditionType::Ready).map(|ready| {
+        if ready.status != "True" || !matches!(report.stack_state, StackState::Progressing(..)) {
+            return ready;
+        }
+        Condition { message: degraded::with_summary(&ready.message, &report.warning_summary), ..ready }
+    });
+    let mut wanted = Vec::from_iter(ready.or(still_ready));
     let abnormal = [(ConditionType::Reconciling, &kstatus.reconciling), (ConditionType::Stalled, &kstatus.stalled)];
     for (type_, cause) in abnormal {
         wanted.extend(cause.as_ref().map(|cause| new(type_, true, cause.reason, &cause.message)));

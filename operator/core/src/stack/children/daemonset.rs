@@ -7,7 +7,7 @@
 //! (`maxSurge: 1`). The pod template does not name the stack, so renaming a stack restarts no speaker.
 
 use crate::stack::object::{Child, Kind, Ownership};
-use crds::names::{label, object};
+use crds::names::{annotation, label, object};
 use crds::stack::SpeakersSpec;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -38,6 +38,20 @@ pub struct OwnPod {
     pub pull_secrets: Vec<String>,
     /// Its `OTEL_…` environment variables, as `EnvVar` objects.
     pub telemetry: Vec<Value>,
+    /// The chart's digest of these settings.
+    pub revision: Option<String>,
+}
+
+impl OwnPod {
+    /// Whether a Helm upgrade is replacing this pod with one that will roll out other speakers.
+    ///
+    /// Such an upgrade does not change the stack's spec, so Helm would otherwise find the stack ready before the rollout
+    /// begins.
+    #[must_use]
+    pub fn is_superseded(&self, stack: &Value) -> bool {
+        let wanted = stack["metadata"]["annotations"][annotation::OPERATOR_REVISION].as_str();
+        self.revision.as_deref().zip(wanted).is_some_and(|(own, wanted)| own != wanted)
+    }
 }
 
 /// Builds the DaemonSet.

@@ -21,6 +21,7 @@ fn report(stack_state: StackState) -> Report<'static> {
         generation: 3,
         requested_at: None,
         stack_state,
+        warning_summary: String::new(),
         steps: vec![StepOutcome {
             name: StepName::Membership,
             state: StepState::Succeeded,

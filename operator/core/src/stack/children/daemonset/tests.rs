@@ -16,6 +16,7 @@ fn own() -> OwnPod {
         pull_policy: Some("Never".to_owned()),
         pull_secrets: vec!["pull".to_owned()],
         telemetry: vec![json!({"name": "OTEL_EXPORTER_OTLP_ENDPOINT", "value": "http://collector:4317"})],
+        revision: None,
     }
 }
 
