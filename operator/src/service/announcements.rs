@@ -59,7 +59,12 @@ impl AnnouncementTracker {
             return;
         }
         for (key, record) in records {
-            let addresses = record.allocation.as_ref().and_then(Allocation::addresses).unwrap_or_default();
+            // Without a configuration the allocator leaves a Service alone, but its condition must not outlive the speakers.
+            let is_stale = !self.current.has_speakers()
+                && record.observed.announced.as_ref().is_some_and(|it| it.status == "True");
+            let allocated = record.allocation.as_ref().and_then(Allocation::addresses);
+            let addresses =
+                allocated.or_else(|| is_stale.then(|| record.observed.addresses.clone())).unwrap_or_default();
             // Speakers cannot announce an address before it is in the status.
             let desired = announced_condition(&self.current, &addresses);
             let Some(desired) = desired.filter(|_| addresses == record.observed.addresses) else {

@@ -59,7 +59,7 @@ impl DesiredStatus {
             }
         };
         let announced = match &addresses {
-            None if *allocation == Allocation::LeaveAlone => Desired::Leave,
+            None if *allocation == Allocation::LeaveAlone => announced.cloned().map_or(Desired::Leave, Desired::Is),
             None => Desired::Absent,
             Some(addresses) if addresses.is_empty() => Desired::Absent,
             // The existing condition describes the previous addresses.

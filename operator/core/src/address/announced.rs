@@ -108,6 +108,12 @@ impl Announcements {
         Some(Outcome::Withheld { reason: &why.reason, message: &why.message })
     }
 
+    /// Whether any speaker is alive.
+    #[must_use]
+    pub const fn has_speakers(&self) -> bool {
+        self.live_speakers > 0
+    }
+
     /// Adds the announcement state to a snapshot of the holdings.
     pub fn fill(&self, holdings: &mut Holdings) {
         let mut announced = 0;

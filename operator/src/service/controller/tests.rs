@@ -201,6 +201,26 @@ async fn speaker_reports_update_the_condition_and_the_holdings() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_removed_stack_leaves_the_address_and_ends_the_announced_condition() {
+    let mut world = World::start(Fence::held_for_tests());
+    world.create("a", "");
+    world.sync();
+    world.run().await;
+    world.speak("node-b", &["192.0.2.0"]);
+    world.run().await;
+    world.controller.configure(&Configuration::default());
+    world.controller.handle_event(WatchEvent::Slice(Event::Init));
+    world.controller.handle_event(WatchEvent::Slice(Event::InitDone));
+    for _ in 0..15 {
+        world.run().await;
+    }
+    assert_eq!(world.addresses("a"), ["192.0.2.0"]);
+    let condition = world.server().services["a"]["status"]["conditions"][1].clone();
+    assert_eq!((condition["status"].as_str(), condition["reason"].as_str()), (Some("False"), Some("NoSpeaker")));
+    assert_eq!(world.writes(), ["a", "a", "a"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn on_deletion_clear_empties_the_addresses() {
     let mut world = World::start(Fence::held_for_tests());
     world.create("a", "");
