@@ -102,6 +102,8 @@ reasons! {
     AddressInUse = "AddressInUse", Warning, "a host without a speaker uses the address",
         "remove the address from that host, or exclude it from the pool (if the host is a node, set kube-proxy's \
          ipvs.strictARP)";
+    AnotherSpeaker = "AnotherSpeaker", Error, "a node that was not elected keeps answering for the address",
+        "if MetalLB or another load balancer runs on that node, remove it; lbstack takes over when its replies stop";
     NoPeer = "NoPeer", Error, "no peer of this node gets the route",
         "check the advertisement's peers and the peers' nodeSelectors, and set dualStackAddressFamily on a peer of the \
          other address family";

@@ -6,6 +6,7 @@
 pub(crate) mod advertiser;
 mod claims;
 mod metrics;
+mod other_speaker;
 mod path;
 mod report;
 mod session;

@@ -149,8 +149,8 @@ fn announced(decision: &Decision) -> impl Iterator<Item = AnnouncedAddress> {
 
 /// The addresses that no node answers for, and why.
 fn unanswered(decision: &Decision) -> impl Iterator<Item = (&IpAddr, &AddressDecision, AnnouncementReason)> {
-    let unanswered = decision.announcements.addresses.iter().filter(|(_, entry)| entry.owner.is_none());
-    unanswered.filter_map(|(address, entry)| Some((address, entry, reasons::of_withheld(entry.outcome.withheld()?))))
+    let addresses = decision.announcements.addresses.iter();
+    addresses.filter_map(|(address, entry)| Some((address, entry, reasons::of_withheld(entry.unanswered()?))))
 }
 
 fn withheld(decision: &Decision) -> impl Iterator<Item = WithheldAddress> {

@@ -19,6 +19,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time;
 
 use super::claims::{Claim, Claims};
+use super::other_speaker;
 use super::path::{self, Path};
 use super::report::{self, Report, Reports};
 use super::transport::{self, Event, Transport};
@@ -135,6 +136,7 @@ impl Task {
                 Ok(()) = self.peer.changed() => self.take_peer(),
                 event = self.transport.next(self.session.config(), self.half_open_port, self.session.pending(), &mut buffer) => {
                     self.handle_transport(event, &buffer);
+                    self.explain_rejection().await;
                 }
                 () = sleep_until(deadline.map(Into::into)) => self.session.handle_timeout(Instant::now()),
                 Some(change) = OptionFuture::from(self.bfd.as_mut().map(bfd::Subscription::changed)) => match change {
@@ -183,6 +185,16 @@ impl Task {
                 self.half_open_port = port;
                 self.session.handle_closed(&transport::silence(), now);
             }
+        }
+    }
+
+    /// After the router turned the connection down, looks for another speaker's session with it.
+    async fn explain_rejection(&mut self) {
+        let Some(path) = self.path.filter(|_| self.session.is_rejected()) else { return };
+        self.apply_outputs().await;
+        let router = SocketAddr::new(path.peer, self.session.config().port);
+        if other_speaker::is_connected(path.local.connection, router).await {
+            self.session.handle_held_locally(Instant::now());
         }
     }
 

@@ -24,6 +24,7 @@ pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
         Withheld::KubeProxyUnhealthy => AnnouncementReason::KubeProxyUnhealthy,
         Withheld::NotOwner => AnnouncementReason::NotOwner,
         Withheld::AddressInUse => AnnouncementReason::AddressInUse,
+        Withheld::AnotherSpeaker => AnnouncementReason::AnotherSpeaker,
     }
 }
 

@@ -19,6 +19,12 @@ pub enum Error {
          node's address, or already have a session with another BGP daemon on this node"
     )]
     ClosedEarly,
+    /// The router turned the connection down, and another process on this node is connected to it.
+    #[error(
+        "another BGP speaker on this node holds the session, and the router accepts only one; stop that speaker, or set a \
+         different sourceAddress"
+    )]
+    HeldLocally,
     /// An established connection ended without a NOTIFICATION.
     #[error("the connection was lost: {0}")]
     Lost(String),
@@ -128,6 +134,7 @@ impl Error {
             Self::BfdDown => message::BFD_DOWN,
             Self::Connect(_)
             | Self::ClosedEarly
+            | Self::HeldLocally
             | Self::Lost(_)
             | Self::LocalAsnRejected { .. }
             | Self::LocalIdRejected { .. }

@@ -17,6 +17,9 @@ use crate::jitter::Jitter;
 /// The wait after the first failure. It doubles with each further one.
 const MIN_RETRY: Duration = Duration::from_secs(1);
 const MAX_RETRY: Duration = Duration::from_secs(30);
+/// The longest wait while another speaker on this node holds the session. The node has no routes between that speaker's
+/// exit and the next attempt.
+const HELD_RETRY: Duration = Duration::from_secs(2);
 /// A connection that lasted this long resets the back-off. A router that accepts the session and then drops it, as at
 /// a prefix limit, must not cause a reconnect every second.
 const STABLE: Duration = Duration::from_secs(10);
@@ -179,6 +182,16 @@ impl Session {
         });
     }
 
+    /// Another process on this node is connected to the router, which explains why it turned our connection down.
+    pub fn handle_held_locally(&mut self, now: Instant) {
+        if let Link::Idle { retry_at } = &mut self.link {
+            *retry_at = now + self.jitter.shorten(HELD_RETRY);
+            (self.failures, self.error) = (0, Some(Error::HeldLocally));
+            // The router does not wait for BFD, and our packets would disturb the other speaker's BFD session.
+            self.turned_away = None;
+        }
+    }
+
     /// BFD was up and has detected a failure (RFC 5882 §3.2).
     pub fn handle_bfd_down(&mut self, now: Instant) {
         self.drive(now, |_, _| Err(Error::BfdDown));
@@ -255,6 +268,11 @@ impl Session {
         self.error.as_ref()
     }
 
+    /// Whether the session waits after the router turned its connection down.
+    pub fn is_rejected(&self) -> bool {
+        matches!((&self.link, &self.error), (Link::Idle { .. }, Some(Error::ClosedEarly | Error::Rejected(_))))
+    }
+
     /// Why an established session does not send all of its routes.
     pub fn limitation(&self) -> Option<Limitation> {
         self.connection()?.limitation(&self.config, &self.routes)
@@ -311,13 +329,16 @@ impl Session {
             self.failures = 0;
         }
         let back_off = MIN_RETRY.saturating_mul(2_u32.saturating_pow(self.failures)).min(MAX_RETRY);
-        let wait = self.config.connect_time.unwrap_or_else(|| self.jitter.shorten(back_off));
+        // A router needs a moment after the other speaker's exit, which must not cost a whole `connectTime`.
+        let connect_time = self.config.connect_time.filter(|_| self.error != Some(Error::HeldLocally));
+        let wait = connect_time.unwrap_or_else(|| self.jitter.shorten(back_off));
         self.failures = self.failures.saturating_add(1);
         let first = self.turned_away.map_or(now, |(first, _)| first);
         self.turned_away = matches!(error, Error::ClosedEarly | Error::Rejected(_)).then_some((first, now));
         self.close(error.notification(), Link::Idle { retry_at: now + wait });
         // After an error, routers close new connections for a while. That must not hide the error itself.
-        if error != Error::ClosedEarly || matches!(self.error, None | Some(Error::Connect(_) | Error::Lost(_))) {
+        let is_outdated = matches!(self.error, None | Some(Error::Connect(_) | Error::Lost(_) | Error::HeldLocally));
+        if error != Error::ClosedEarly || is_outdated {
             self.error = Some(error);
         }
     }

@@ -189,6 +189,30 @@ fn open_offers_the_family_route_refresh_and_four_byte_as() {
 }
 
 #[test]
+fn session_that_another_speaker_held_connects_within_five_seconds_of_its_release() {
+    for connect_time in [None, Some(Duration::from_secs(120))] {
+        let mut rig = Rig::new(PeerConfig { connect_time, ..config() }, plain(&[]));
+        let reject = |rig: &mut Rig| {
+            rig.connect(local("192.0.2.10"));
+            rig.session.handle_closed("the router closed it", rig.now);
+            assert!(rig.closed_with().is_none() && rig.session.is_rejected());
+        };
+        for _ in 0..10 {
+            reject(&mut rig);
+            rig.session.handle_held_locally(rig.now);
+            assert!(rig.error().starts_with("another BGP speaker on this node holds the session"));
+            assert!(!rig.session.starts_bfd_first());
+        }
+        // The other speaker exits, and the router is not ready for the first attempt after that.
+        let released = rig.now;
+        reject(&mut rig);
+        assert_eq!(rig.session.error(), Some(&Error::ClosedEarly));
+        rig.establish(local("192.0.2.10"), &[IPV4, AS_64500]);
+        assert!(rig.now - released < Duration::from_secs(5), "{:?}", rig.now - released);
+    }
+}
+
+#[test]
 fn external_peer_gets_origin_igp_and_no_local_pref() {
     let attributes = Attributes { local_pref: 200, ..Attributes::default() };
     let mut rig = Rig::new(config(), table(&prefixes(&["198.51.100.7/32"]), attributes));

@@ -42,6 +42,8 @@ pub enum Withheld {
     NotOwner,
     /// The address belongs to a node or its gateway, or a foreign host already answers for it.
     AddressInUse,
+    /// This node was elected, but another node keeps answering, probably through another load balancer.
+    AnotherSpeaker,
 }
 
 /// The message for an address of [`crate::view::View::node_addresses`], given its description.

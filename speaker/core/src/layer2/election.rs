@@ -48,6 +48,14 @@ pub struct AddressDecision {
     pub outcome: Outcome,
 }
 
+impl AddressDecision {
+    /// Why no speaker of this cluster answers for the address; `None` if one does.
+    #[must_use]
+    pub fn unanswered(&self) -> Option<Withheld> {
+        self.outcome.withheld().filter(|reason| self.owner.is_none() || *reason == Withheld::AnotherSpeaker)
+    }
+}
+
 /// What this node does about one address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use speaker_core::Mac;
 use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
-use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Take, Wanted};
+use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Wanted};
 use speaker_core::view::InterfaceName;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{self, Instant};
@@ -268,7 +268,7 @@ impl Interface {
                     self.groups.remove(&group);
                     socket.leave(group);
                 }
-                Output::Heard { address, .. } if !self.listening && !self.is_probed(address) => {}
+                Output::Heard { address, .. } if !self.listening && !self.is_wanted(address) => {}
                 Output::Dropped(reason) => self.metrics.dropped(reason),
                 Output::Heard { .. }
                 | Output::Yielded { .. }
@@ -294,9 +294,9 @@ impl Interface {
         Ok(())
     }
 
-    /// Whether the address is probed before it is taken. The announcer then needs to know if a member answers for it.
-    fn is_probed(&self, address: IpAddr) -> bool {
-        self.plan.as_ref().is_some_and(|plan| plan.wanted.answer.get(&address) == Some(&Take::IfSilent))
+    /// Whether this node should answer for the address. The announcer then needs to know if a member replies to its probes.
+    fn is_wanted(&self, address: IpAddr) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.wanted.answer.contains_key(&address))
     }
 
     fn record_takeover(&self, takeover: Option<&Takeover>) {

@@ -239,7 +239,7 @@ fn daemon_on_the_node(lab: &Lab) -> Result<()> {
     };
 
     cluster.submit(only(json!({})))?;
-    let session = cluster.wait_session(("a", "router"), "lastError", &["session"])?;
+    let session = cluster.wait_session(("a", "router"), "lastError", &["another BGP speaker on this node"])?;
     lab.say(format_args!("second session from one address: {}", session["lastError"]));
 
     cluster.configure(only(json!({"sourceAddress": "10.252.252.21", "bfdProfile": "bfd"})))?;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use crds::announcement::AnnouncementReason;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::{GENEROUS, NAMESPACE, Platform, spec, workload};
@@ -38,7 +39,7 @@ enum Proof {
     NodeDeleted,
     /// By fellows that do not hear it: a scene of `membership.rs`.
     Membership,
-    /// By a host without a speaker that has the address: a test of its own (`strangers.rs`).
+    /// By a foreign host or another load balancer that has the address: `strangers.rs` and `install/metallb.rs`.
     Stranger,
 }
 
@@ -100,6 +101,7 @@ const PROOFS: &[(&str, Proof)] = &[
     // An address of which somebody else is the owner, as long as there is one.
     ("NotOwner", Proof::Node(Change { make: &["scale", "-n", WORLD, "deployment/web", "--replicas=3"], undo: &[] })),
     ("AddressInUse", Proof::Stranger),
+    ("AnotherSpeaker", Proof::Stranger),
 ];
 
 const NETWORK_UNAVAILABLE: &str =
@@ -115,8 +117,8 @@ const FOREIGN: &str = "192.168.33.254";
 fn every_reason_has_a_proof(_lab: &Lab) -> Result<()> {
     let path = repository().join("speaker/core/src/eligibility/withheld.rs");
     let source = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
-    let words = source.lines().filter_map(|line| line.split_once("=> \"")?.1.strip_suffix("\","));
-    let reasons: BTreeSet<_> = words.filter(|word| word.chars().all(char::is_alphanumeric)).collect();
+    let variants = AnnouncementReason::ALL.iter().filter(|reason| source.contains(&format!("\n    {reason:?},\n")));
+    let reasons: BTreeSet<_> = variants.map(|reason| reason.as_str()).collect();
     let proven: BTreeSet<_> = PROOFS.iter().map(|(reason, _)| *reason).collect();
     ensure!(reasons.len() > 10, "the reasons could not be read from {}: {reasons:?}", path.display());
     ensure!(reasons == proven, "the speaker's reasons are {reasons:?}, those with a proof {proven:?}");

@@ -13,12 +13,15 @@ use crate::view::{Interface, InterfaceName, L2Advertisement, Pool, View, any_mat
 pub fn explain(view: &View, announcements: &Announcements) -> BTreeMap<IpAddr, Arc<str>> {
     let pools = Pools::new(&view.configuration);
     let mut by_pool = BTreeMap::new();
-    let unanswered = announcements.addresses.iter().filter(|(_, decision)| decision.owner.is_none());
-    let explained = unanswered.filter_map(|(address, decision)| {
-        let reason = decision.outcome.withheld()?;
+    let explained = announcements.addresses.iter().filter_map(|(address, decision)| {
+        let reason = decision.unanswered()?;
         let message = if reason == Withheld::NoInterface {
             let pool = pools.announcing(*address).ok()?;
             Arc::clone(by_pool.entry(&pool.name).or_insert_with(|| no_interface(view, pool).into()))
+        } else if reason == Withheld::AnotherSpeaker {
+            let node = decision.owner.as_ref()?;
+            format!("node {node} keeps answering for it: if MetalLB or another load balancer runs there, remove it")
+                .into()
         } else {
             let owner = view.node_addresses.get(address).filter(|_| reason == Withheld::AddressInUse)?;
             explain_node_address(owner).into()

@@ -44,6 +44,10 @@ pub const OWNER_TIMEOUT: Duration = Duration::from_secs(12 * 60);
 /// those frames are late, the cost is one probe, which the member answers.
 pub const RESTART_GRACE: Duration = Duration::from_millis(400);
 
+/// A member that lost the election stops answering within a handover's 3 s. After this time, the replies probably come
+/// from another load balancer on its node.
+pub(super) const YIELD_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Everything that is known about the ownership of one address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct State {
@@ -53,10 +57,19 @@ pub(super) struct State {
     owner_probe: Probe,
     /// The member that announced the address although this node was elected. It is reported as the owner until this
     /// node takes the address back, because the two nodes' views may differ for a long time.
-    yielded_to: Option<Mac>,
+    yielded: Option<Yield>,
     /// A foreign host that claims the address while this node answers, and when the claim expires. Boxed: it is rare.
     claim: Option<Box<(Mac, Instant)>>,
     pub(super) owner: Owner,
+}
+
+/// The member that this node has left an address to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Yield {
+    to: Mac,
+    since: Instant,
+    /// It was still heard after [`YIELD_TIMEOUT`].
+    is_lasting: bool,
 }
 
 /// The progress of a probe.
@@ -133,14 +146,22 @@ impl State {
             Output::Taken { .. } | Output::TakenBack { .. } => {
                 self.conflict_probe.conclude(Probe::Unanswered)
                     | self.owner_probe.conclude(Probe::Unanswered)
-                    | self.yielded_to.take().is_some()
+                    | self.yielded.take().is_some()
             }
             Output::InUse { mac, .. } => {
                 let answered = Probe::Answered { by: mac };
                 std::mem::replace(&mut self.conflict_probe, answered) != answered
             }
-            Output::Heard { from, .. } => self.owner_probe.conclude(Probe::Answered { by: from }),
-            Output::Yielded { to, .. } => self.yielded_to.replace(to) != Some(to),
+            Output::Heard { from, .. } => {
+                self.owner_probe.conclude(Probe::Answered { by: from })
+                    | self.yielded.as_mut().is_some_and(|yielded| yielded.handle_heard(from, now))
+            }
+            Output::Yielded { to, .. } => {
+                // At a first install, a node's other load balancer may answer before that node is known as a member.
+                let was_claimant = self.claim.take_if(|claim| claim.0 == to).is_some();
+                let before = self.yielded.replace(Yield { to, since: now, is_lasting: false });
+                was_claimant || before.is_none_or(|before| before.to != to || before.is_lasting)
+            }
             Output::Conflict { mac, .. } => {
                 // Keep the first claimant: a host may use a different MAC address in each frame.
                 let claimant = self.claim.as_deref().filter(|(_, until)| now < *until).map(|(mac, _)| *mac);
@@ -168,7 +189,7 @@ impl State {
         }
         match self.conflict_probe {
             Probe::NotNeeded => Take::AtOnce,
-            Probe::Unanswered if self.yielded_to.is_none() && is_moving() => Take::AtOnce,
+            Probe::Unanswered if self.yielded.is_none() && is_moving() => Take::AtOnce,
             Probe::Pending { .. } | Probe::Answered { .. } | Probe::Unanswered => Take::IfSilent,
         }
     }
@@ -176,7 +197,7 @@ impl State {
     /// Whether [`State::report`] replaces the election's result.
     pub(super) fn overrides_election(&self) -> bool {
         let is_open = |probe| matches!(probe, Probe::Pending { .. } | Probe::Answered { .. });
-        is_open(self.conflict_probe) || is_open(self.owner_probe) || self.yielded_to.is_some()
+        is_open(self.conflict_probe) || is_open(self.owner_probe) || self.yielded.is_some()
     }
 
     /// The owner and outcome to report in place of the election's, or `None` to leave the address out.
@@ -185,17 +206,17 @@ impl State {
         previous: Option<&AddressDecision>,
         nodes: &BTreeMap<Mac, &NodeName>,
     ) -> Option<(Option<NodeName>, Outcome)> {
-        let owned_by = |mac: Mac| (nodes.get(&mac).copied().cloned(), Outcome::Withheld(Withheld::NotOwner));
+        let owned_by = |mac: Mac, reason| (nodes.get(&mac).copied().cloned(), Outcome::Withheld(reason));
         let probed = match (self.conflict_probe, self.owner_probe) {
             // Within 200 ms the address is either announced or in use.
             (Probe::Pending { .. }, _) => return None,
             (Probe::Answered { .. }, _) => Some((None, Outcome::Withheld(Withheld::AddressInUse))),
-            (_, Probe::Answered { by }) => Some(owned_by(by)),
+            (_, Probe::Answered { by }) => Some(owned_by(by, Withheld::NotOwner)),
             // The previous report stands until the probe has a result.
             (_, Probe::Pending { .. }) => Some((previous?.owner.clone(), previous?.outcome.clone())),
             (_, Probe::NotNeeded | Probe::Unanswered) => None,
         };
-        self.yielded_to.map(owned_by).or(probed)
+        self.yielded.map(|yielded| owned_by(yielded.to, yielded.reason())).or(probed)
     }
 
     pub(super) fn foreign_host(&self) -> Option<Mac> {
@@ -206,6 +227,22 @@ impl State {
     pub(super) fn timeout(&self) -> Option<Instant> {
         let claim = self.claim.as_deref().map(|(_, until)| *until);
         [self.conflict_probe.timeout(), self.owner_probe.timeout(), claim].into_iter().flatten().min()
+    }
+}
+
+impl Yield {
+    /// Takes a member's reply or announcement. Returns whether the report changes.
+    fn handle_heard(&mut self, from: Mac, now: Instant) -> bool {
+        // The other load balancer may move the address between its own nodes.
+        let is_news = now >= self.since + YIELD_TIMEOUT && !(self.is_lasting && self.to == from);
+        if is_news {
+            (self.to, self.is_lasting) = (from, true);
+        }
+        is_news
+    }
+
+    fn reason(self) -> Withheld {
+        if self.is_lasting { Withheld::AnotherSpeaker } else { Withheld::NotOwner }
     }
 }
 

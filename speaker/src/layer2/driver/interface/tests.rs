@@ -4,6 +4,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use prometheus_client::registry::Registry;
+use speaker_core::layer2::Take;
 use tokio::task::JoinHandle;
 
 use super::*;

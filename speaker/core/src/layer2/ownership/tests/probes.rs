@@ -4,7 +4,7 @@ use super::*;
 use crate::eligibility::Withheld;
 use crate::layer2::election::{AddressDecision, Outcome};
 use crate::layer2::ownership::new_addresses::SETTLE_TIME;
-use crate::layer2::ownership::state::{CLAIM_TIMEOUT, CONFLICT_PROBE_TIMEOUT};
+use crate::layer2::ownership::state::{CLAIM_TIMEOUT, CONFLICT_PROBE_TIMEOUT, YIELD_TIMEOUT};
 use crate::view::{Endpoints, Labels, Service, ServiceName, TrafficPolicy};
 
 const ME: &str = "a";
@@ -147,6 +147,27 @@ fn probe_without_a_result_times_out_and_the_address_is_reported() {
     world.now = due;
     world.update();
     assert_eq!(world.reported("x"), Reported::Announced);
+}
+
+#[test]
+fn member_that_keeps_answering_after_a_yield_is_reported_as_another_speaker() {
+    let mut world = World::started();
+    world.give("x", 0, Some(ME));
+    let (address, member) = (ip("x"), Mac([2, 0, 0, 0, 0, 2]));
+    let after = |world: &mut World, time, event: Output| {
+        world.pass(time);
+        let changed = world.event(&event);
+        world.update();
+        (changed, world.reported.addresses[&address].outcome.withheld())
+    };
+    let heard = || Output::Heard { address, from: member };
+    world.event(&Output::Conflict { address, mac: member, defended: true });
+    assert_eq!(after(&mut world, SECOND, Output::Yielded { address, to: member }), (true, Some(Withheld::NotOwner)));
+    assert!(world.ownership.foreign_hosts().is_empty(), "the claimant has turned out to be a member");
+    assert_eq!(after(&mut world, YIELD_TIMEOUT - SECOND, heard()).1, Some(Withheld::NotOwner));
+    assert_eq!(after(&mut world, SECOND, heard()), (true, Some(Withheld::AnotherSpeaker)));
+    assert_eq!(after(&mut world, SECOND, heard()), (false, Some(Withheld::AnotherSpeaker)));
+    assert_eq!(after(&mut world, SECOND, Output::TakenBack { address }), (true, None));
 }
 
 #[test]
