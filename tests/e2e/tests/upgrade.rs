@@ -1,44 +1,119 @@
-//! An install of the previous release upgrades to this version by one commit, while clients probe.
+//! An install of an earlier release upgrades to this version by one commit, while clients probe.
 //!
-//! This is a binary of its own, so that only `make test-all` builds the previous release.
-//! `LBSTACK_WRITE_FIXTURES=1` also rewrites `tests/fixtures/previous-release`, which unit tests read.
+//! This is a binary of its own, so that only `make test-all` builds the earlier releases.
+//! `LBSTACK_WRITE_FIXTURES=1` also makes the test of 0.1.0 rewrite `tests/fixtures/previous-release`, which unit tests read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::flux::Delivery;
+use e2e::flux::{self, Delivery};
 use e2e::lab::{Lab, LabOptions};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
-use e2e::platform::{DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, workload};
+use e2e::platform::{
+    DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, definitions, spec, workload,
+};
+use e2e::router::{Frr, Router};
 use e2e::tools::repository;
 use e2e::wait::until;
 use e2e::{harness, site};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 const SHOP: &str = "shop";
 const SERVICES: [(&str, u16); 4] = [("web", 80), ("shared-a", 81), ("shared-b", 82), ("draining", 83)];
 
+/// The commits of the earlier releases, as `tools/sets/released.sh` names them.
+const RELEASE_0_1: &str = "0086110";
+const RELEASE_0_2: &str = "e183123";
+
+/// 0.1.0 read this CIDR as decimal.
+const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
+const ROUTER: &str = "router bgp 64501
+    no bgp ebgp-requires-policy
+    neighbor nodes peer-group
+    neighbor nodes remote-as 64500
+    neighbor nodes passive
+    neighbor nodes password secret
+    neighbor nodes bfd
+    neighbor 192.168.33.21 peer-group nodes
+    neighbor 192.168.33.22 peer-group nodes
+    neighbor 192.168.33.23 peer-group nodes
+";
+
 fn main() {
-    let tests: &[(&str, harness::Test)] = &[("long::no_address_moves_and_no_connection_fails", upgrade)];
-    harness::main(&[("upgrade", tests)], &LabOptions { tool_sets: &["released"], ..LabOptions::default() });
+    let tests: &[(&str, harness::Test)] = &[
+        ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
+        ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
+    ];
+    harness::main(&[("upgrade", tests)], &LabOptions { tool_sets: &["released", "routers"], ..LabOptions::default() });
 }
 
-fn upgrade(lab: &Lab) -> Result<()> {
+fn from_0_1(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    install_previous_release(&platform)?;
-    create_services(&platform)?;
-    let before = addresses(&platform)?;
+    let spec = json!({"pools": [spec::usual_pool()], "valuesFrom": [{"kind": "ConfigMap", "name": "values", "optional": true}]});
+    install(&platform, RELEASE_0_1, &spec)?;
+    if std::env::var_os("LBSTACK_WRITE_FIXTURES").is_some() {
+        write_fixtures(&platform)?;
+    }
+    let metadata = json!({"name": "values", "namespace": NAMESPACE});
+    let values =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"values.yaml": PADDED_VALUES}});
+    lab.apply(&values.to_string())?;
+    lab.apply(&service("padded", 85, &json!({"lbstack.dev/address-pool": "padded"})).to_string())?;
+    let padded = platform.wait_address(SHOP, "padded", GENEROUS)?;
+
+    upgrade(&platform)?;
+    platform.wait_reason((SHOP, "padded"), ALLOCATED, "Allocated")?;
+    until("a page from the padded pool", GENEROUS, || lab.client().pod_behind(&format!("http://{padded}:85/")))?;
+    let conditions = platform.stack()?["status"]["conditions"].to_string();
+    ensure!(conditions.contains("write 192.168.33.248/30"), "no warning about the leading zero: {conditions}");
+    Ok(())
+}
+
+fn from_0_2(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    let router = Router::<Frr>::start(lab, 2, ROUTER)?;
+    let spec = json!({
+        "pools": [spec::usual_pool()],
+        "bfdProfiles": [{"name": "slow", "receiveInterval": 500, "transmitInterval": 500, "detectMultiplier": 10}],
+        "bgpPeers": [{
+            "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
+            "password": "secret", "bfdProfile": "slow",
+        }],
+    });
+    install(&platform, RELEASE_0_2, &spec)?;
+    let address = platform.wait_address(SHOP, "web", GENEROUS)?;
+    router.wait_route(&address, &["a", "b", "c"])?;
+    until("BFD to be up", GENEROUS, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
+    let since = Timestamp::now();
+
+    upgrade(&platform)?;
+    let changes = router.route_changes(&address, since)?;
+    ensure!(changes.is_empty(), "the route changed: {changes:?}");
+    of_each_node(&router.daemon.show("bgp neighbors")?, "connectionsDropped", &json!(0))?;
+    of_each_node(&router.daemon.show("bfd peers counters")?, "session-down", &json!(0))
+}
+
+/// Checks a field of the three sessions in one of FRR's lists or maps.
+fn of_each_node(sessions: &Value, field: &str, expected: &Value) -> Result<()> {
+    let all =
+        sessions.as_array().into_iter().flatten().chain(sessions.as_object().into_iter().flat_map(|map| map.values()));
+    let found: Vec<_> = all.map(|session| &session[field]).collect();
+    ensure!(found == [expected; 3], "{field} is {found:?}");
+    Ok(())
+}
+
+/// Upgrades to this version by one commit, while a client probes each of [`SERVICES`].
+fn upgrade(platform: &Platform<'_>) -> Result<()> {
+    let lab = platform.lab;
+    let before = addresses(platform)?;
     ensure!(before["shared-a"] == before["shared-b"], "the Services do not share: {before:?}");
     let mut probes = Vec::new();
     for (name, port) in SERVICES {
-        platform.wait_reason((SHOP, name), ANNOUNCED, "Announced")?;
         let url = format!("http://{}:{port}/", before[name]);
         until("a page", GENEROUS, || lab.client().pod_behind(&url))?;
         probes.push((name, lab.client().probe(&url, Duration::from_millis(100))?));
-    }
-    if std::env::var_os("LBSTACK_WRITE_FIXTURES").is_some() {
-        write_fixtures(&platform)?;
     }
 
     let commit = lab.commit("Upgrade", &[(&format!("{DIRECTORY}/kustomization.yaml"), Some(KUSTOMIZATION_FILE))])?;
@@ -52,7 +127,7 @@ fn upgrade(lab: &Lab) -> Result<()> {
     })?;
     platform.wait_settled(GENEROUS)?;
 
-    let after = addresses(&platform)?;
+    let after = addresses(platform)?;
     ensure!(after == before, "{before:?} became {after:?}");
     platform.wait_reason((SHOP, "draining"), ALLOCATED, "Draining")?;
     for (name, probe) in probes {
@@ -69,19 +144,47 @@ fn upgrade(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn install_previous_release(platform: &Platform<'_>) -> Result<()> {
-    let released = platform.lab.site().tools.path("released");
+/// Installs a release with this spec and the pool `old`, creates the Services, and removes that pool again.
+fn install(platform: &Platform<'_>, release: &str, spec: &Value) -> Result<()> {
+    remove_last_install(platform)?;
+    let (released, mirror) =
+        (platform.lab.site().tools.path(&format!("release-{release}")), format!("mirrors/{release}"));
     platform.lab.import(&released.join("image.tar"))?;
-    platform.commit_directory("Mirror the previous release", &released.join("kustomize"), "mirrors/released")?;
-    let kustomization = KUSTOMIZATION_FILE.replace("mirrors/lbstack", "mirrors/released")
-        + "images: [{name: lbstack, newTag: released}]\n";
-    let stack = format!("{STACK}    - {{name: old, addresses: [192.168.33.246], autoAssign: false}}\n");
+    platform.commit_directory("Mirror an earlier release", &released.join("kustomize"), &mirror)?;
+    let kustomization = KUSTOMIZATION_FILE.replace("mirrors/lbstack", &mirror)
+        + &format!("images: [{{name: lbstack, newTag: \"{release}\"}}]\n");
+    let mut with_old = spec.clone();
+    with_old["pools"] =
+        json!([spec["pools"][0], {"name": "old", "addresses": ["192.168.33.246"], "autoAssign": false}]);
+    let with_old = stack(&with_old)?;
     let [list, file] = ["kustomization.yaml", "stack.yaml"].map(|name| format!("{DIRECTORY}/{name}"));
-    let files = [(list.as_str(), Some(kustomization.as_str())), (&file, Some(&stack))];
-    platform.gitops.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), GENEROUS).map(drop)
+    let files = [(list.as_str(), Some(kustomization.as_str())), (&file, Some(&with_old))];
+    platform.gitops.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), GENEROUS)?;
+
+    create_services(platform)?;
+    platform.change_stack("Remove the old pool", &stack(spec)?)?;
+    platform.wait_reason((SHOP, "draining"), ALLOCATED, "Draining")?;
+    SERVICES.into_iter().try_for_each(|(name, _)| platform.wait_reason((SHOP, name), ANNOUNCED, "Announced").map(drop))
 }
 
-/// Creates [`SERVICES`], deletes one more, and removes the pool of `draining`.
+fn remove_last_install(platform: &Platform<'_>) -> Result<()> {
+    let lab = platform.lab;
+    if platform.stack().is_err() {
+        return Ok(());
+    }
+    lab.remove_namespace(SHOP)?;
+    lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, KUSTOMIZATION, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=300s"])?;
+    definitions::wait_ours_gone(lab)
+}
+
+fn stack(spec: &Value) -> Result<String> {
+    let mut stack: Value = serde_yaml::from_str(STACK)?;
+    stack["spec"] = spec.clone();
+    Ok(stack.to_string())
+}
+
+/// Creates [`SERVICES`], and deletes one more.
 fn create_services(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(SHOP), workload::deployment(SHOP, "web", 3)]))?;
@@ -95,8 +198,6 @@ fn create_services(platform: &Platform<'_>) -> Result<()> {
         platform.wait_address(SHOP, name, GENEROUS)?;
     }
     platform.delete_service(SHOP, "deleted")?;
-    platform.change_stack("Remove the old pool", STACK)?;
-    platform.wait_reason((SHOP, "draining"), ALLOCATED, "Draining")?;
     lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"]).map(drop)
 }
 
