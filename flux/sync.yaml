@@ -1,5 +1,5 @@
 # Once per cluster: your repository, the load balancer in infra/lb, and the applications that need it. With `wait: true`, `lb` is
-# Ready only when the stack is, and `apps` waits for that.
+# Ready only when the stack is, and `apps` waits for that. For a HelmRelease, use sync-helm.yaml instead.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -16,7 +16,7 @@ metadata:
   name: lb
   namespace: flux-system
 spec:
-  interval: 10m
+  interval: 1m # Also how often Flux checks the stack.
   retryInterval: 1m
   timeout: 3m
   path: ./infra/lb

@@ -1,3 +1,4 @@
+# Before these files replace lbstack's manifests, read "From manifests to the chart" in docs/install.md: Flux would prune the CRD.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: lbstack-system

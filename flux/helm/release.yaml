@@ -18,9 +18,9 @@ kind: HelmRelease
 metadata: {name: lbstack}
 spec:
   interval: 10m
-  timeout: 2m
+  timeout: 5m # Includes the rollout of the speakers, one node at a time.
   chartRef: {kind: OCIRepository, name: lbstack}
-  install: {strategy: {name: RetryOnFailure}}
-  upgrade: {strategy: {name: RetryOnFailure}}
+  install: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
+  upgrade: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
   driftDetection: {mode: enabled}
   valuesFrom: [{kind: ConfigMap, name: lbstack-values}]

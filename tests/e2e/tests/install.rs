@@ -12,6 +12,10 @@ mod flux;
 mod helm;
 #[path = "install/helm_release.rs"]
 mod helm_release;
+#[path = "install/manifests_to_chart.rs"]
+mod manifests_to_chart;
+#[path = "install/metallb.rs"]
+mod metallb;
 #[path = "install/monitoring.rs"]
 mod monitoring;
 #[path = "install/quick_start.rs"]
@@ -30,6 +34,8 @@ fn main() {
         ("terraform", terraform::TESTS),
         ("flux", flux::TESTS),
         ("helm", helm::TESTS),
+        ("manifests_to_chart", manifests_to_chart::TESTS),
+        ("metallb", metallb::TESTS),
     ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: &["installers", "routers"], ..LabOptions::default() });
 }

@@ -1,6 +1,7 @@
 //! The two ways without Helm: `flux/infra/lb` with a release's `install.yaml`, and `flux/oci`.
 
 use anyhow::{Context, Result, ensure};
+use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use e2e::flux::{NAMESPACE as FLUX, SOURCE};
 use e2e::harness::Test;
 use e2e::lab::Lab;
@@ -15,11 +16,15 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::a_kustomization_installs_the_released_install_yaml", kustomization),
 ];
 
-/// One of the Kustomizations of `flux/sync.yaml`, reading the lab's repository.
-pub(crate) fn sync(name: &str) -> Result<Value> {
-    let objects: Vec<Value> = serde_yaml::from_multiple(&shipped("flux/sync.yaml")?)?;
+/// The files with the Kustomizations for manifests and for a HelmRelease.
+pub(crate) const SYNC: &str = "flux/sync.yaml";
+pub(crate) const SYNC_HELM: &str = "flux/sync-helm.yaml";
+
+/// One of the Kustomizations of a file, reading the lab's repository.
+pub(crate) fn sync(file: &str, name: &str) -> Result<Value> {
+    let objects: Vec<Value> = serde_yaml::from_multiple(&shipped(file)?)?;
     let found = objects.into_iter().find(|object| object["metadata"]["name"] == name);
-    let mut kustomization = found.with_context(|| format!("flux/sync.yaml has no {name}"))?;
+    let mut kustomization = found.with_context(|| format!("{file} has no {name}"))?;
     kustomization["spec"]["sourceRef"]["name"] = SOURCE.into();
     Ok(kustomization)
 }
@@ -48,7 +53,7 @@ fn stack() -> Result<String> {
 fn oci_repository(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let commit = commit(&platform, &[("stack.yaml", stack()?)])?;
-    let mut lb = sync(KUSTOMIZATION)?;
+    let mut lb = sync(SYNC, KUSTOMIZATION)?;
     lb["spec"]["dependsOn"] = json!([{"name": "lbstack"}]);
     lab.apply(&format!("{}---\n{lb}", shipped("flux/oci/operator.yaml")?))?;
     serves_from_the_released_image(&platform, &commit)?;
@@ -60,15 +65,43 @@ fn oci_repository(lab: &Lab) -> Result<()> {
 
 fn kustomization(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
+    install_manifests(&platform)?;
+    follows_the_stack(&platform)?;
+    cluster::remove(lab, || delete(lab, KUSTOMIZATION))
+}
+
+/// Installs `flux/infra/lb`, and starts a workload on 192.168.33.240.
+pub(crate) fn install_manifests(platform: &Platform<'_>) -> Result<()> {
     let files = [
         ("kustomization.yaml", shipped("flux/infra/lb/kustomization.yaml")?),
-        ("install.yaml", std::fs::read_to_string(release::dist(lab).join("install.yaml"))?),
+        ("install.yaml", std::fs::read_to_string(release::dist(platform.lab).join("install.yaml"))?),
         ("stack.yaml", stack()?),
     ];
-    let commit = commit(&platform, &files)?;
-    lab.apply(&sync(KUSTOMIZATION)?.to_string())?;
-    serves_from_the_released_image(&platform, &commit)?;
-    cluster::remove(lab, || delete(lab, KUSTOMIZATION))
+    let commit = commit(platform, &files)?;
+    platform.lab.apply(&sync(SYNC, KUSTOMIZATION)?.to_string())?;
+    serves_from_the_released_image(platform, &commit)
+}
+
+/// Stops all announcements without a commit. The Kustomization must fail and name the stack, and recover with it.
+pub(crate) fn follows_the_stack(platform: &Platform<'_>) -> Result<()> {
+    let (lab, flux) = (platform.lab, platform.gitops.flux());
+    let label =
+        |change: &str| lab.kubectl(&["label", "nodes", "--all", &format!("{EXCLUDE_FROM_LOAD_BALANCERS}{change}")]);
+    label("=")?;
+    let failed = platform.wait_condition(("Ready", "False", ""), GENEROUS).and_then(|_| {
+        // The shortest timeout that Flux allows. The edit also starts the next health check.
+        patch(lab, &json!({"timeout": "30s", "retryInterval": "2s"}))?;
+        flux.wait_complaint(KUSTOMIZATION, "LoadBalancerStack/lbstack-system/lbstack status", GENEROUS)
+    });
+    label("-")?;
+    failed?;
+    flux.wait_ready(KUSTOMIZATION, &platform.gitops.git().head()?, GENEROUS).map(drop)
+}
+
+/// Changes these fields of the Kustomization `lb`.
+pub(crate) fn patch(lab: &Lab, spec: &Value) -> Result<()> {
+    let patch = json!({"spec": spec}).to_string();
+    lab.kubectl(&["patch", "kustomization", "-n", FLUX, KUSTOMIZATION, "--type=merge", "--patch", &patch]).map(drop)
 }
 
 fn serves_from_the_released_image(platform: &Platform<'_>, commit: &str) -> Result<()> {

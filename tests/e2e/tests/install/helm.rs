@@ -1,10 +1,11 @@
-//! The chart under the `helm` command: upgrades, failures, removal, Pod Security, and the examples.
+//! The chart under the `helm` command: upgrades, rollouts, failures, removal, templates, a parent chart, Pod Security, and the examples.
 
 use anyhow::{Context, Result, bail, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::bystander::Bystander;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, spec, workload};
+use e2e::platform::service::ANNOUNCED;
+use e2e::platform::{GENEROUS, NAMESPACE, Platform, condition, spec, workload};
 use e2e::router::{self, Frr, Router};
 use e2e::tools::repository;
 use e2e::wait::until;
@@ -17,23 +18,35 @@ use crate::release::{self, REGISTRY, VERSION};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::upgrades_and_failures_keep_the_crds_and_every_address", lifecycle),
     ("long::pod_security_fails_the_release_and_the_stack_names_the_label", pod_security),
+    ("long::the_wait_covers_the_speakers_and_a_stuck_rollout_is_shown", rollout),
+    ("long::the_only_node_of_the_operator_drains_and_an_ordered_removal_ends_every_claim", drain_and_removal),
+    ("long::rendered_templates_apply_the_first_time_and_helm_adopts_them", template),
+    ("long::a_parent_chart_installs_with_its_own_pool_object", parent_chart),
     ("long::every_example_becomes_ready", examples),
 ];
 
 const CRD: &str = "loadbalancerstacks.lbstack.dev";
-const WAIT: &[&str] = &["--wait", "--timeout=5m"];
+pub(crate) const WAIT: &[&str] = &["--wait", "--timeout=5m"];
 
 fn helm(lab: &Lab, arguments: &[&str]) -> Result<String> {
     command::output(release::tool(lab, "helm").args(["--namespace", NAMESPACE]).args(arguments))
 }
 
 /// Installs or upgrades the released chart.
-fn upgrade(lab: &Lab, values: &Value, flags: &[&str]) -> Result<String> {
+pub(crate) fn upgrade(lab: &Lab, values: &Value, flags: &[&str]) -> Result<String> {
+    let values = values_flag(lab, values)?;
+    with_chart(lab, &["upgrade", "lbstack"], &[&["--install", "--create-namespace", &values], flags].concat())
+}
+
+fn with_chart(lab: &Lab, command: &[&str], flags: &[&str]) -> Result<String> {
+    let chart = format!("oci://{REGISTRY}/charts/lbstack");
+    helm(lab, &[command, &[&chart, "--version", VERSION, "--plain-http"], flags].concat())
+}
+
+fn values_flag(lab: &Lab, values: &Value) -> Result<String> {
     let file = lab.site().directory.join("values.json");
     site::write(&file, values.to_string())?;
-    let (chart, values) = (format!("oci://{REGISTRY}/charts/lbstack"), format!("--values={}", file.display()));
-    let fixed = ["upgrade", "lbstack", &chart, "--version", VERSION, "--plain-http", "--install", "--create-namespace"];
-    helm(lab, &[&fixed[..], &[&values], flags].concat())
+    Ok(format!("--values={}", file.display()))
 }
 
 /// Like [`upgrade`], for one that must fail. Returns Helm's output.
@@ -44,7 +57,7 @@ fn failed_upgrade(lab: &Lab, values: &Value, flags: &[&str]) -> Result<String> {
     }
 }
 
-fn uninstall(lab: &Lab) -> Result<()> {
+pub(crate) fn uninstall(lab: &Lab) -> Result<()> {
     helm(lab, &["uninstall", "lbstack", "--wait"]).map(drop)
 }
 
@@ -69,15 +82,19 @@ fn crd_uids(lab: &Lab) -> Result<Vec<Value>> {
     Ok(ours.map(|crd| crd["metadata"]["uid"].clone()).collect())
 }
 
-/// Makes the CRD look like an older one that lacks a field, then uses that field in the upgrade.
-fn upgrade_brings_the_crd_before_the_stack(platform: &Platform<'_>) -> Result<()> {
-    let lab = platform.lab;
-    let before = lab.get_json(&["crd", CRD])?;
+/// Makes the CRD look like an older one, which lacks the field `readyPolicy`.
+fn downgrade_crd(lab: &Lab) -> Result<()> {
     let older = json!([
         {"op": "replace", "path": "/metadata/annotations/lbstack.dev~1crd-number", "value": "1"},
         {"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/readyPolicy"},
     ]);
-    lab.kubectl(&["patch", "crd", CRD, "--type=json", "--patch", &older.to_string()])?;
+    lab.kubectl(&["patch", "crd", CRD, "--type=json", "--patch", &older.to_string()]).map(drop)
+}
+
+fn upgrade_brings_the_crd_before_the_stack(platform: &Platform<'_>) -> Result<()> {
+    let lab = platform.lab;
+    let before = lab.get_json(&["crd", CRD])?;
+    downgrade_crd(lab)?;
     upgrade(lab, &json!({"stack": {"pools": [spec::usual_pool()], "readyPolicy": "Strict"}}), WAIT)?;
     let after = lab.get_json(&["crd", CRD])?;
     ensure!(after["spec"] == before["spec"], "the CRD's schema was not upgraded");
@@ -116,8 +133,120 @@ fn reinstall_keeps_the_address(platform: &Platform<'_>, values: &Value) -> Resul
         Ok(())
     })?;
     ensure!(platform.addresses(APPS, "web")? == ["192.168.33.201"], "the uninstall took the address");
-    upgrade(lab, values, WAIT)?;
+    downgrade_crd(lab)?;
+    upgrade(lab, values, &[WAIT, &["--force-conflicts"]].concat())?;
     cluster::serve(platform, "192.168.33.201", 80)
+}
+
+/// The operator runs on node a, and node c cannot pull the new image.
+fn rollout(lab: &Lab) -> Result<()> {
+    let platform = cluster::empty(lab)?;
+    let values = |tag: &str| json!({"stack": spec::usual(), "image": {"tag": tag}, "operator": on_node_a()});
+    upgrade(lab, &values(VERSION), WAIT)?;
+    let archive = release::pull(lab, "next")?;
+    ["a", "b"].into_iter().try_for_each(|node| lab.node(node)?.import(&archive))?;
+
+    let output = failed_upgrade(lab, &values("next"), &["--wait", "--timeout=40s"])?;
+    ensure!(output.contains("LoadBalancerStack"), "{output}");
+    until("the stuck rollout to be shown", GENEROUS, || {
+        let table = lab.kubectl(&["get", "lbs", "-n", NAMESPACE])?;
+        ensure!(table.contains("RolloutStuck"), "{table}");
+        let status = command::output(lab.command("lbstack").arg("status"))?;
+        ensure!(status.contains("RolloutStuck") && status.contains("lbstack:next cannot be pulled"), "{status}");
+        Ok(())
+    })?;
+    ensure!(platform.condition("Ready")?.0 == "True", "the old speakers still work, but the stack is not Ready");
+    helm(lab, &[&["rollback", "lbstack"], WAIT].concat())?;
+    all_speakers_run(lab, VERSION)?;
+
+    lab.node("c")?.import(&archive)?;
+    upgrade(lab, &values("next"), &["--rollback-on-failure", "--timeout=5m"])?;
+    all_speakers_run(lab, "next")?;
+    cluster::remove(lab, || uninstall(lab))
+}
+
+fn on_node_a() -> Value {
+    json!({"nodeSelector": {"kubernetes.io/hostname": "a"}})
+}
+
+/// Checks at once, because Helm has waited.
+fn all_speakers_run(lab: &Lab, tag: &str) -> Result<()> {
+    let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=speaker"])?;
+    let staying =
+        pods["items"].as_array().into_iter().flatten().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null());
+    let images: Vec<_> = staying.map(|pod| &pod["spec"]["containers"][0]["image"]).collect();
+    ensure!(
+        images == [&json!(format!("{REGISTRY}/lbstack:{tag}")); 3],
+        "Helm has returned, and the speakers run {images:?}"
+    );
+    Ok(())
+}
+
+fn drain_and_removal(lab: &Lab) -> Result<()> {
+    let platform = cluster::empty(lab)?;
+    // The null leaves the choice of the user to the image.
+    let mut operator = on_node_a();
+    operator["podSecurityContext"] = Value::Null;
+    upgrade(lab, &json!({"stack": spec::usual(), "operator": operator}), WAIT)?;
+    let drained = lab.kubectl(&["drain", "a", "--ignore-daemonsets", "--timeout=120s"]);
+    lab.kubectl(&["uncordon", "a"])?;
+    drained?;
+
+    cluster::serve(&platform, "192.168.33.200", 80)?;
+    platform.wait_reason((APPS, "web"), ANNOUNCED, "Announced")?;
+    lab.kubectl(&["delete", "lbs", "lbstack", "-n", NAMESPACE])?;
+    until("no status to claim an announcement", GENEROUS, || {
+        let announced = platform.service_condition(APPS, "web", ANNOUNCED)?;
+        ensure!(announced.1 == "NoSpeaker", "the Service has {announced:?}");
+        for speaker in lab.get_json(&["speakers", "-n", NAMESPACE])?["items"].as_array().into_iter().flatten() {
+            ensure!(condition(speaker, "Ready").0 != "True", "{}", speaker["status"]);
+        }
+        Ok(())
+    })?;
+    cluster::remove(lab, || uninstall(lab))
+}
+
+/// The commands of `docs/install.md` for `helm template`, and then those for the move to a release.
+fn template(lab: &Lab) -> Result<()> {
+    let platform = cluster::empty(lab)?;
+    let apply = |text: String| {
+        let file = lab.site().directory.join("rendered.yaml");
+        site::write(&file, text)?;
+        lab.kubectl(&["apply", "--server-side", "--force-conflicts", "-f", &file.display().to_string()])
+    };
+    let values = json!({"stack": spec::usual(), "operator": null});
+    lab.kubectl(&["create", "namespace", NAMESPACE])?;
+    apply(with_chart(lab, &["show", "crds"], &[])?)?;
+    lab.kubectl(&["wait", &format!("crd/{CRD}"), "--for=condition=Established"])?;
+    apply(with_chart(lab, &["template", "lbstack"], &[&values_flag(lab, &values)?])?)?;
+    cluster::serve(&platform, "192.168.33.200", 80)?;
+
+    let uid = platform.stack()?["metadata"]["uid"].take();
+    upgrade(lab, &values, &[WAIT, &["--take-ownership", "--force-conflicts"]].concat())?;
+    ensure!(platform.stack()?["metadata"]["uid"] == uid, "Helm replaced the stack");
+    cluster::remove(lab, || uninstall(lab))
+}
+
+fn parent_chart(lab: &Lab) -> Result<()> {
+    let platform = cluster::empty(lab)?;
+    let parent = lab.site().directory.join("parent");
+    let package = format!("lbstack-{VERSION}.tgz");
+    ["charts", "templates"].into_iter().try_for_each(|directory| std::fs::create_dir_all(parent.join(directory)))?;
+    std::fs::copy(release::dist(lab).join(&package), parent.join("charts").join(&package))?;
+    let dependency = json!({"name": "lbstack", "version": VERSION, "condition": "lbstack.enabled"});
+    let object = |kind: &str, spec: Value| json!({"apiVersion": "lbstack.dev/v1alpha1", "kind": kind, "metadata": {"name": "lan"}, "spec": spec});
+    for (file, content) in [
+        ("Chart.yaml", json!({"apiVersion": "v2", "name": "parent", "version": "1.0.0", "dependencies": [dependency]})),
+        ("values.yaml", json!({"lbstack": {"enabled": true, "allCRDs": true, "stack": {"onRemoval": "Drain"}}})),
+        ("templates/pool.yaml", object("IPAddressPool", json!({"addresses": ["192.168.33.210/31"]}))),
+        ("templates/advertisement.yaml", object("L2Advertisement", json!({}))),
+    ] {
+        site::write(&parent.join(file), serde_yaml::to_string(&content)?)?;
+    }
+    helm(lab, &[&["install", "lbstack", &parent.display().to_string(), "--create-namespace"], WAIT].concat())?;
+    cluster::serve(&platform, "192.168.33.210", 80)?;
+    // The removal also shows that the operator has adopted the CRDs, because only then do they go with the stack's.
+    cluster::remove(lab, || uninstall(lab))
 }
 
 fn pod_security(lab: &Lab) -> Result<()> {

@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cluster::{self, APPS};
+use crate::flux::SYNC_HELM;
 use crate::release::shipped;
 use crate::{flux, monitoring};
 
@@ -80,7 +81,7 @@ fn home_lab(lab: &Lab) -> Result<()> {
     first.wait_route(ADDRESS, &[])
 }
 
-/// Commits `flux/helm` with [`VALUES`] and podinfo, and applies both Kustomizations of `flux/sync.yaml`.
+/// Commits `flux/helm` with [`VALUES`] and podinfo, and applies both Kustomizations of `flux/sync-helm.yaml`.
 fn install(platform: &Platform<'_>) -> Result<()> {
     let chart = platform.lab.site().tools.path("podinfo-chart");
     platform.commit_directory("Add podinfo's chart", &chart, "charts/podinfo")?;
@@ -88,12 +89,18 @@ fn install(platform: &Platform<'_>) -> Result<()> {
     platform
         .lab
         .commit("Add podinfo", &[("apps/release.yaml", Some(&release)), ("apps/values.yaml", Some(&values))])?;
-    let mut files = vec![("values.yaml", VALUES.to_owned())];
+    commit(platform, VALUES)?;
+    let kustomizations = [flux::sync(SYNC_HELM, KUSTOMIZATION)?, flux::sync(SYNC_HELM, "apps")?];
+    platform.lab.apply(&workload::manifest(&kustomizations))
+}
+
+/// Replaces the directory `infra/lb` with `flux/helm` and these values. Returns the commit.
+pub(crate) fn commit(platform: &Platform<'_>, values: &str) -> Result<String> {
+    let mut files = vec![("values.yaml", values.to_owned())];
     for name in ["kustomization.yaml", "references.yaml", "release.yaml"] {
         files.push((name, shipped(&format!("flux/helm/{name}"))?));
     }
-    flux::commit(platform, &files)?;
-    platform.lab.apply(&workload::manifest(&[flux::sync(KUSTOMIZATION)?, flux::sync("apps")?]))
+    flux::commit(platform, &files)
 }
 
 fn nothing_is_ready(lab: &Lab) -> Result<()> {

@@ -31,12 +31,7 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
     make.current_dir(repository()).env("DIST", dist(lab)).env_remove("MAKEFLAGS");
     make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)]);
     command::output(&mut make)?;
-    // A node has its own loopback, so the lab pulls the image for it.
-    let (file, image) = (lab.site().directory.join("images/pulled.tar"), image());
-    let mut pull = tool(lab, "skopeo");
-    pull.args(["--insecure-policy", "copy", "--src-tls-verify=false", &format!("docker://{image}")]);
-    command::output(pull.arg(format!("docker-archive:{}:{image}", file.display())))?;
-    lab.import(&file)?;
+    lab.import(&pull(lab, VERSION)?)?;
     lab.say("released");
     RUNNING.get_or_init(|| registry);
     Ok(())
@@ -52,6 +47,15 @@ pub(crate) fn binaries(lab: &Lab) -> Result<String> {
         command::output(lab.command("strip").arg("-o").arg(&stripped).arg(repository().join("target/debug/lbstack")))?;
     }
     Ok(format!("{ARCH}={}", stripped.display()))
+}
+
+/// Writes the released image to an archive under this tag. A node has its own loopback, so it cannot pull the image itself.
+pub(crate) fn pull(lab: &Lab, tag: &str) -> Result<PathBuf> {
+    let file = lab.site().directory.join(format!("images/pulled-{tag}.tar"));
+    let mut pull = tool(lab, "skopeo");
+    pull.args(["--insecure-policy", "copy", "--src-tls-verify=false", &format!("docker://{}", image())]);
+    command::output(pull.arg(format!("docker-archive:{}:{REGISTRY}/lbstack:{tag}", file.display())))?;
+    Ok(file)
 }
 
 /// The directory with `install.yaml` and the packaged chart.
@@ -105,7 +109,7 @@ fn image_is_described(lab: &Lab) -> Result<()> {
     ensure!(labels["org.opencontainers.image.revision"].as_str().is_some_and(|hash| hash.len() == 40), "{labels}");
 
     let layer = configuration["rootfs"]["diff_ids"][0].as_str().context("no layer")?.trim_start_matches("sha256:");
-    let extract = format!("tar -xOf images/pulled.tar {layer}.tar | tar -xO ./sbom.cdx.json");
+    let extract = format!("tar -xOf images/pulled-{VERSION}.tar {layer}.tar | tar -xO ./sbom.cdx.json");
     let sbom = command::output(lab.command("sh").current_dir(&lab.site().directory).args(["-c", &extract]))?;
     let sbom: Value = serde_json::from_str(&sbom)?;
     let names: Vec<_> = sbom["components"].as_array().into_iter().flatten().map(|entry| &entry["name"]).collect();
