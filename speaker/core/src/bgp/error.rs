@@ -120,6 +120,9 @@ impl Error {
         if may_wait_for_bfd && matches!(self, Self::ClosedEarly | Self::Rejected(_)) {
             return format!("{self}; if it accepts BGP only once BFD is up (strict mode), set bfdStrictMode: true");
         }
+        if config.bfd.is_none() && matches!(self, Self::Notified(it) if it.code == message::BFD_DOWN) {
+            return format!("{self}, but this peer has no bfdProfile; set one, or remove BFD from the router");
+        }
         self.to_string()
     }
 

@@ -529,6 +529,13 @@ fn unsupported_capability_blames_the_family_only_if_the_router_lacks_it() {
 }
 
 #[test]
+fn bfd_down_from_the_router_names_the_missing_profile() {
+    let error = Error::Notified(Notification::new(super::message::BFD_DOWN));
+    assert!(error.describe(&config()).contains("remove BFD from the router"));
+    assert_eq!(error.describe(&PeerConfig { bfd: Some(Default::default()), ..config() }), error.to_string());
+}
+
+#[test]
 fn rejected_session_names_strict_mode_only_if_bfd_starts_after_bgp() {
     let names_it = |bfd, bfd_strict| {
         Error::ClosedEarly.describe(&PeerConfig { bfd, bfd_strict, ..config() }).contains("bfdStrictMode")

@@ -94,12 +94,12 @@ fn removal(lab: &Lab) -> Result<()> {
     let lines = "neighbor nodes bfd profile nodes\nbfd\nprofile nodes\ndetect-multiplier 10";
     let start = |number| Router::<Frr>::start(lab, number, &frr(NODE_ADDRESSES, lines));
     let (unprepared, prepared) = (start(2)?, start(3)?);
-    let configure = |profile: Option<&str>| {
+    let spec = |profile: Option<&str>| {
         let peers =
             [("unprepared", 2), ("prepared", 3)].map(|(name, at)| peer(name, at, json!({"bfdProfile": profile})));
-        cluster.configure(json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()]}))
+        json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()]})
     };
-    configure(Some("bfd"))?;
+    cluster.configure(spec(Some("bfd")))?;
     let address = cluster.expose("web")?;
     prepared.wait_route(&address, NODES)?;
     ["unprepared", "prepared"].iter().try_for_each(|peer| cluster.wait_bfd(NODES, peer))?;
@@ -109,12 +109,15 @@ fn removal(lab: &Lab) -> Result<()> {
 
     prepared.daemon.configure("bfd\nprofile nodes\nshutdown")?;
     cluster.wait_session(("a", "prepared"), "lastError", &["BFD is not up"])?;
-    configure(None)?;
+    cluster.submit(spec(None))?;
     until("the unprepared router to reset BGP", TIMEOUT, || {
         ensure!(drops()? > before, "it has not");
         Ok(())
     })?;
-    prepared.daemon.configure("router bgp 64501\nno neighbor nodes bfd")?;
+    // FRR 10.3 refuses BGP until this line is gone.
+    [&prepared, &unprepared]
+        .iter()
+        .try_for_each(|it| it.daemon.configure("router bgp 64501\nno neighbor nodes bfd"))?;
     unprepared.wait_route(&address, NODES)?;
     prepared.wait_route(&cluster.expose("later")?, NODES)?;
     let changes = prepared.route_changes(&address, since)?;
