@@ -13,7 +13,8 @@ use crate::cluster::{
 };
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("ipv6_link_local_and_unnumbered_peers_install_routes", ipv6_peers),
+    ("ipv6_and_unnumbered_peers_install_routes", ipv6_peers),
+    ("link_local_peer_installs_routes", link_local_peer),
     ("gateway_multihop_ttl_source_and_device_settings_reach_their_peers", ipv4_peers),
     ("status_names_why_each_session_is_down", errors),
     ("long::second_peer_for_one_router_names_the_first_and_leaves_its_session_alone", duplicate_peers),
@@ -24,28 +25,32 @@ fn ipv6_peers(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
     let global =
         Router::<Frr>::start(lab, 2, &frr(&["fd00:33::21", "fd00:33::22", "fd00:33::23"], "neighbor nodes bfd"))?;
-    let node = lab.node("b")?.host().link_local().to_string();
-    let link_local = Router::<Frr>::start(lab, 3, &frr(&[&node], &format!("neighbor {node} interface eth0")))?;
     let lines = "neighbor nodes bfd\ninterface fabric\nipv6 nd ra-interval 1";
     let unnumbered = Router::<Frr>::start(lab, 4, &frr(&["fabric interface v6only"], lines))?;
     cable(lab, "a", unnumbered.netns(), "fabric")?;
-    let scoped = format!("{}%eth0", link_local.host().link_local());
     let fabric = json!({"peerAddress": null, "interface": "fabric", "bfdProfile": "bfd", "nodeSelectors": on(&["a"])});
-    let peers = [
-        peer("global", 2, json!({"peerAddress": "fd00:33::2", "bfdProfile": "bfd"})),
-        peer("link-local", 3, json!({"peerAddress": scoped, "nodeSelectors": on(&["b"])})),
-        peer("unnumbered", 4, fabric),
-    ];
+    let peers =
+        [peer("global", 2, json!({"peerAddress": "fd00:33::2", "bfdProfile": "bfd"})), peer("unnumbered", 4, fabric)];
     cluster.configure(json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()]}))?;
     let [ipv4, ipv6] = cluster.expose_dual_stack("web")?;
 
     global.wait_route(&ipv6, NODES)?;
     global.wait_route(&ipv4, &[])?;
-    link_local.wait_route(&ipv6, &["b"])?;
     unnumbered.wait_route(&ipv6, &["a"])?;
     unnumbered.wait_route(&ipv4, &["a"])?;
     wait_bfd_at(&global.daemon, "fd00:33::21")?;
     wait_bfd_at(&unnumbered.daemon, &lab.node("a")?.host().link_local().to_string())
+}
+
+fn link_local_peer(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    let node = lab.node("b")?.host().link_local().to_string();
+    let router = Router::<Frr>::start(lab, 3, &frr(&[&node], &format!("neighbor {node} interface eth0")))?;
+    let scoped = format!("{}%eth0", router.host().link_local());
+    let settings = json!({"peerAddress": scoped, "nodeSelectors": on(&["b"])});
+    cluster.configure(json!({"bgpPeers": [peer("link-local", 3, settings)]}))?;
+    let [_, ipv6] = cluster.expose_dual_stack("web")?;
+    router.wait_route(&ipv6, &["b"])
 }
 
 /// Joins a node and a router by a link of their own. The node's end has the node's MAC, and so its link-local address.
