@@ -27,7 +27,7 @@ const SERVICES: [(&str, u16); 4] = [("web", 80), ("shared-a", 81), ("shared-b", 
 const RELEASE_0_1: &str = "0086110";
 const RELEASE_0_2: &str = "e183123";
 
-/// 0.1.0 read this CIDR as decimal.
+/// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
 const ROUTER: &str = "router bgp 64501
     no bgp ebgp-requires-policy
@@ -51,24 +51,11 @@ fn main() {
 
 fn from_0_1(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    let spec = json!({"pools": [spec::usual_pool()], "valuesFrom": [{"kind": "ConfigMap", "name": "values", "optional": true}]});
-    install(&platform, RELEASE_0_1, &spec)?;
+    install(&platform, RELEASE_0_1, &spec::usual())?;
     if std::env::var_os("LBSTACK_WRITE_FIXTURES").is_some() {
         write_fixtures(&platform)?;
     }
-    let metadata = json!({"name": "values", "namespace": NAMESPACE});
-    let values =
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"values.yaml": PADDED_VALUES}});
-    lab.apply(&values.to_string())?;
-    lab.apply(&service("padded", 85, &json!({"lbstack.dev/address-pool": "padded"})).to_string())?;
-    let padded = platform.wait_address(SHOP, "padded", GENEROUS)?;
-
-    upgrade(&platform)?;
-    platform.wait_reason((SHOP, "padded"), ALLOCATED, "Allocated")?;
-    until("a page from the padded pool", GENEROUS, || lab.client().pod_behind(&format!("http://{padded}:85/")))?;
-    let conditions = platform.stack()?["status"]["conditions"].to_string();
-    ensure!(conditions.contains("write 192.168.33.248/30"), "no warning about the leading zero: {conditions}");
-    Ok(())
+    upgrade(&platform)
 }
 
 fn from_0_2(lab: &Lab) -> Result<()> {
@@ -76,6 +63,7 @@ fn from_0_2(lab: &Lab) -> Result<()> {
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
     let spec = json!({
         "pools": [spec::usual_pool()],
+        "valuesFrom": [{"kind": "ConfigMap", "name": "values", "optional": true}],
         "bfdProfiles": [{"name": "slow", "receiveInterval": 500, "transmitInterval": 500, "detectMultiplier": 10}],
         "bgpPeers": [{
             "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
@@ -92,7 +80,23 @@ fn from_0_2(lab: &Lab) -> Result<()> {
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.is_empty(), "the route changed: {changes:?}");
     of_each_node(&router.daemon.show("bgp neighbors")?, "connectionsDropped", &json!(0))?;
-    of_each_node(&router.daemon.show("bfd peers counters")?, "session-down", &json!(0))
+    of_each_node(&router.daemon.show("bfd peers counters")?, "session-down", &json!(0))?;
+    cidr_with_leading_zero_is_served(&platform)
+}
+
+fn cidr_with_leading_zero_is_served(platform: &Platform<'_>) -> Result<()> {
+    let metadata = json!({"name": "values", "namespace": NAMESPACE});
+    let data = json!({"values.yaml": PADDED_VALUES});
+    let values = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
+    let service = service("padded", 85, &json!({"lbstack.dev/address-pool": "padded"}));
+    platform.lab.apply(&workload::manifest(&[values, service]))?;
+    let address = platform.wait_address(SHOP, "padded", GENEROUS)?;
+    ensure!(address == "192.168.33.248", "the Service got {address}");
+    until("the warning about the leading zero", GENEROUS, || {
+        let ready = platform.condition("Ready")?;
+        ensure!(ready.0 == "True" && ready.2.contains("write 192.168.33.248/30"), "{ready:?}");
+        Ok(())
+    })
 }
 
 /// Checks a field of the three sessions in one of FRR's lists or maps.
