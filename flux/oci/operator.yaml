@@ -8,7 +8,7 @@ metadata:
 spec:
   interval: 1h
   url: oci://registry.example.com/manifests/lbstack
-  ref: {tag: 0.2.0}
+  ref: {tag: 0.3.0}
 ---
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
