@@ -32,6 +32,15 @@ impl Firewall {
         Self::lose_datagrams(netns, (way, port), 100)
     }
 
+    /// Drops all datagrams to a port, in both directions.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn isolate_udp_port(netns: &Netns, port: u16) -> Result<Self> {
+        let datagrams = format!("udp dport {port}");
+        Self::raise(netns, &[("input", &datagrams), ("output", &datagrams)], "drop")
+    }
+
     /// Drops so many of a hundred datagrams to a port, each by chance.
     ///
     /// # Errors

@@ -38,7 +38,10 @@ impl Platform<'_> {
             nodes.iter().try_for_each(|node| {
                 let alive = self.speaker_metric(node.name(), "lbstack_membership_members{liveness=\"Alive\"}")?;
                 ensure!(alive == Some(others), "{} hears {alive:?} members", node.name());
-                ensure!(self.dead_nodes(node.name())?.is_empty(), "{} still reports a death", node.name());
+                // Speakers remember a deleted Node for ten minutes, and the operator ignores it.
+                let dead = self.dead_nodes(node.name())?;
+                let exists = |name: &String| nodes.iter().any(|node| node.name() == name);
+                ensure!(!dead.iter().any(exists), "{} still reports {dead:?} as dead", node.name());
                 Ok(())
             })
         })

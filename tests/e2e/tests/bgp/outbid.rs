@@ -1,6 +1,7 @@
 //! `fastFailover.routes`, with BGP alone and routers that have no BFD.
 
 use anyhow::{Context, Result, ensure};
+use e2e::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::node::NodeOptions;
@@ -103,7 +104,8 @@ fn rollout_and_isolation(lab: &Lab) -> Result<()> {
     let rolled_out = wait_agreed(&router, &address, NODES)?;
     ensure!(rolled_out <= before, "the rollout raised the MED from {before} to {rolled_out}");
 
-    let isolated = Fault::Unheard.strike(&cluster.platform, "c")?;
+    // A node that still received its death notice would step down and be outbid, so both directions are cut.
+    let isolated = Firewall::isolate_udp_port(&lab.node("c")?.netns()?, GOSSIP_PORT)?;
     until("the speakers to notice", TIMEOUT, || {
         let meds = meds(&router, &address)?;
         ensure!(meds.len() == NODES.len() && meds.iter().all(|med| *med < rolled_out), "they send {meds:?}");
