@@ -29,6 +29,8 @@ fn power_cut(lab: &Lab) -> Result<()> {
     ensure!(reason == REASON, "{pod} is not ready for the reason {reason:?}");
     lab.wait_node("c", true, GENEROUS)?;
     platform.wait_marking_possible()?;
+    // The usual stack has no peer that could announce the Service's address.
+    platform.delete_service(NAMESPACE, "web")?;
     platform.restore()?;
     platform.permit_marking(false)
 }
