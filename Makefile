@@ -41,7 +41,7 @@ CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes
 STEPS := setup fmt shellcheck workflows clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
 .PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
-.PHONY: dist cross-tools test-arm64 check-tag sign github-release
+.PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -131,6 +131,9 @@ github-release: ## Attach the signed files of target/dist to a new GitHub releas
 
 cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
 	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))
+
+test-install: ## Install the last commit with `cargo install --git`, and run it outside the checkout
+	@.ci/cargo-install
 
 test-arm64: setup tools cross-tools ## Build for arm64 without optimization, and run validate, plan and the operator under qemu-user
 	@$(BUILD) --bin lab
