@@ -67,7 +67,9 @@ fn kustomization(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     install_manifests(&platform)?;
     follows_the_stack(&platform)?;
-    cluster::remove(lab, || delete(lab, KUSTOMIZATION))
+    cluster::remove(lab, || delete(lab, KUSTOMIZATION))?;
+    // A later test commits the same files.
+    lab.commit("Remove the load balancer", &[("infra/lb", None)]).map(drop)
 }
 
 /// Installs `flux/infra/lb`, and starts a workload on 192.168.33.240.
