@@ -14,6 +14,9 @@ use crate::release::{self, shipped};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("an_oci_repository_installs_the_released_manifests", oci_repository),
     ("long::a_kustomization_installs_the_released_install_yaml", kustomization),
+    ("long::a_kustomization_beside_an_oci_repository_follows_the_stack", |lab| {
+        with_oci_repository(lab, follows_the_stack)
+    }),
 ];
 
 /// The files with the Kustomizations for manifests and for a HelmRelease.
@@ -51,12 +54,18 @@ fn stack() -> Result<String> {
 }
 
 fn oci_repository(lab: &Lab) -> Result<()> {
+    with_oci_repository(lab, |_| Ok(()))
+}
+
+/// Installs `flux/oci`, runs `check`, and removes lbstack again.
+fn with_oci_repository(lab: &Lab, check: fn(&Platform<'_>) -> Result<()>) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let commit = commit(&platform, &[("stack.yaml", stack()?)])?;
     let mut lb = sync(SYNC, KUSTOMIZATION)?;
     lb["spec"]["dependsOn"] = json!([{"name": "lbstack"}]);
     lab.apply(&format!("{}---\n{lb}", shipped("flux/oci/operator.yaml")?))?;
     serves_from_the_released_image(&platform, &commit)?;
+    check(&platform)?;
     cluster::remove(lab, || {
         delete(lab, KUSTOMIZATION)?;
         delete(lab, "lbstack")
