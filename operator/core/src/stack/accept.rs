@@ -200,18 +200,20 @@ pub fn takes_from_holders(present: &Content, wanted: &Content, holders: &BTreeMa
 /// The digest of a configuration without its draining ranges, which change whenever a Service releases an address.
 #[must_use]
 pub fn digest_of_offered(content: &Content) -> String {
+    digest_of(&serde_json::to_value(without_draining(content)).unwrap_or_default())
+}
+
+fn without_draining(content: &Content) -> Content {
     let mut offered = content.clone();
     offered.pools.retain(|pool| !pool.spec.addresses.is_empty());
     offered.pools.iter_mut().for_each(|pool| pool.draining.clear());
-    digest_of(&serde_json::to_value(offered).unwrap_or_default())
+    offered
 }
 
 /// The configuration that the same manifests give in a cluster without Services: it has no draining ranges and no
 /// advertisements that are kept for them.
 pub(super) fn without_holders(content: &Content) -> Content {
-    let mut content = content.clone();
-    content.pools.retain(|pool| !pool.spec.addresses.is_empty());
-    content.pools.iter_mut().for_each(|pool| pool.draining.clear());
+    let mut content = without_draining(content);
     content.l2_advertisements.retain(|adv| adv.implicit.is_none());
     content.bgp_advertisements.retain(|adv| adv.implicit.is_none());
     advertisements::add_implicit(&mut content);
