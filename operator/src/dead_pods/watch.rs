@@ -40,10 +40,10 @@ pub(super) fn changes(context: &Context) -> BoxStream<'static, Change> {
     let slices = Api::all_with(client(), &kind::<discovery::EndpointSlice>());
     let key = |object: &Slim| -> Key { (object.namespace().unwrap_or_default(), object.name_any()) };
     let watches: [_; KINDS] = [
-        mirror(nodes, "Node", Slim::name_any, Node::read, |cluster| &mut cluster.nodes),
-        mirror(speakers, "Speaker", Slim::name_any, Speaker::read, |cluster| &mut cluster.speakers),
-        mirror(services, "Service", key, Service::read, |cluster| &mut cluster.services),
-        mirror(slices, "EndpointSlice", key, Slice::read, |cluster| &mut cluster.slices),
+        watch_kind(nodes, "Node", Slim::name_any, Node::read, |cluster| &mut cluster.nodes),
+        watch_kind(speakers, "Speaker", Slim::name_any, Speaker::read, |cluster| &mut cluster.speakers),
+        watch_kind(services, "Service", key, Service::read, |cluster| &mut cluster.services),
+        watch_kind(slices, "EndpointSlice", key, Slice::read, |cluster| &mut cluster.slices),
     ];
     select_all(watches).boxed()
 }
@@ -53,7 +53,7 @@ fn kind<K: Resource<DynamicType = ()>>() -> ApiResource {
 }
 
 /// Watches one kind for one map of the cluster. A list replaces the map only when it is complete.
-fn mirror<K: Ord + Send + 'static, T: Send + 'static>(
+fn watch_kind<K: Ord + Send + 'static, T: Send + 'static>(
     api: Api<Slim>,
     kind: &'static str,
     key: fn(&Slim) -> K,

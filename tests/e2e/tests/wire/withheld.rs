@@ -40,7 +40,7 @@ enum Proof {
     /// By fellows that do not hear it: a scene of `membership.rs`.
     Membership,
     /// By a foreign host or another load balancer that has the address: `strangers.rs` and `install/metallb.rs`.
-    Stranger,
+    ForeignHost,
 }
 
 /// `kubectl` to do it and to undo it.
@@ -100,8 +100,8 @@ const PROOFS: &[(&str, Proof)] = &[
     ),
     // An address of which somebody else is the owner, as long as there is one.
     ("NotOwner", Proof::Node(Change { make: &["scale", "-n", WORLD, "deployment/web", "--replicas=3"], undo: &[] })),
-    ("AddressInUse", Proof::Stranger),
-    ("AnotherSpeaker", Proof::Stranger),
+    ("AddressInUse", Proof::ForeignHost),
+    ("AnotherSpeaker", Proof::ForeignHost),
 ];
 
 const NETWORK_UNAVAILABLE: &str =
@@ -188,7 +188,7 @@ fn reasons_of_nodes(lab: &Lab) -> Result<()> {
         let (change, everywhere) = match proof {
             Proof::Node(change) => (change, false),
             Proof::Everywhere(change) => (change, true),
-            Proof::Address(..) | Proof::NodeDeleted | Proof::Membership | Proof::Stranger => continue,
+            Proof::Address(..) | Proof::NodeDeleted | Proof::Membership | Proof::ForeignHost => continue,
         };
         speaker.forget();
         lab.kubectl(change.make)?;
