@@ -80,11 +80,13 @@ impl Cluster<'_> {
         let (before, session) = (self.services()?, self.session()?);
         let number = self.platform.in_force()?.number;
         repository.apply(self.platform)?;
+        let protocols = repository.manifests.protocols();
         until("the cluster to do what the plan said", GENEROUS, || {
             self.speakers_have(number + u64::from(plan["configuration"] != json!([])))?;
             let after = self.services()?;
             for change in services_in(&plan) {
-                check_service(&plan, change, &before, &after).with_context(|| format!("the plan said {change}"))?;
+                check_service(&plan, change, &protocols, &before, &after)
+                    .with_context(|| format!("the plan said {change}"))?;
             }
             let expected = match plan["sessions"][0]["action"].as_str() {
                 Some("open" | "reset") => (true, session.1 + 1),
@@ -116,7 +118,7 @@ impl Cluster<'_> {
     }
 }
 
-fn check_service(plan: &Value, change: &Value, before: &Value, after: &Value) -> Result<()> {
+fn check_service(plan: &Value, change: &Value, protocols: &[&str], before: &Value, after: &Value) -> Result<()> {
     let name = short(&change["service"]);
     let find = |all| items(all).find(|service| service["metadata"]["name"] == name).unwrap_or(&Value::Null);
     let (old, new) = (find(before), find(after));
@@ -136,7 +138,10 @@ fn check_service(plan: &Value, change: &Value, before: &Value, after: &Value) ->
     let withdrawn: Vec<_> = withdrawn.flat_map(|found| items(&found["from"])).collect();
     let ((_, _, was), (announced, _, is)) = (condition(old, ANNOUNCED), condition(new, ANNOUNCED));
     ensure!(announced == "True", "it is not announced: {is}");
-    for (way, words) in [("layer 2", "with protocol layer2"), ("peer router", "with protocol bgp")] {
+    for (way, protocol) in [("layer 2", "layer2"), ("peer router", "bgp")] {
+        let words = &format!("with protocol {protocol}");
+        // The condition is True as soon as one protocol announces, and the next commit starts from this message.
+        ensure!(is.contains(words) == protocols.contains(&protocol), "expected {protocols:?}: {is}");
         ensure!(
             (was.contains(words) && !is.contains(words)) == withdrawn.contains(&&json!(way)),
             "was: {was}; is: {is}"

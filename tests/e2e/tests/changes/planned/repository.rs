@@ -51,6 +51,16 @@ impl Manifests {
         self.spec["bgpAdvertisements"] = json!([]);
     }
 
+    /// The protocols that announce the pool under test. A stack without advertisements uses layer 2.
+    pub(super) fn protocols(&self) -> Vec<&'static str> {
+        let has = |field: &str| self.spec[field].get(0).is_some();
+        match (has("l2Advertisements"), has("bgpAdvertisements")) {
+            (_, false) => vec!["layer2"],
+            (false, true) => vec!["bgp"],
+            (true, true) => vec!["layer2", "bgp"],
+        }
+    }
+
     pub(super) fn move_pool_to_values(&mut self) {
         let pool = self.spec["pools"].as_array_mut().and_then(Vec::pop);
         self.values = json!({"pools": [pool]}).to_string();
