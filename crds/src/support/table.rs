@@ -67,7 +67,7 @@ fn spec_rows(kind: &str) -> &'static [Row] {
         "BGPAdvertisement" => BGP_ADVERTISEMENT,
         "BFDProfile" => BFD_PROFILE,
         "Community" => &[("communities[].*", ALIASES)],
-        "Speaker" => &[("nodeName", Proven("e2e: a_stack_at_rest"))],
+        "Speaker" => &[("nodeName", Proven("e2e: idle_stack"))],
         _ => &[],
     }
 }
@@ -267,7 +267,7 @@ const ACTIVE: Support = Proven("operator-core: the_same_content_keeps_its_number
 
 const STACK_STATUS: &[Row] = &[
     ("summary.pools", POOL_STATUS),
-    ("summary.speakers", Proven("e2e: a_stack_at_rest")),
+    ("summary.speakers", Proven("e2e: idle_stack")),
     ("summary.peers", SESSIONS),
     ("steps[].name", STEPS),
     ("steps[].status", STEPS),

@@ -1,6 +1,7 @@
-//! lbstack itself in a real cluster: what Services get, keep and lose when something changes. What they get at first is in `services.rs`.
+//! Configuration changes in a real cluster: which addresses Services get, keep and lose. `services.rs` covers the first
+//! allocation.
 //!
-//! Each file in `tests/changes/` is one kind of change. Each test leaves the stack as [`installed`] makes it.
+//! Each file in `tests/changes/` covers one kind of change. Each test leaves the stack as [`installed`] creates it.
 
 use e2e::harness::Test;
 use e2e::lab::LabOptions;
@@ -14,8 +15,6 @@ mod approval;
 mod draining;
 #[path = "changes/dual_stack.rs"]
 mod dual_stack;
-#[path = "changes/field.rs"]
-mod field;
 #[path = "changes/killed.rs"]
 mod killed;
 #[path = "changes/planned.rs"]
@@ -30,22 +29,31 @@ mod rolling;
 mod sharing;
 #[path = "changes/unreadable.rs"]
 mod unreadable;
+#[path = "changes/user_inputs.rs"]
+mod user_inputs;
 
 const TESTS: &[(&str, Test)] = &[
-    ("services_of_one_key_share_an_address_and_the_edited_one_leaves", sharing::shared_and_parted),
-    ("a_service_that_is_made_again_gets_its_address_back", recreate::comes_back),
-    ("a_namespace_gets_no_more_addresses_than_its_quota", requests::quota),
-    ("annotations_that_disagree_are_said_and_ours_counts", requests::disagreement),
-    ("a_service_with_octets_that_are_no_text_holds_up_nobody", unreadable::holds_up_nobody),
-    ("addresses_stand_in_the_order_of_families_and_a_second_one_comes_and_goes_alone", dual_stack::ordered_and_changed),
+    (
+        "services_with_one_key_share_an_address_and_a_conflicting_edit_moves_the_edited_one",
+        sharing::shared_and_separated,
+    ),
+    ("recreated_service_gets_its_address_back", recreate::address_returns),
+    ("namespace_gets_no_more_addresses_than_its_quota", requests::quota),
+    ("conflicting_annotations_are_reported_and_the_lbstack_prefix_wins", requests::disagreement),
+    ("service_with_invalid_utf8_blocks_no_other_service", unreadable::blocks_no_other_service),
+    ("addresses_follow_ip_families_order_and_a_second_family_does_not_move_the_first", dual_stack::ordered_and_changed),
     ("holders_of_a_removed_range_are_counted_and_the_stack_stays_ready", draining::counted),
-    ("every_kind_of_commit_does_what_plan_said", planned::as_planned),
-    ("long::a_guarded_change_is_held_until_a_commit_approves_it", approval::held_until_approved),
-    ("long::two_hundred_changes_under_an_operator_that_is_killed_end_as_the_model_says", killed::as_the_model_says),
+    ("every_kind_of_commit_does_what_plan_predicted", planned::as_planned),
+    ("long::guarded_change_is_held_until_a_commit_approves_it", approval::held_until_approved),
+    ("long::random_changes_with_leader_kills_end_in_the_state_of_the_model", killed::matches_the_model),
 ];
 
 fn main() {
-    let areas =
-        [("field", field::TESTS), ("changes", TESTS), ("rolling", rolling::TESTS), ("accounts", accounts::TESTS)];
+    let areas = [
+        ("user_inputs", user_inputs::TESTS),
+        ("changes", TESTS),
+        ("rolling", rolling::TESTS),
+        ("accounts", accounts::TESTS),
+    ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::default() });
 }

@@ -1,46 +1,47 @@
-//! lbstack itself, delivered by commits to a real cluster: what the stack and its operator do. What Services get is in
-//! `services.rs`, what speakers do in `wire.rs`.
+//! The stack and its operator, delivered by commits to a real cluster. `services.rs` covers allocation, and `wire.rs`
+//! covers layer 2.
 //!
-//! An area is a file in `tests/platform/`; it ends in a table of its tests. Each test leaves the stack as [`installed`] makes it.
+//! Each area is a file in `tests/platform/` with a table of its tests. Each test leaves the stack as [`installed`]
+//! creates it.
 
 use e2e::platform::installed::installed;
 
 #[path = "shared/accounts.rs"]
 mod accounts;
-#[path = "platform/cases.rs"]
-mod cases;
 #[path = "platform/drift.rs"]
 mod drift;
 #[path = "platform/faults.rs"]
 mod faults;
-#[path = "platform/gaps.rs"]
-mod gaps;
+#[path = "platform/first_commit.rs"]
+mod first_commit;
 #[path = "platform/install.rs"]
 mod install;
+#[path = "platform/interruptions.rs"]
+mod interruptions;
 #[path = "platform/lifecycle.rs"]
 mod lifecycle;
-#[path = "platform/main_job.rs"]
-mod main_job;
 #[path = "platform/neighbors.rs"]
 mod neighbors;
+#[path = "platform/readiness.rs"]
+mod readiness;
 #[path = "platform/stackless.rs"]
 mod stackless;
-#[path = "platform/truth.rs"]
-mod truth;
+#[path = "platform/user_setups.rs"]
+mod user_setups;
 
 fn main() {
     let areas = [
-        // In an empty cluster.
+        // These need a cluster without lbstack.
         ("stackless", stackless::TESTS),
-        ("main_job", main_job::CONTROL),
+        ("first_commit", first_commit::CONTROL),
         ("install", install::TESTS),
-        ("main_job", main_job::TESTS),
-        ("cases", cases::TESTS),
-        ("truth", truth::TESTS),
+        ("first_commit", first_commit::TESTS),
+        ("user_setups", user_setups::TESTS),
+        ("readiness", readiness::TESTS),
         ("faults", faults::TESTS),
         ("neighbors", neighbors::TESTS),
         ("drift", drift::TESTS),
-        ("gaps", gaps::TESTS),
+        ("interruptions", interruptions::TESTS),
         ("lifecycle", lifecycle::TESTS),
         ("accounts", accounts::TESTS),
     ];

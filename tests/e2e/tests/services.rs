@@ -1,7 +1,8 @@
-//! lbstack itself in a real cluster: what the API server takes, what addresses Services get, and what is said of them. What they keep
-//! when something changes is in `changes.rs`.
+//! Allocation in a real cluster: schema validation, the addresses that Services get, and their conditions. `changes.rs`
+//! covers configuration changes.
 //!
-//! An area is a file in `tests/services/`; it ends in a table of its tests. Each test leaves the stack as [`installed`] makes it.
+//! Each area is a file in `tests/services/` with a table of its tests. Each test leaves the stack as [`installed`]
+//! creates it.
 
 use e2e::platform::installed::installed;
 
@@ -20,7 +21,7 @@ mod serving;
 
 fn main() {
     let areas = [
-        // In an empty cluster.
+        // These need a cluster without lbstack.
         ("install", install::TESTS),
         ("schema", schema::TESTS),
         ("serving", serving::TESTS),

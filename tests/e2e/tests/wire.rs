@@ -1,12 +1,15 @@
-//! lbstack itself in a real cluster: what speakers do on the wire. What Services get is in `services.rs`, what the stack does in
-//! `platform.rs`.
+//! Layer 2 in a real cluster: tests the speakers' behavior on the wire. `services.rs` covers allocation, and
+//! `platform.rs` covers the stack.
 //!
-//! An area is a file in `tests/wire/`; it ends in a table of its tests. Each test leaves the stack as [`installed`] makes it.
+//! Each area is a file in `tests/wire/` with a table of its tests. Each test leaves the stack as [`installed`] creates
+//! it.
 
 use e2e::platform::installed::installed;
 
 #[path = "shared/accounts.rs"]
 mod accounts;
+#[path = "wire/conflicts.rs"]
+mod conflicts;
 #[path = "wire/dead_pods.rs"]
 mod dead_pods;
 #[path = "wire/failover.rs"]
@@ -15,6 +18,8 @@ mod failover;
 mod families;
 #[path = "wire/interfaces.rs"]
 mod interfaces;
+#[path = "wire/kube_proxy_fields.rs"]
+mod kube_proxy_fields;
 #[path = "wire/membership.rs"]
 mod membership;
 #[path = "wire/neighbors.rs"]
@@ -27,12 +32,8 @@ mod policy;
 mod preflight;
 #[path = "wire/speakers.rs"]
 mod speakers;
-#[path = "wire/strangers.rs"]
-mod strangers;
 #[path = "wire/telemetry.rs"]
 mod telemetry;
-#[path = "wire/unusual.rs"]
-mod unusual;
 #[path = "wire/withheld.rs"]
 mod withheld;
 
@@ -42,16 +43,16 @@ fn main() {
         ("families", families::TESTS),
         ("membership", membership::TESTS),
         ("speakers", speakers::TESTS),
-        ("strangers", strangers::TESTS),
+        ("conflicts", conflicts::TESTS),
         ("neighbors", neighbors::TESTS),
         ("telemetry", telemetry::TESTS),
         ("withheld", withheld::TESTS),
-        ("unusual", unusual::TESTS),
+        ("kube_proxy_fields", kube_proxy_fields::TESTS),
         ("outages", outages::TESTS),
         ("interfaces", interfaces::TESTS),
         ("dead_pods", dead_pods::TESTS),
         ("accounts", accounts::TESTS),
-        // It is refused on purpose.
+        // Runs after `accounts`, because it provokes denied requests.
         ("policy", policy::TESTS),
     ];
     e2e::harness::main(&areas, &e2e::lab::LabOptions::default());

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 const VALUES: &str = "guarded-values";
 
-/// What a commit holds: the stack's spec and its values.
+/// The contents of a commit: the stack's spec and its values.
 #[derive(Clone)]
 struct Version {
     spec: Value,
@@ -92,7 +92,7 @@ pub(super) fn held_until_approved(lab: &Lab) -> Result<()> {
 fn expect_held(platform: &Platform<'_>, version: &Version, phrases: &[&str]) -> Result<()> {
     let before = platform.in_force()?.version;
     version.apply(platform)?;
-    // A change of the values alone leaves the generation as it is, so the message shows that the operator saw it.
+    // A change of only the values does not bump the generation, so the message shows that the operator saw it.
     until("the change to be held", GENEROUS, || {
         let (_, message) = platform.wait_stalled("ApprovalRequired", GENEROUS)?;
         ensure!(phrases.iter().all(|phrase| message.contains(phrase)), "{phrases:?} are not all in {message:?}");

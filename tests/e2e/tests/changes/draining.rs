@@ -1,4 +1,4 @@
-//! What is said of addresses that configuration no longer offers while Services hold them.
+//! The status of addresses that Services still hold after their range was removed.
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
@@ -30,30 +30,30 @@ pub(super) fn counted(lab: &Lab) -> Result<()> {
     platform.replace_spec_and_wait(&shrinking("0"))?;
     platform.wait_reason((NAMESPACE, "drains"), ALLOCATED, "Draining")?;
     let pool = || lab.get_json(&["ipaddresspool", "-n", SYSTEM, "shrinking"]);
-    until("stack and pool to say what drains", GENEROUS, || {
-        says_draining(&platform.stack()?, &["1 address", "pool shrinking", "draining/drains"])?;
-        says_draining(&pool()?, &["1 address", "draining/drains"])?;
+    until("the stack and the pool to report the draining address", GENEROUS, || {
+        reports_draining(&platform.stack()?, &["1 address", "pool shrinking", "draining/drains"])?;
+        reports_draining(&pool()?, &["1 address", "draining/drains"])?;
         let status = pool()?["status"].clone();
         ensure!(status["draining"] == 1, "the pool's status is {status}");
         Ok(())
     })?;
     ensure!(platform.condition("Ready")?.0 == "True", "the stack is not Ready while something drains");
     platform.delete_service(NAMESPACE, "drains")?;
-    until("nothing to drain any more", GENEROUS, || silent(&platform, &pool()?))?;
+    until("the Draining conditions to be removed", GENEROUS, || not_draining(&platform, &pool()?))?;
     platform.lab.remove_namespace(NAMESPACE)?;
     platform.restore()
 }
 
-fn says_draining(object: &Value, words: &[&str]) -> Result<()> {
+fn reports_draining(object: &Value, words: &[&str]) -> Result<()> {
     let (status, reason, message) = condition(object, "Draining");
     ensure!(status == "True" && reason == "HoldersRemain", "{}: {status:?} {reason}", object["status"]["conditions"]);
     words.iter().try_for_each(|word| {
-        ensure!(message.contains(word), "{message:?} does not say {word:?}");
+        ensure!(message.contains(word), "{message:?} does not contain {word:?}");
         Ok(())
     })
 }
 
-fn silent(platform: &Platform<'_>, pool: &Value) -> Result<()> {
+fn not_draining(platform: &Platform<'_>, pool: &Value) -> Result<()> {
     for object in [&platform.stack()?, pool] {
         let conditions = object["status"]["conditions"].as_array().context("no conditions")?;
         ensure!(conditions.iter().all(|condition| condition["type"] != "Draining"), "{conditions:?}");

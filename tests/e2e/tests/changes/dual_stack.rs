@@ -1,5 +1,5 @@
-//! Services of two families: their addresses stand in the order of `spec.ipFamilies`, and one that gets a second family and gives it up
-//! again, which the API server itself writes into its spec, keeps its first address all the time.
+//! Dual-stack Services list their addresses in the order of `spec.ipFamilies`. A Service keeps its first address when a
+//! change of `ipFamilyPolicy` adds or removes a second family.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -21,11 +21,11 @@ pub(super) fn ordered_and_changed(lab: &Lab) -> Result<()> {
     let pool = json!({"name": POOL, "addresses": addresses, "autoAssign": false});
     platform.replace_spec_and_wait(&json!({"pools": [usual_pool(), pool]}))?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    make(&platform, "six-first", json!({"ipFamilyPolicy": "PreferDualStack", "ipFamilies": ["IPv6", "IPv4"]}))?;
+    create(&platform, "six-first", json!({"ipFamilyPolicy": "PreferDualStack", "ipFamilies": ["IPv6", "IPv4"]}))?;
     expect(&platform, "six-first", &["fd00:87::1", "10.8.7.1"])?;
 
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{NAMESPACE}/live")));
-    make(&platform, "live", json!({"ipFamilies": ["IPv4"]}))?;
+    create(&platform, "live", json!({"ipFamilies": ["IPv4"]}))?;
     let steps: [(&str, &[&str]); 3] = [
         ("SingleStack", &["10.8.7.2"]),
         ("PreferDualStack", &["10.8.7.2", "fd00:87::2"]),
@@ -36,12 +36,12 @@ pub(super) fn ordered_and_changed(lab: &Lab) -> Result<()> {
         lab.kubectl(&["patch", "service", "-n", NAMESPACE, "live", "--patch", &patch])?;
         expect(&platform, "live", wanted)?;
     }
-    never_else(&platform, &steps.map(|(_, wanted)| wanted))?;
+    history_is(&platform, &steps.map(|(_, wanted)| wanted))?;
     lab.remove_namespace(NAMESPACE)?;
     platform.restore()
 }
 
-fn make(platform: &Platform<'_>, name: &str, spec: Value) -> Result<()> {
+fn create(platform: &Platform<'_>, name: &str, spec: Value) -> Result<()> {
     let mut service = plain(spec, &[("lbstack.dev/address-pool", POOL)]);
     service["metadata"]["name"] = json!(name);
     service["metadata"]["namespace"] = json!(NAMESPACE);
@@ -56,14 +56,14 @@ fn expect(platform: &Platform<'_>, name: &str, wanted: &[&str]) -> Result<()> {
     })
 }
 
-/// The live Service showed these addresses one after the other, and nothing in between.
-fn never_else(platform: &Platform<'_>, wanted: &[&[&str]]) -> Result<()> {
+/// Checks that the Service `live` had exactly this sequence of addresses.
+fn history_is(platform: &Platform<'_>, wanted: &[&[&str]]) -> Result<()> {
     let wanted: Vec<BTreeSet<IpAddr>> =
         wanted.iter().map(|addresses| addresses.iter().filter_map(|address| address.parse().ok()).collect()).collect();
-    until("the lab's watch to have seen it", GENEROUS, || {
+    until("the lab's watch to record every change", GENEROUS, || {
         let history = platform.lab.observers().holdings().history();
-        let of_it = history.changes().iter().filter(|change| change.service == format!("{NAMESPACE}/live"));
-        let shown: Vec<_> = of_it.map(|change| change.addresses.clone()).collect();
+        let of_service = history.changes().iter().filter(|change| change.service == format!("{NAMESPACE}/live"));
+        let shown: Vec<_> = of_service.map(|change| change.addresses.clone()).collect();
         ensure!(shown == wanted, "it showed {shown:?}");
         Ok(())
     })

@@ -1,7 +1,8 @@
-//! Two hundred changes from a seeded generator, while the operator's leader is killed at random; afterwards all is as a plain model
-//! (`e2e::platform::model`) says, and no address has moved that nobody asked to move (that the checker watches all the time).
+//! Applies 200 seeded random changes while the operator's leader is killed at random. The result must match a simple
+//! model (`e2e::platform::model`), and the checker verifies throughout that no address moves without a request.
 //!
-//! The changes are the same in each run; `LBSTACK_SEED=N` makes others, to hunt with. The moments of the kills are the machine's, not the seed's.
+//! Every run makes the same changes, and `LBSTACK_SEED=N` selects others. The timing of the kills depends on the
+//! machine.
 
 use std::collections::BTreeSet;
 use std::thread::sleep;
@@ -22,23 +23,23 @@ use serde_json::{Value, json};
 /// The namespace of this area's Services.
 const NAMESPACE: &str = "killed";
 const CHANGES: usize = 200;
-/// At most; at least one less, for until the Lease has run out there is nobody to kill.
+/// The maximum number of kills. One fewer is accepted, because there is no leader until the Lease expires.
 const KILLS: usize = 3;
-/// So many changes at least, and as many more at random, from one kill to the next.
+/// The minimum number of changes between two kills. A random number is added.
 const BETWEEN_KILLS: usize = 25;
-/// Few enough addresses that some Services wait: the last address of each pool at its largest.
+/// The highest host number in a pool. Small enough that some Services have to wait.
 const LARGEST: u64 = 8;
 const POOLS: u64 = 3;
-/// So long without a write of ours is rest.
-const REST: Duration = Duration::from_secs(4);
+/// The operator counts as idle after this long without a write.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
-pub(super) fn as_the_model_says(lab: &Lab) -> Result<()> {
+pub(super) fn matches_the_model(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     let mut changes = Changes::new(&platform, seed()?);
     lab.say(format_args!("LBSTACK_SEED={} makes these changes", changes.random.0));
-    let outcome = changes.make_all().and_then(|()| judge(&platform));
-    // Small pools that serve everybody would be in every later test's way.
+    let outcome = changes.make_all().and_then(|()| check_model(&platform));
+    // These small auto-assigning pools would disturb every later test.
     lab.remove_namespace(NAMESPACE)?;
     for number in 0..POOLS {
         lab.kubectl(&["delete", "ipaddresspool", "-n", SYSTEM, &pool(number), "--ignore-not-found"])?;
@@ -48,24 +49,24 @@ pub(super) fn as_the_model_says(lab: &Lab) -> Result<()> {
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-fn judge(platform: &Platform<'_>) -> Result<()> {
+fn check_model(platform: &Platform<'_>) -> Result<()> {
     platform.wait_leader()?;
-    until("what the model says", GENEROUS, || World::of(platform, NAMESPACE)?.judge())?;
-    platform.rest(REST)?;
+    until("the cluster to match the model", GENEROUS, || World::of(platform, NAMESPACE)?.judge())?;
+    platform.rest(QUIET_PERIOD)?;
     let world = World::of(platform, NAMESPACE)?;
-    world.judge().context("at rest")?;
-    platform.lab.say(format_args!("at rest: {}", world.summary()));
+    world.judge().context("after the operator became idle")?;
+    platform.lab.say(format_args!("final state: {}", world.summary()));
     Ok(())
 }
 
 fn seed() -> Result<u64> {
     match std::env::var("LBSTACK_SEED") {
-        Ok(text) => text.parse().with_context(|| format!("LBSTACK_SEED={text} is no number")),
+        Ok(text) => text.parse().with_context(|| format!("LBSTACK_SEED={text} is not a number")),
         Err(_) => Ok(1),
     }
 }
 
-/// Numbers that look random, always the same for a seed (splitmix64).
+/// A deterministic pseudorandom generator (splitmix64).
 struct Random(u64);
 
 impl Random {
@@ -79,13 +80,13 @@ impl Random {
     }
 }
 
-/// The generator, with what it has made.
+/// The generator of changes, with the Services that it has created.
 struct Changes<'p> {
     platform: &'p Platform<'p>,
     api: Api<Service>,
     random: Random,
-    /// Of its own: when a leader can be killed depends on the machine, and the changes must not.
-    moments: Random,
+    /// A separate generator, because the kills depend on the machine's timing and the changes must not.
+    kill_random: Random,
     present: BTreeSet<u64>,
     next: u64,
     kills: usize,
@@ -95,8 +96,8 @@ struct Changes<'p> {
 impl<'p> Changes<'p> {
     fn new(platform: &'p Platform<'p>, seed: u64) -> Self {
         let api = Api::namespaced(platform.lab.kube(), NAMESPACE);
-        let (random, moments) = (Random(seed), Random(!seed));
-        Self { platform, api, random, moments, present: BTreeSet::new(), next: 0, kills: 0, killed_at: 0 }
+        let (random, kill_random) = (Random(seed), Random(!seed));
+        Self { platform, api, random, kill_random, present: BTreeSet::new(), next: 0, kills: 0, killed_at: 0 }
     }
 
     fn make_all(&mut self) -> Result<()> {
@@ -104,27 +105,27 @@ impl<'p> Changes<'p> {
             self.edit_pool(number, LARGEST)?;
         }
         for change in 0..CHANGES {
-            self.one().with_context(|| format!("change {change}"))?;
-            self.perhaps_kill(change)?;
+            self.random_change().with_context(|| format!("change {change}"))?;
+            self.maybe_kill(change)?;
             sleep(Duration::from_millis(self.random.below(300)));
         }
         ensure!(self.kills + 1 >= KILLS, "the operator was killed {} times only", self.kills);
         Ok(())
     }
 
-    /// Each kind of change is as likely as its share of twenty.
-    fn one(&mut self) -> Result<()> {
+    /// Makes one change. The ranges give each kind's weight out of 20.
+    fn random_change(&mut self) -> Result<()> {
         match self.random.below(20) {
             0..=7 => self.create(),
             8..=10 => self.delete(),
             11..=16 => self.edit(),
-            rest => self.edit_some_pool(rest == 19),
+            other => self.edit_some_pool(other == 19),
         }
     }
 
-    /// Kills whoever leads; where nobody does at the moment, the next change tries again.
-    fn perhaps_kill(&mut self, change: usize) -> Result<()> {
-        let due = change >= self.killed_at + BETWEEN_KILLS && self.moments.below(BETWEEN_KILLS as u64 / 2) == 0;
+    /// Kills the leader if a kill is due. If there is no leader, the next change tries again.
+    fn maybe_kill(&mut self, change: usize) -> Result<()> {
+        let due = change >= self.killed_at + BETWEEN_KILLS && self.kill_random.below(BETWEEN_KILLS as u64 / 2) == 0;
         if self.kills == KILLS || !due {
             return Ok(());
         }
@@ -152,15 +153,15 @@ impl<'p> Changes<'p> {
     }
 
     fn delete(&mut self) -> Result<()> {
-        let Some(number) = self.some() else { return Ok(()) };
+        let Some(number) = self.random_service() else { return Ok(()) };
         self.present.remove(&number);
         let deleted = self.platform.lab.block_on(self.api.delete(&name(number), &DeleteParams::default()));
         deleted.map(drop).context("deleting a Service")
     }
 
-    /// Asks for something else, or takes another port; it may move then.
+    /// Changes a Service's request or port, which may move its address.
     fn edit(&mut self) -> Result<()> {
-        let Some(number) = self.some() else { return Ok(()) };
+        let Some(number) = self.random_service() else { return Ok(()) };
         self.platform.lab.observers().declare(|declared| {
             declared.changes.insert(format!("{NAMESPACE}/{}", name(number)));
         });
@@ -194,7 +195,7 @@ impl<'p> Changes<'p> {
         self.platform.lab.apply(&pool.to_string()).map(drop)
     }
 
-    /// What a Service asks for: all three annotations, so that a patch takes away what it does not set.
+    /// Returns a random request. It has all three annotations, so that a merge patch removes the unset ones.
     fn annotations(&mut self) -> Value {
         let number = self.random.below(POOLS);
         let explicit = format!("172.31.{number}.{}", self.random.below(LARGEST + 1));
@@ -215,7 +216,7 @@ impl<'p> Changes<'p> {
         80 + self.random.below(4)
     }
 
-    fn some(&mut self) -> Option<u64> {
+    fn random_service(&mut self) -> Option<u64> {
         let index = self.random.below(self.present.len().max(1) as u64) as usize;
         self.present.iter().nth(index).copied()
     }

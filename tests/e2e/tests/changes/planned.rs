@@ -1,4 +1,4 @@
-//! A series of commits. `lbstack plan` predicts each one, and then the cluster and a router must do as it said.
+//! A series of commits. `lbstack plan` predicts each one, and the cluster and a router must then match the prediction.
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
@@ -81,12 +81,12 @@ impl Cluster<'_> {
         let number = self.platform.in_force()?.number;
         repository.apply(self.platform)?;
         let protocols = repository.manifests.protocols();
-        until("the cluster to do what the plan said", GENEROUS, || {
+        until("the cluster to match the plan", GENEROUS, || {
             self.speakers_have(number + u64::from(plan["configuration"] != json!([])))?;
             let after = self.services()?;
             for change in services_in(&plan) {
                 check_service(&plan, change, &protocols, &before, &after)
-                    .with_context(|| format!("the plan said {change}"))?;
+                    .with_context(|| format!("the plan predicted {change}"))?;
             }
             let expected = match plan["sessions"][0]["action"].as_str() {
                 Some("open" | "reset") => (true, session.1 + 1),

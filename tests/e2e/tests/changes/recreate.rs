@@ -1,4 +1,4 @@
-//! Deleted and made again by the same name: the address comes back, also over a restart, and others get it last.
+//! A recreated Service gets its address back, even after an operator restart. Other Services get that address last.
 
 use anyhow::{Result, ensure};
 use e2e::lab::Lab;
@@ -11,27 +11,27 @@ use serde_json::json;
 const NAMESPACE: &str = "recreate";
 const POOL: &str = "again";
 
-pub(super) fn comes_back(lab: &Lab) -> Result<()> {
+pub(super) fn address_returns(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let pool = json!({"name": POOL, "addresses": ["10.8.5.4-10.8.5.7"], "autoAssign": false});
     platform.replace_spec_and_wait(&json!({"pools": [usual_pool(), pool]}))?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     for (name, wanted) in [("a", "10.8.5.4"), ("b", "10.8.5.5")] {
-        make(&platform, name, wanted)?;
+        create(&platform, name, wanted)?;
     }
-    let_go(&platform, "a", "10.8.5.4")?;
-    make(&platform, "other", "10.8.5.6")?;
-    make(&platform, "a", "10.8.5.4")?;
+    release(&platform, "a", "10.8.5.4")?;
+    create(&platform, "other", "10.8.5.6")?;
+    create(&platform, "a", "10.8.5.4")?;
 
-    let_go(&platform, "b", "10.8.5.5")?;
+    release(&platform, "b", "10.8.5.5")?;
     platform.restart_operator()?;
     platform.wait_leader()?;
-    make(&platform, "another", "10.8.5.7")?;
-    make(&platform, "b", "10.8.5.5")?;
+    create(&platform, "another", "10.8.5.7")?;
+    create(&platform, "b", "10.8.5.5")?;
 
-    // Nothing else is left: now somebody else may have it, and it is remembered for nobody.
-    let_go(&platform, "a", "10.8.5.4")?;
-    make(&platform, "late", "10.8.5.4")?;
+    // No other address is free, so another Service takes the retained one and the ledger drops its entry.
+    release(&platform, "a", "10.8.5.4")?;
+    create(&platform, "late", "10.8.5.4")?;
     until("the ledger to forget an address that is held", GENEROUS, || {
         let ledger = ledger(&platform)?;
         ensure!(!ledger.contains("10.8.5.4"), "it has {ledger}");
@@ -41,7 +41,7 @@ pub(super) fn comes_back(lab: &Lab) -> Result<()> {
     platform.restore()
 }
 
-fn make(platform: &Platform<'_>, name: &str, wanted: &str) -> Result<()> {
+fn create(platform: &Platform<'_>, name: &str, wanted: &str) -> Result<()> {
     let mut service = plain(json!({}), &[("lbstack.dev/address-pool", POOL)]);
     service["metadata"]["name"] = json!(name);
     service["metadata"]["namespace"] = json!(NAMESPACE);
@@ -51,10 +51,10 @@ fn make(platform: &Platform<'_>, name: &str, wanted: &str) -> Result<()> {
     Ok(())
 }
 
-/// Deletes a Service and waits until its address rests, where a restart finds it.
-fn let_go(platform: &Platform<'_>, name: &str, address: &str) -> Result<()> {
+/// Deletes a Service and waits until the ledger retains its address, so that it survives a restart.
+fn release(platform: &Platform<'_>, name: &str, address: &str) -> Result<()> {
     platform.delete_service(NAMESPACE, name)?;
-    until(&format!("{address} to rest"), GENEROUS, || {
+    until(&format!("the ledger to retain {address}"), GENEROUS, || {
         let ledger = ledger(platform)?;
         ensure!(ledger.contains(address), "the ledger has {ledger}");
         Ok(())

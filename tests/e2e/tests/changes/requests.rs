@@ -1,4 +1,4 @@
-//! What a Service may ask for: no more than its namespace's quota; and annotations of two prefixes that disagree.
+//! Limits on requests: namespace quotas, and annotations whose prefixes disagree.
 
 use anyhow::{Result, ensure};
 use crds::condition::WaitingReason;
@@ -21,16 +21,16 @@ pub(super) fn quota(lab: &Lab) -> Result<()> {
     lab.apply(&workload::manifest(&NAMESPACES.map(workload::namespace)))?;
     let [a, b] = NAMESPACES;
     for name in ["one", "two"] {
-        ask(&platform, (a, name), &[("lbstack.dev/address-pool", "rationed")])?;
+        create(&platform, (a, name), &[("lbstack.dev/address-pool", "rationed")])?;
         platform.wait_address(a, name, GENEROUS)?;
     }
-    ask(&platform, (a, "three"), &[("lbstack.dev/address-pool", "rationed")])?;
+    create(&platform, (a, "three"), &[("lbstack.dev/address-pool", "rationed")])?;
     let reason = WaitingReason::QuotaExceeded.as_str();
     let (status, message) = platform.wait_reason((a, "three"), ALLOCATED, reason)?;
     ensure!(status == "False" && message.contains("rationed") && message.contains(a), "{status}: {message}");
     platform.wait_warning(a, "three", reason)?;
-    // It is a namespace's quota, not the pool's.
-    ask(&platform, (b, "one"), &[("lbstack.dev/address-pool", "rationed")])?;
+    // The quota applies per namespace, not per pool.
+    create(&platform, (b, "one"), &[("lbstack.dev/address-pool", "rationed")])?;
     platform.wait_address(b, "one", GENEROUS)?;
     ensure!(platform.addresses(a, "three")?.is_empty(), "the third has an address over the quota");
     platform.delete_service(a, "one")?;
@@ -49,7 +49,7 @@ pub(super) fn disagreement(lab: &Lab) -> Result<()> {
     ]);
     platform.replace_spec_and_wait(&json!({"pools": pools}))?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    ask(
+    create(
         &platform,
         (NAMESPACE, "web"),
         &[
@@ -59,31 +59,34 @@ pub(super) fn disagreement(lab: &Lab) -> Result<()> {
         ],
     )?;
     let address = platform.wait_address(NAMESPACE, "web", GENEROUS)?;
-    ensure!(address == "10.8.6.16", "not the first of pool ours but {address}");
+    ensure!(address == "10.8.6.16", "expected the first address of pool ours, got {address}");
     let warning = platform.wait_warning(NAMESPACE, "web", "AnnotationsDisagree")?;
     for word in ["lbstack.dev/address-pool", "ours", "metallb.io/address-pool", "theirs"] {
         ensure!(warning.contains(word), "{word} is not in {warning:?}");
     }
-    until("the condition to remark it", GENEROUS, || {
+    until("the condition to mention the ignored annotation", GENEROUS, || {
         let (status, _, message) = platform.service_condition(NAMESPACE, "web", ALLOCATED)?;
         ensure!(status == "True" && message.contains("metallb.io/address-pool"), "{status}: {message}");
         Ok(())
     })?;
-    // Two prefixes that agree are no disagreement.
-    ask(
+    // Two prefixes with the same value cause no warning.
+    create(
         &platform,
         (NAMESPACE, "agrees"),
         &[("lbstack.dev/address-pool", "ours"), ("metallb.io/address-pool", "ours")],
     )?;
     platform.wait_address(NAMESPACE, "agrees", GENEROUS)?;
-    // The condition comes with the address; events follow.
+    // The condition is written with the address. Events come later.
     let (_, _, message) = platform.service_condition(NAMESPACE, "agrees", ALLOCATED)?;
-    ensure!(message.contains("10.8.6.") && !message.contains("metallb.io"), "remarked without a reason: {message}");
+    ensure!(
+        message.contains("10.8.6.") && !message.contains("metallb.io"),
+        "the condition has an unexpected warning: {message}"
+    );
     platform.lab.remove_namespace(NAMESPACE)?;
     platform.restore()
 }
 
-fn ask(platform: &Platform<'_>, (namespace, name): (&str, &str), annotations: &[(&str, &str)]) -> Result<()> {
+fn create(platform: &Platform<'_>, (namespace, name): (&str, &str), annotations: &[(&str, &str)]) -> Result<()> {
     let mut service = plain(json!({}), annotations);
     service["metadata"]["name"] = json!(name);
     service["metadata"]["namespace"] = json!(namespace);

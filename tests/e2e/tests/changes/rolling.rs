@@ -1,4 +1,4 @@
-//! A Service that is `externalTrafficPolicy: Local`, whose only pod passes from node to node: the address goes with it.
+//! With `externalTrafficPolicy: Local`, the address follows the Service's only pod from node to node.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -13,11 +13,12 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::a_local_service_is_rolled_out_from_node_to_node_and_no_new_connection_fails", no_new_connection_fails)];
+    &[("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection", no_new_connection_fails)];
 
 const NAMESPACE: &str = "rolling";
 const ROLLOUTS: usize = 4;
-/// Longer than an address is new: who takes over a new one asks for it first, for as long as the pod may take to end.
+/// Longer than an address counts as new. A takeover of a new address probes first, which can take as long as the old
+/// pod's shutdown.
 const SETTLED: Duration = Duration::from_secs(11);
 
 fn no_new_connection_fails(lab: &Lab) -> Result<()> {
@@ -50,17 +51,17 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
         })?;
         if platform.wait_owner(&address.to_string(), GENEROUS)? != before {
             moves += 1;
-            // The address is back within seconds, and the one client uses its ports again.
+            // The address returns within seconds, and the single client reuses its source ports.
             forget_connections(&*lab.node(&before)?, address)?;
         }
     }
     let report = probe.stop()?;
     lab.say(format_args!("{ROLLOUTS} rollouts, {moves} moves: {report}"));
-    ensure!(moves > 0, "the pod never passed to another node");
+    ensure!(moves > 0, "the pod never moved to another node");
     let attempts = report.iter().flat_map(|(_, report)| report.attempts());
     let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err()).collect();
     let cut =
         failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::NotWhole))).count();
-    ensure!(cut == failures.len() && cut <= moves, "more than what was open when the address moved: {failures:?}");
+    ensure!(cut == failures.len() && cut <= moves, "connections failed that were not open during a move: {failures:?}");
     lab.remove_namespace(NAMESPACE)
 }

@@ -1,4 +1,4 @@
-//! Services of one sharing key on one address, seen by a client, and what parts them.
+//! Services that share an address by key, as a client sees them, and the conflicts that separate them.
 
 use anyhow::{Result, ensure};
 use e2e::lab::Lab;
@@ -13,21 +13,21 @@ const NAMESPACE: &str = "sharing";
 /// The pool's addresses, lowest first.
 const ADDRESSES: [&str; 4] = ["192.168.33.241", "192.168.33.242", "192.168.33.243", "192.168.33.244"];
 
-pub(super) fn shared_and_parted(lab: &Lab) -> Result<()> {
+pub(super) fn shared_and_separated(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let pool = json!({"name": "shared", "addresses": ["192.168.33.241-192.168.33.244"], "autoAssign": false});
     platform.replace_spec_and_wait(&json!({"pools": [usual_pool(), pool]}))?;
     lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), workload::deployment(NAMESPACE, "web", 2)]))?;
     lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
-    stand_together(&platform)?;
-    the_edited_one_leaves(&platform)?;
+    share_an_address(&platform)?;
+    edited_service_moves(&platform)?;
     platform.lab.remove_namespace(NAMESPACE)?;
     platform.restore()
 }
 
-/// Two with different ports stand on one address; a clashing port and another policy do not join them.
-fn stand_together(platform: &Platform<'_>) -> Result<()> {
-    // Of the same key under two prefixes: the key counts, not how it is written.
+/// Two Services with different ports share an address. One with a conflicting port or traffic policy gets its own.
+fn share_an_address(platform: &Platform<'_>) -> Result<()> {
+    // The key's value counts, whichever annotation prefix sets it.
     expect(platform, &service("first", 80, "lbstack.dev", "Cluster"), ADDRESSES[0])?;
     expect(platform, &service("second", 8080, "metallb.io", "Cluster"), ADDRESSES[0])?;
     expect(platform, &service("clashing", 80, "lbstack.dev", "Cluster"), ADDRESSES[1])?;
@@ -45,8 +45,8 @@ fn stand_together(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
-/// An edit that makes two clash moves the edited one, and its partner's client misses no page.
-fn the_edited_one_leaves(platform: &Platform<'_>) -> Result<()> {
+/// An edit that causes a port conflict moves the edited Service, and its partner loses no connection.
+fn edited_service_moves(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
     let probe = lab.client().probe(&format!("http://{}/", ADDRESSES[0]), HUNDRED_A_SECOND)?;
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{NAMESPACE}/second")));
@@ -60,7 +60,7 @@ fn the_edited_one_leaves(platform: &Platform<'_>) -> Result<()> {
     page(platform, ADDRESSES[3], 80)?;
     let report = probe.stop()?;
     lab.say(format_args!("the partner of a Service that was edited: {report}"));
-    ensure!(report.failed() == 0, "the partner's client saw it: {report}");
+    ensure!(report.failed() == 0, "connections to the partner failed: {report}");
     let stayed = platform.addresses(NAMESPACE, "first")?;
     ensure!(stayed == [ADDRESSES[0]], "the partner moved to {stayed:?}");
     Ok(())

@@ -1,4 +1,4 @@
-//! What people do to objects that are ours: put back where it is ours, left where it is theirs; and frozen on request.
+//! Drift correction: the operator reverts manual changes to its own fields, keeps other fields, and honors `suspend`.
 
 use std::time::{Duration, Instant};
 
@@ -12,17 +12,17 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("what_is_ours_and_was_edited_or_deleted_comes_back", what_is_ours_comes_back),
-    ("long::a_restart_of_the_speakers_by_kubectl_stays_and_moves_nothing_even_with_a_new_key", rollout_restart_stays),
-    ("suspend_freezes_configuration_and_services_go_on", suspend_freezes),
+    ("edited_or_deleted_managed_objects_are_restored", managed_objects_are_restored),
+    ("long::rollout_restart_with_a_new_key_is_not_reverted_and_moves_no_address", rollout_restart_stays),
+    ("suspend_freezes_the_configuration_but_not_allocation", suspend_freezes),
 ];
 
-fn what_is_ours_comes_back(lab: &Lab) -> Result<()> {
+fn managed_objects_are_restored(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let bystander = Bystander::start(&platform, "drift")?;
     let before = platform.in_force()?;
-    let get = |what: &str, path: &str| {
-        Ok::<_, anyhow::Error>(lab.get_json(&["-n", NAMESPACE, what])?.pointer(path).cloned().unwrap_or_default())
+    let get = |object: &str, path: &str| {
+        Ok::<_, anyhow::Error>(lab.get_json(&["-n", NAMESPACE, object])?.pointer(path).cloned().unwrap_or_default())
     };
     let edits = [
         ("daemonset/lbstack-speaker", json!({"spec": {"minReadySeconds": 77}}), "/spec/minReadySeconds"),
@@ -35,46 +35,46 @@ fn what_is_ours_comes_back(lab: &Lab) -> Result<()> {
         ("service/lbstack-speakers", json!({"spec": {"selector": {"lbstack.dev/component": "x"}}}), "/spec/selector"),
         ("configmap/lbstack-configuration", json!({"data": {"configuration.json": "{}"}}), "/data"),
     ];
-    for (what, patch, path) in edits {
-        let was = get(what, path)?;
-        lab.kubectl(&["patch", "-n", NAMESPACE, what, "--type=merge", "--patch", &patch.to_string()])?;
+    for (object, patch, path) in edits {
+        let was = get(object, path)?;
+        lab.kubectl(&["patch", "-n", NAMESPACE, object, "--type=merge", "--patch", &patch.to_string()])?;
         let began = Instant::now();
-        // Fields that we do not want are nobody's business.
+        // The operator does not manage this field.
         if path == "/spec/minReadySeconds" {
             std::thread::sleep(Duration::from_secs(1));
-            ensure!(get(what, path)? == 77, "a field that is not ours was put back");
+            ensure!(get(object, path)? == 77, "an unmanaged field was reverted");
             let patch = json!({"spec": {"minReadySeconds": null}}).to_string();
-            lab.kubectl(&["patch", "-n", NAMESPACE, what, "--type=merge", "--patch", &patch])?;
+            lab.kubectl(&["patch", "-n", NAMESPACE, object, "--type=merge", "--patch", &patch])?;
             continue;
         }
-        until(&format!("{path} of {what} to be put back"), GENEROUS, || {
-            let is = get(what, path)?;
+        until(&format!("{path} of {object} to be reverted"), GENEROUS, || {
+            let is = get(object, path)?;
             ensure!(is == was, "it is {is}, it was {was}");
             Ok(())
         })?;
-        lab.say(format_args!("{what}: put back after {} ms", began.elapsed().as_millis()));
+        lab.say(format_args!("{object}: reverted after {} ms", began.elapsed().as_millis()));
     }
-    for what in ["ipaddresspool/production", "service/lbstack-speakers", "configmap/lbstack-configuration"] {
-        comes_back(lab, what)?;
+    for object in ["ipaddresspool/production", "service/lbstack-speakers", "configmap/lbstack-configuration"] {
+        delete_and_wait_restored(lab, object)?;
     }
     let after = platform.in_force()?;
     ensure!(after.digest == before.digest && after.number == before.number, "{before:?} became {after:?}");
     platform.wait_settled(GENEROUS)?;
-    // The Secret is not watched, so that its key stays where it is: it comes back with the interval.
-    let mut often = usual();
-    often["interval"] = json!("2s");
-    platform.replace_spec_and_wait(&often)?;
-    comes_back(lab, "secret/lbstack-membership")?;
+    // The operator does not watch the Secret, to keep the key out of its cache. The periodic reconcile restores it.
+    let mut short_interval = usual();
+    short_interval["interval"] = json!("2s");
+    platform.replace_spec_and_wait(&short_interval)?;
+    delete_and_wait_restored(lab, "secret/lbstack-membership")?;
     platform.restore()?;
     bystander.noticed_nothing()
 }
 
-/// Deletes an object and waits for another of its name.
-fn comes_back(lab: &Lab, what: &str) -> Result<()> {
-    let uid = || Ok::<_, anyhow::Error>(lab.get_json(&["-n", NAMESPACE, what])?["metadata"]["uid"].take());
+/// Deletes an object and waits until it is recreated.
+fn delete_and_wait_restored(lab: &Lab, object: &str) -> Result<()> {
+    let uid = || Ok::<_, anyhow::Error>(lab.get_json(&["-n", NAMESPACE, object])?["metadata"]["uid"].take());
     let was = uid()?;
-    lab.kubectl(&["delete", "-n", NAMESPACE, what, "--wait=false"])?;
-    until(&format!("{what} to come back"), GENEROUS, || {
+    lab.kubectl(&["delete", "-n", NAMESPACE, object, "--wait=false"])?;
+    until(&format!("{object} to be recreated"), GENEROUS, || {
         ensure!(uid()? != was, "it is still the old one");
         Ok(())
     })
@@ -83,21 +83,21 @@ fn comes_back(lab: &Lab, what: &str) -> Result<()> {
 fn rollout_restart_stays(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let bystander = Bystander::start(&platform, "restart")?;
-    // The speakers that start now have it, and the others only when their kubelets deliver it.
-    let key = json!({"stringData": {"key": "a key of thirty-two octets, here"}}).to_string();
+    // New speakers start with the new key. Running ones get it only when their kubelet updates the volume.
+    let key = json!({"stringData": {"key": "a key of thirty-two bytes, here."}}).to_string();
     lab.kubectl(&["patch", "-n", NAMESPACE, "secret/lbstack-membership", "--type=merge", "--patch", &key])?;
     lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "daemonset/lbstack-speaker"])?;
     lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/lbstack-speaker", "--timeout=300s"])?;
     platform.wait_settled(GENEROUS)?;
     let set = lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;
     let annotations = &set["spec"]["template"]["metadata"]["annotations"];
-    ensure!(annotations["kubectl.kubernetes.io/restartedAt"].is_string(), "the restart was put back: {annotations}");
+    ensure!(annotations["kubectl.kubernetes.io/restartedAt"].is_string(), "the restart was reverted: {annotations}");
     for node in lab.all_nodes() {
-        // The port of metrics is free only some time after the speaker before it has ended.
-        let unheard = until(&format!("metrics of {}", node.name()), GENEROUS, || {
+        // The new speaker can bind the metrics port only some time after the old one exits.
+        let unconfirmed = until(&format!("metrics of {}", node.name()), GENEROUS, || {
             platform.speaker_metric(node.name(), r#"lbstack_membership_events_total{event="Unconfirmed"}"#)
         })?;
-        ensure!(unheard.is_none(), "the speaker that started on {} heard no other", node.name());
+        ensure!(unconfirmed.is_none(), "the new speaker on {} reached no other member", node.name());
     }
     bystander.noticed_nothing()
 }
@@ -121,12 +121,12 @@ fn suspend_freezes(lab: &Lab) -> Result<()> {
         ensure!(condition(&stack, "Ready").0 == "True", "suspended and no longer Ready");
         Ok(())
     })?;
-    ensure!(platform.in_force()? == before, "what is in force has changed");
-    ensure!(lab.kubectl(&["get", "-n", NAMESPACE, "ipaddresspool/frozen"]).is_err(), "the new pool was made");
+    ensure!(platform.in_force()? == before, "the active configuration has changed");
+    ensure!(lab.kubectl(&["get", "-n", NAMESPACE, "ipaddresspool/frozen"]).is_err(), "the new pool was created");
     spec["suspend"] = json!(false);
     platform.replace_spec_and_wait(&spec)?;
     lab.kubectl(&["get", "-n", NAMESPACE, "ipaddresspool/frozen"])?;
-    ensure!(platform.condition("Suspended")?.0.is_empty(), "it still says Suspended");
+    ensure!(platform.condition("Suspended")?.0.is_empty(), "the Suspended condition is still set");
     platform.restore()?;
     lab.observers().declare(|declared| _ = declared.changes.insert("suspended/late".to_owned()));
     bystander.noticed_nothing()

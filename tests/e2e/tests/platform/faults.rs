@@ -1,4 +1,4 @@
-//! What only the user can mend: said in the stack's status, and nothing changes on the wire.
+//! Configuration errors: the stack's status reports them, and announcements do not change.
 
 use std::time::{Duration, Instant};
 
@@ -17,27 +17,27 @@ mod reasons;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("every_reason_has_a_test_that_produces_it", reasons::every_reason_has_a_test),
-    ("what_only_the_user_can_mend_stalls_at_once_and_the_wire_stays_as_it_is", faults_stall),
-    ("a_bad_commit_fails_fast_and_the_last_good_outlives_a_restart", a_bad_commit_fails_fast),
-    ("a_second_stack_and_one_elsewhere_stall_and_the_elder_stays_in_force", other_stacks_stall),
-    ("a_direct_object_says_what_is_wrong_with_it_and_heals", direct_objects_say_what_is_wrong),
-    ("an_exhausted_pool_counts_where_the_policy_is_strict", an_exhausted_pool_counts),
-    ("an_edit_of_the_values_takes_effect_at_once", values_take_effect),
-    ("what_is_not_built_yet_is_named", what_is_not_built_yet_is_named),
-    ("a_peer_that_refuses_is_named_and_its_password_reaches_only_the_speakers_secret", a_peer_that_refuses),
-    ("definitions_of_others_are_judged_and_one_that_is_not_served_is_waited_for", definitions_are_judged),
+    ("invalid_spec_stalls_immediately_and_keeps_the_active_configuration", invalid_specs_stall),
+    ("bad_commit_fails_fast_and_the_last_good_configuration_survives_a_restart", bad_commit),
+    ("second_or_misplaced_stack_stalls_and_the_older_one_stays_active", other_stacks_stall),
+    ("direct_object_reports_its_error_and_recovers", direct_object_errors),
+    ("exhausted_pool_makes_the_stack_unready_under_the_strict_policy", exhausted_pool),
+    ("edited_values_take_effect_immediately", values_take_effect),
+    ("unsupported_field_is_named_in_a_condition", unsupported_field),
+    ("refusing_peer_is_named_and_its_password_appears_only_in_the_speakers_secret", refusing_peer),
+    ("outdated_foreign_crd_and_unestablished_crd_are_reported", crd_problems),
 ];
 
-/// The issue says 5 s; an order of magnitude more on a machine that is busy with other things. The figures are printed.
-const AT_ONCE: Duration = Duration::from_secs(50);
+/// Ten times the target of 5 s, to allow for a busy machine. The tests print the measured times.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(50);
 
-/// A spec that cannot be in force.
+/// An invalid spec and the error that it must produce.
 struct Faulty {
     reason: &'static str,
     spec: Value,
     /// Values for the ConfigMap `values-faulty`; none if empty.
     values: &'static str,
-    /// What the message must name.
+    /// Strings that the message must contain.
     names: &'static [&'static str],
 }
 
@@ -71,7 +71,7 @@ fn table() -> Vec<Faulty> {
             &["second", "production", "192.168.33.230-192.168.33.239"],
         ),
         from_values("UnknownField", "pools: [{name: third, adresses: [192.168.33.245]}]", &["pools[0].adresses"]),
-        // No two neighbours of one reason: the next is waited for by its reason.
+        // Adjacent rows must differ in their reason, because the test waits for the reason to change.
         from_values("InvalidValue", "drainFor: 0s", &["spec.drainFor", "0s", "at most 24h"]),
         faulty(
             "ValuesNotFound",
@@ -114,56 +114,56 @@ fn table() -> Vec<Faulty> {
     ]
 }
 
-fn faults_stall(lab: &Lab) -> Result<()> {
+fn invalid_specs_stall(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let bystander = Bystander::start(&platform, "faults")?;
-    // Somebody else's, of a name that the stack will want.
+    // A pool that the stack does not own, with a name that one of the specs uses.
     lab.apply(&pool("foreign", "192.168.33.248"))?;
-    until("the foreign pool to be in force", GENEROUS, || ready(&platform, "ipaddresspool", "foreign"))?;
+    until("the foreign pool to be active", GENEROUS, || ready(&platform, "ipaddresspool", "foreign"))?;
     let before = platform.in_force()?;
     for row in table() {
         if !row.values.is_empty() {
             lab.apply(&values("values-faulty", row.values))?;
         }
         platform.replace_spec(&row.spec).with_context(|| row.reason)?;
-        let (took, message) = platform.wait_stalled(row.reason, AT_ONCE)?;
+        let (took, message) = platform.wait_stalled(row.reason, REPORT_TIMEOUT)?;
         lab.say(format_args!("Stalled/{} after {} ms: {message}", row.reason, took.as_millis()));
         for name in row.names {
             ensure!(message.contains(name), "{}: {name} is not named: {message}", row.reason);
         }
         let valid = platform.condition("ConfigurationValid")?;
         ensure!(valid.0 == "False" && valid.1 == row.reason, "{}: {valid:?}", row.reason);
-        ensure!(platform.in_force()? == before, "{}: what is in force has changed", row.reason);
+        ensure!(platform.in_force()? == before, "{}: the active configuration has changed", row.reason);
     }
     platform.restore()?;
     lab.kubectl(&["delete", "-n", NAMESPACE, "ipaddresspool/foreign", "configmap/values-faulty"])?;
     bystander.noticed_nothing()
 }
 
-/// Through git and Flux, and with the operator restarted over it.
-fn a_bad_commit_fails_fast(lab: &Lab) -> Result<()> {
+/// Delivers the error through git and Flux, then restarts the operator.
+fn bad_commit(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let bystander = Bystander::start(&platform, "bad-commit")?;
     let before = platform.in_force()?;
     let overlapping = format!("{STACK}    - name: overlapping\n      addresses: [192.168.33.239]\n");
     let commit = platform.commit_stack("Overlap two pools", &overlapping)?;
     let began = Instant::now();
-    let failed = until("Flux to call the Kustomization failed", GENEROUS, || {
+    let failed = until("Flux to mark the Kustomization as failed", GENEROUS, || {
         let object = serde_json::to_value(platform.gitops.flux().get("Kustomization", KUSTOMIZATION)?)?;
         let (status, reason, message) = condition(&object, "Ready");
         ensure!(object["status"]["lastAttemptedRevision"] == format!("main@sha1:{commit}"), "{}", object["status"]);
         ensure!(status == "False" && reason == "HealthCheckFailed", "{status} {reason}: {message}");
         Ok(message)
     })?;
-    lab.say(format_args!("Flux says so {} ms after its fetch: {failed}", began.elapsed().as_millis()));
-    // Its time-out is five minutes: it did not wait for that.
+    lab.say(format_args!("Flux reported the failure {} ms after its fetch: {failed}", began.elapsed().as_millis()));
+    // Flux must fail well before its timeout of five minutes.
     ensure!(began.elapsed() < GENEROUS / 2, "Flux waited {:?}", began.elapsed());
     platform.restart_operator()?;
     lab.apply(&e2e::platform::workload::service("bad-commit", "late").to_string())?;
     platform.wait_address("bad-commit", "late", GENEROUS)?;
     let (_, message) = platform.wait_stalled("PoolsOverlap", GENEROUS)?;
     ensure!(message.contains("overlapping"), "{message}");
-    ensure!(platform.in_force()? == before, "what is in force has changed");
+    ensure!(platform.in_force()? == before, "the active configuration has changed");
     let pools = lab.kubectl(&["get", "ipaddresspools", "-n", NAMESPACE, "-o", "name"])?;
     ensure!(pools.trim() == "ipaddresspool.lbstack.dev/production", "{pools}");
     platform.change_stack("Take the overlap out", STACK)?;
@@ -188,7 +188,7 @@ fn other_stacks_stall(lab: &Lab) -> Result<()> {
             })
             .to_string(),
         )?;
-        let message = until(reason, AT_ONCE, || {
+        let message = until(reason, REPORT_TIMEOUT, || {
             let stack = lab.get_json(&["lbs", "-n", namespace, "another"])?;
             let (status, why, message) = condition(&stack, "Stalled");
             ensure!(status == "True" && why == reason, "{}", stack["status"]);
@@ -198,12 +198,12 @@ fn other_stacks_stall(lab: &Lab) -> Result<()> {
         ensure!(message.contains(names), "{message}");
         lab.kubectl(&["delete", "lbs", "-n", namespace, "another", "--wait=true"])?;
     }
-    ensure!(platform.in_force()? == before, "what is in force has changed");
-    ensure!(platform.condition("Ready")?.0 == "True", "the elder is no longer Ready");
+    ensure!(platform.in_force()? == before, "the active configuration has changed");
+    ensure!(platform.condition("Ready")?.0 == "True", "the older stack is no longer Ready");
     Ok(())
 }
 
-fn direct_objects_say_what_is_wrong(lab: &Lab) -> Result<()> {
+fn direct_object_errors(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&pool("direct", "192.168.33.245"))?;
     wait_object(&platform, "ipaddresspool", "direct", ("Ready", "True", "NotAdvertised"))?;
@@ -218,16 +218,16 @@ fn direct_objects_say_what_is_wrong(lab: &Lab) -> Result<()> {
     wait_object(&platform, "ipaddresspool", "direct", ("Ready", "True", "ReconciliationSucceeded"))?;
     lab.apply(&pool("later", "192.168.33.246"))?;
     wait_object(&platform, "l2advertisement", "direct", ("Ready", "True", "ReconciliationSucceeded"))?;
-    // The younger of two that overlap.
+    // Of two overlapping pools, the newer one stalls.
     lab.apply(&pool("younger", "192.168.33.246"))?;
     wait_object(&platform, "ipaddresspool", "younger", ("Stalled", "True", "PoolsOverlap"))?;
-    ensure!(platform.condition("Ready")?.0 == "True", "a direct object's fault is not the stack's");
+    ensure!(platform.condition("Ready")?.0 == "True", "an error in a direct object made the stack unready");
     let all = ["ipaddresspool/direct", "ipaddresspool/later", "ipaddresspool/younger", "l2advertisement/direct"];
     lab.kubectl(&[&["delete", "-n", NAMESPACE], &all[..]].concat())?;
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-fn an_exhausted_pool_counts(lab: &Lab) -> Result<()> {
+fn exhausted_pool(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let small = json!([{"name": "production", "addresses": ["192.168.33.200"]}]);
     platform.replace_spec_and_wait(&json!({"pools": small.clone()}))?;
@@ -252,17 +252,17 @@ fn values_take_effect(lab: &Lab) -> Result<()> {
     ensure!(pool_names(&stack) == ["from-values", "production"], "{}", stack["status"]["pools"]);
     let began = Instant::now();
     lab.apply(&values("values-good", "pools: [{name: renamed, addresses: [192.168.33.245]}]"))?;
-    let names = until("the edit in force", AT_ONCE, || {
+    let names = until("the edit to take effect", REPORT_TIMEOUT, || {
         let names = pool_names(&platform.stack()?);
         ensure!(names == ["production", "renamed"], "{names:?}");
         Ok(names)
     })?;
     lab.say(format_args!("{names:?} in status {} ms after the edit", began.elapsed().as_millis()));
     platform.wait_settled(GENEROUS)?;
-    // Optional, and then gone: what they said goes with them.
+    // Deleting an optional ConfigMap removes its values.
     platform.replace_spec_and_wait(&with("valuesFrom", json!([{"name": "values-good", "optional": true}])))?;
     lab.kubectl(&["delete", "configmap", "-n", NAMESPACE, "values-good"])?;
-    until("the values to be forgotten", AT_ONCE, || {
+    until("the values to be removed", REPORT_TIMEOUT, || {
         let names = pool_names(&platform.stack()?);
         ensure!(names == ["production"], "{names:?}");
         Ok(())
@@ -270,7 +270,7 @@ fn values_take_effect(lab: &Lab) -> Result<()> {
     platform.restore()
 }
 
-fn what_is_not_built_yet_is_named(lab: &Lab) -> Result<()> {
+fn unsupported_field(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let mut spec = usual();
     spec["bgpAdvertisements"] = json!([{"name": "public"}]);
@@ -281,12 +281,16 @@ fn what_is_not_built_yet_is_named(lab: &Lab) -> Result<()> {
     ensure!(status == "True" && reason == "NotYetSupported", "{}", stack["status"]["conditions"]);
     ensure!(message.ends_with("no effect: bfdProfiles[0].echoMode"), "{message}");
     let stack = platform.restore().and_then(|()| platform.stack())?;
-    ensure!(condition(&stack, "NotYetSupported").0.is_empty(), "it is said still: {}", stack["status"]["conditions"]);
+    ensure!(
+        condition(&stack, "NotYetSupported").0.is_empty(),
+        "the condition is still set: {}",
+        stack["status"]["conditions"]
+    );
     Ok(())
 }
 
 /// Nothing listens on port 179 of the lab's gateway.
-fn a_peer_that_refuses(lab: &Lab) -> Result<()> {
+fn refusing_peer(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let secret = |password: &str| {
         json!({
@@ -333,8 +337,9 @@ fn a_peer_that_refuses(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// A CRD that Flux owns is left to it and judged; one whose name another one took is waited for.
-fn definitions_are_judged(lab: &Lab) -> Result<()> {
+/// The operator reports an outdated CRD that Flux owns without changing it, and waits for a CRD whose names conflict
+/// with another.
+fn crd_problems(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let name = "communities.lbstack.dev";
     let theirs = json!({"metadata": {
@@ -349,11 +354,11 @@ fn definitions_are_judged(lab: &Lab) -> Result<()> {
         ensure!(left["metadata"]["ownerReferences"].is_null(), "{}", left["metadata"]["ownerReferences"]);
         Ok(left)
     })?;
-    ensure!(left["metadata"]["annotations"]["lbstack.dev/crd-number"] == "0", "it was written over");
+    ensure!(left["metadata"]["annotations"]["lbstack.dev/crd-number"] == "0", "the operator overwrote the CRD");
 
-    let squatter = lab.get_json(&["crd", name])?;
-    let spec = &squatter["spec"];
-    let squatter = json!({
+    let conflicting = lab.get_json(&["crd", name])?;
+    let spec = &conflicting["spec"];
+    let conflicting = json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
         "metadata": {"name": "squatters.lbstack.dev"},
@@ -362,7 +367,7 @@ fn definitions_are_judged(lab: &Lab) -> Result<()> {
             "names": {"plural": "squatters", "kind": "Community", "listKind": "CommunityList"},
         },
     });
-    lab.apply(&squatter.to_string())?;
+    lab.apply(&conflicting.to_string())?;
     definitions::delete(lab, name)?;
     let message = platform.wait_condition(("CRDsEstablished", "False", "CRDsNotEstablished"), GENEROUS)?;
     ensure!(message.contains(name), "{message}");

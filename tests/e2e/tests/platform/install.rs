@@ -9,9 +9,9 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("an_existing_namespace_is_neither_relabelled_nor_deleted_and_its_missing_label_is_named", existing_namespace),
-    ("long::a_name_prefix_is_named_as_the_cause_of_missing_speakers", name_prefix),
-    ("long::an_upgrade_from_a_namespace_without_the_annotation_prunes_nothing", upgrade),
+    ("existing_namespace_is_left_unchanged_and_its_missing_label_is_named", existing_namespace),
+    ("long::name_prefix_is_named_as_the_cause_of_missing_speakers", name_prefix),
+    ("long::upgrade_from_a_namespace_without_the_annotation_prunes_nothing", upgrade),
 ];
 
 /// The name of the Flux Kustomization, and of its directory under `infra`.

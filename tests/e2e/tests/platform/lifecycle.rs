@@ -1,4 +1,4 @@
-//! Reconciled again and again, renamed, moved, deleted and brought back: git decides, and nothing else moves.
+//! The stack's lifecycle in git: repeated reconciles, renaming, moving, deletion and restoration.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,24 +15,25 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::ten_forced_reconciles_of_the_kustomization_change_no_object", forced_reconciles_change_nothing),
-    ("ten_requests_to_the_stack_change_the_annotation_and_its_echo", requests_change_only_their_echo),
-    ("a_stack_deleted_and_made_again_renamed_and_moved_changes_nothing_on_the_wire", a_moved_stack_moves_nothing),
-    ("a_deleted_directory_leaves_nothing_and_its_return_restores_every_address", a_deleted_directory_comes_back),
+    ("long::forced_kustomization_reconciles_change_no_object", forced_reconciles_change_nothing),
+    ("reconcile_requests_change_only_the_annotation_and_last_handled_field", reconcile_requests),
+    ("recreating_renaming_or_moving_the_stack_changes_no_announcement", stack_moved),
+    ("deleting_the_directory_removes_everything_and_reverting_restores_every_address", directory_deleted_and_restored),
 ];
 
-/// Until a person sees what they did and reverts the commit. A minute in life; since nothing of ours runs meanwhile, no more would show.
-const REGRET: Duration = Duration::from_secs(5);
-/// Longer than anything of ours waits before it writes: bad news about an announcement must stand for ten seconds.
-const REST: Duration = Duration::from_secs(12);
+/// Time until the deletion is reverted. A person would need longer, but lbstack is not running meanwhile, so a longer
+/// wait would test nothing more.
+const REVERT_DELAY: Duration = Duration::from_secs(5);
+/// Longer than any write delay in lbstack. The longest is the 10 s debounce of announcement problems.
+const QUIET_PERIOD: Duration = Duration::from_secs(12);
 
 fn forced_reconciles_change_nothing(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let flux = platform.gitops.flux();
-    // The first may give back what a test edited by hand.
+    // The first reconcile may revert manual edits from earlier tests.
     flux.reconcile(KUSTOMIZATION, GENEROUS)?;
     platform.wait_settled(GENEROUS)?;
-    let before = versions_at_rest(&platform)?;
+    let before = settled_versions(&platform)?;
     for _ in 0..10 {
         flux.reconcile(KUSTOMIZATION, GENEROUS)?;
     }
@@ -43,17 +44,18 @@ fn forced_reconciles_change_nothing(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Kinds whose status Kubernetes writes when a pod's probe was slow: their version says nothing of us.
+/// Kubernetes updates the status of these kinds when a pod's probe is slow, so their `resourceVersion` changes without
+/// a write by lbstack.
 const WITH_PODS: [&str; 3] = ["DaemonSet", "Deployment", "PodDisruptionBudget"];
 
-/// Generation and version of everything that Flux applies and of everything that we make of it; of [`WITH_PODS`] the metadata in place of
-/// the version.
+/// Returns the generation and `resourceVersion` of every object in Flux's and the stack's inventories. For
+/// [`WITH_PODS`], the metadata replaces the version.
 fn versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
     let kustomization = serde_json::to_value(platform.gitops.flux().get("Kustomization", KUSTOMIZATION)?)?;
     let applied = kustomization["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
-    let made = platform.stack()?["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
+    let children = platform.stack()?["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
     let mut versions = BTreeMap::new();
-    for entry in applied.iter().chain(&made) {
+    for entry in applied.iter().chain(&children) {
         let id = entry["id"].as_str().context("an entry without id")?;
         let [namespace, name, group, kind] = id.splitn(4, '_').collect::<Vec<_>>()[..] else { continue };
         let resource = if group.is_empty() { kind.to_owned() } else { format!("{kind}.{group}") };
@@ -67,19 +69,19 @@ fn versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
     Ok(versions)
 }
 
-/// Labels, annotations, owners and whatever else a write to the status leaves as it is.
+/// Keeps only the metadata that a status write does not change.
 fn without_version(mut metadata: Value) -> Value {
     metadata["resourceVersion"] = Value::Null;
     metadata["managedFields"] = Value::Null;
     metadata
 }
 
-/// Versions once nothing moves any more by itself, as after the rollout of an earlier test.
-fn versions_at_rest(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
+/// Waits until the versions stop changing, for example after an earlier test's rollout, and returns them.
+fn settled_versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
     platform.wait_operators()?;
     platform.wait_speakers()?;
-    platform.rest(REST)?;
-    until("the objects to rest", GENEROUS, || {
+    platform.rest(QUIET_PERIOD)?;
+    until("the objects to stop changing", GENEROUS, || {
         let before = versions(platform)?;
         std::thread::sleep(Duration::from_secs(1));
         ensure!(versions(platform)? == before, "they still change");
@@ -87,7 +89,7 @@ fn versions_at_rest(platform: &Platform<'_>) -> Result<BTreeMap<String, String>>
     })
 }
 
-fn requests_change_only_their_echo(lab: &Lab) -> Result<()> {
+fn reconcile_requests(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let slim = |mut stack: Value| {
         stack["metadata"]["resourceVersion"] = Value::Null;
@@ -95,15 +97,15 @@ fn requests_change_only_their_echo(lab: &Lab) -> Result<()> {
         stack["status"]["lastHandledReconcileAt"] = Value::Null;
         stack
     };
-    let mut before = versions_at_rest(&platform)?;
+    let mut before = settled_versions(&platform)?;
     let stack = slim(platform.stack()?);
     for round in 0..10 {
         let token = format!("round-{round}");
         let annotation = format!("reconcile.fluxcd.io/requestedAt={token}");
         lab.kubectl(&["annotate", "--overwrite", "lbs", "-n", NAMESPACE, "lbstack", &annotation])?;
-        until("the echo", GENEROUS, || {
-            let echo = platform.stack()?["status"]["lastHandledReconcileAt"].clone();
-            ensure!(echo == token.as_str(), "{echo}");
+        until("lastHandledReconcileAt to match the request", GENEROUS, || {
+            let handled = platform.stack()?["status"]["lastHandledReconcileAt"].clone();
+            ensure!(handled == token.as_str(), "{handled}");
             Ok(())
         })?;
     }
@@ -116,26 +118,26 @@ fn requests_change_only_their_echo(lab: &Lab) -> Result<()> {
     lab.kubectl(&["annotate", "lbs", "-n", NAMESPACE, "lbstack", "reconcile.fluxcd.io/requestedAt-"]).map(drop)
 }
 
-fn a_moved_stack_moves_nothing(lab: &Lab) -> Result<()> {
+fn stack_moved(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let (git, flux) = (platform.gitops.git(), platform.gitops.flux());
     let bystander = Bystander::start(&platform, "moving")?;
     let before = platform.in_force()?;
 
     lab.kubectl(&["delete", "lbs", "-n", NAMESPACE, "lbstack", "--wait=true"])?;
-    // Well within the time for which speakers outlive their stack, on a busy machine too.
+    // Well within the time for which speakers outlive their stack, even on a busy machine.
     std::thread::sleep(Duration::from_secs(2));
     flux.reconcile(KUSTOMIZATION, GENEROUS)?;
-    platform.wait_settled(GENEROUS).context("deleted and made again")?;
+    platform.wait_settled(GENEROUS).context("deleted and recreated")?;
 
     let file = format!("{DIRECTORY}/stack.yaml");
     let renamed = STACK.replace("name: lbstack\n", "name: edge\n");
-    ensure!(renamed != STACK, "the stack has another name by now");
+    ensure!(renamed != STACK, "STACK no longer contains the name that this test replaces");
     let commit = git.commit("Rename the stack", &[(&file, Some(&renamed))])?;
     platform.gitops.wait_for(&commit, KUSTOMIZATION, GENEROUS).context("renamed")?;
     wait_only(&platform, "edge")?;
 
-    // To another Kustomization, under its old name.
+    // Move the stack to another Kustomization, under its original name.
     let list = e2e::platform::KUSTOMIZATION_FILE.replace("  - stack.yaml\n", "");
     let moved = [
         ("infra/edge/stack.yaml".to_owned(), Some(STACK)),
@@ -151,7 +153,7 @@ fn a_moved_stack_moves_nothing(lab: &Lab) -> Result<()> {
     wait_only(&platform, "lbstack")?;
     platform.wait_settled(GENEROUS)?;
 
-    // And back.
+    // Move it back.
     let list = e2e::platform::KUSTOMIZATION_FILE;
     let back =
         [("infra/edge".to_owned(), None), (file, Some(STACK)), (format!("{DIRECTORY}/kustomization.yaml"), Some(list))];
@@ -165,7 +167,7 @@ fn a_moved_stack_moves_nothing(lab: &Lab) -> Result<()> {
     bystander.noticed_nothing()
 }
 
-/// Waits until one stack stands and is Ready.
+/// Waits until `name` is the only stack and is Ready.
 fn wait_only(platform: &Platform<'_>, name: &str) -> Result<()> {
     until(&format!("{name} to be the only stack, and Ready"), GENEROUS, || {
         let stacks = platform.lab.get_json(&["lbs", "-n", NAMESPACE])?;
@@ -176,31 +178,31 @@ fn wait_only(platform: &Platform<'_>, name: &str) -> Result<()> {
     })
 }
 
-/// The whole of lbstack goes and comes back, and then once more in another order of files.
-fn a_deleted_directory_comes_back(lab: &Lab) -> Result<()> {
+/// Removes and restores all of lbstack twice, the second time with its objects in a different order.
+fn directory_deleted_and_restored(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::manifest(&[workload::namespace("restored"), workload::deployment("restored", "c", 2)]))?;
     for name in ["a", "b", "c"] {
         lab.apply(&workload::service("restored", name).to_string())?;
         platform.wait_address("restored", name, GENEROUS)?;
     }
-    // Allocated anew in the order of their ages, they would move up.
+    // Leave a gap in the pool: allocating from scratch in order of age would now give different addresses.
     platform.delete_service("restored", "a")?;
-    hold_of_a_removed_pool(&platform)?;
+    hold_address_of_removed_pool(&platform)?;
     let held =
         || ["b", "c", "drained"].iter().map(|name| platform.addresses("restored", name)).collect::<Result<Vec<_>>>();
     let before = held()?;
-    let made = made(&platform)?;
-    for (order, away) in [(Order::AsCommitted, REGRET), (Order::OneFileStackFirst, Duration::ZERO)] {
+    let children = children(&platform)?;
+    for (order, away) in [(Order::AsCommitted, REVERT_DELAY), (Order::OneFileStackFirst, Duration::ZERO)] {
         let deletion = remove_everything(&platform)?;
-        ensure!(held()? == before, "an address went with the stack");
+        ensure!(held()? == before, "a Service lost its address when the stack was deleted");
         std::thread::sleep(away);
         bring_back(&platform, &deletion, order).with_context(|| format!("{order:?}"))?;
         platform.wait_settled(GENEROUS)?;
         ensure!(held()? == before, "{order:?}: {before:?} became {:?}", held()?);
-        until("the same to be made again", GENEROUS, || {
-            let again = self::made(&platform)?;
-            ensure!(again == made, "{order:?} makes something else: {made:?} and {again:?}");
+        until("the same objects to be recreated", GENEROUS, || {
+            let again = self::children(&platform)?;
+            ensure!(again == children, "{order:?} creates different objects: {children:?} and {again:?}");
             Ok(())
         })?;
         for addresses in &before[1..] {
@@ -215,8 +217,9 @@ fn a_deleted_directory_comes_back(lab: &Lab) -> Result<()> {
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-/// A Service that keeps an address of a pool that is in git no more: nothing but its status tells of the pool once the stack is gone.
-fn hold_of_a_removed_pool(platform: &Platform<'_>) -> Result<()> {
+/// Creates a Service that holds an address of a removed pool. Once the stack is gone, only the Service's status records
+/// that pool.
+fn hold_address_of_removed_pool(platform: &Platform<'_>) -> Result<()> {
     let mut with_another = spec::usual();
     let another = json!({"name": "removed", "addresses": ["192.168.33.246"]});
     with_another["pools"] = json!([spec::usual_pool(), another]);
@@ -233,7 +236,7 @@ fn hold_of_a_removed_pool(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Two files again.
+/// Restores the usual layout of two files.
 fn leave_as_installed(platform: &Platform<'_>) -> Result<()> {
     let list = e2e::platform::KUSTOMIZATION_FILE;
     let files = [
@@ -249,14 +252,14 @@ fn leave_as_installed(platform: &Platform<'_>) -> Result<()> {
 
 #[derive(Clone, Copy, Debug)]
 enum Order {
-    /// By a revert of the deletion.
+    /// Restored by reverting the deletion.
     AsCommitted,
     /// All in one file without a kustomization.yaml, the stack at its beginning and its CRD at its end.
     OneFileStackFirst,
 }
 
-/// Digest in force and names of what the stack made.
-fn made(platform: &Platform<'_>) -> Result<(String, Vec<String>)> {
+/// Returns the active configuration's digest and the IDs in the stack's inventory.
+fn children(platform: &Platform<'_>) -> Result<(String, Vec<String>)> {
     let stack = platform.stack()?;
     let entries = stack["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
     let mut ids: Vec<_> = entries.iter().filter_map(|entry| entry["id"].as_str()).map(str::to_owned).collect();
@@ -264,11 +267,11 @@ fn made(platform: &Platform<'_>) -> Result<(String, Vec<String>)> {
     Ok((platform.in_force()?.digest, ids))
 }
 
-/// Deletes the directory and waits until nothing of lbstack is left. The commit.
+/// Deletes the directory, waits until nothing of lbstack is left, and returns the commit.
 fn remove_everything(platform: &Platform<'_>) -> Result<String> {
     let lab = platform.lab;
     let git = platform.gitops.git();
-    // Flux calls a directory that does not exist an error, and prunes nothing.
+    // Flux treats a missing directory as an error and prunes nothing.
     let keep = format!("{DIRECTORY}/.keep");
     let deletion = git.commit("Remove the load balancer", &[(DIRECTORY, None), (&keep, Some(""))])?;
     let began = Instant::now();

@@ -1,8 +1,8 @@
-//! Without a stack and outside the cluster: the operator as a process with the administrator's kubeconfig gives out the addresses
-//! of pools that users wrote, and hands over quickly when it is told to stop.
+//! The operator without a stack, as a process outside the cluster with the administrator's kubeconfig. It allocates
+//! from directly created pools and releases its Lease quickly on SIGTERM.
 //!
-//! It comes before lbstack is installed and takes the CRD with it when it is done: an operator in another namespace would tell the
-//! installed stack that it stands in the wrong place.
+//! These tests run before lbstack is installed and remove the CRD afterwards. An operator in another namespace would
+//! mark the installed stack as `WrongNamespace`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -20,47 +20,47 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("an_empty_cluster_is_told_what_it_lacks", an_empty_cluster_is_told_what_it_lacks),
-    ("direct_pools_alone_serve_their_class_and_a_sigterm_hands_over", direct_pools_alone_serve_their_class),
+    ("operator_in_an_empty_cluster_names_the_missing_namespace_and_crd", empty_cluster),
+    ("direct_pools_serve_their_class_without_a_stack_and_sigterm_releases_the_lease", direct_pools),
 ];
 
-/// Where the operator makes everything.
-const ALONE: &str = "alone";
-/// The class that it serves.
-const CLASS: &str = "example.org/alone";
-/// The CRD that must be applied; the operator makes the others.
+/// The operator's namespace.
+const OPERATOR_NAMESPACE: &str = "standalone";
+/// The load balancer class that the operator serves.
+const CLASS: &str = "example.org/standalone";
+/// The only CRD that the user applies. The operator creates the others.
 const CRD: &str = "kustomize/base/loadbalancerstacks.lbstack.dev.yaml";
-/// Off the segment: nobody announces without a stack.
+/// Outside the lab's segment, because nothing is announced without a stack.
 const POOL: &str = "198.51.100.0/29";
-/// An order of magnitude over the promise of 2 s, for a machine that is busy with other things.
-const END: Duration = Duration::from_secs(20);
-/// How long nothing must happen to a Service that is not its own.
-const LEFT_ALONE: Duration = Duration::from_secs(2);
+/// Ten times the promised 2 s, to allow for a busy machine.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the test checks that a Service of another class stays untouched.
+const OBSERVATION: Duration = Duration::from_secs(2);
 
-fn an_empty_cluster_is_told_what_it_lacks(lab: &Lab) -> Result<()> {
+fn empty_cluster(lab: &Lab) -> Result<()> {
     begin(lab)?;
-    let homeless = operator(lab, "homeless")?;
-    homeless.expect_end();
-    let ended = homeless.wait(GENEROUS).context("it runs on without a namespace")?;
+    let without_namespace = operator(lab, "no-namespace")?;
+    without_namespace.expect_end();
+    let ended = without_namespace.wait(GENEROUS).context("the operator keeps running without a namespace")?;
     ensure!(!ended.success(), "it ended with {ended}");
-    says(&homeless, "kubectl create namespace alone")?;
+    has_logged(&without_namespace, "kubectl create namespace standalone")?;
 
-    lab.apply(&workload::namespace(ALONE).to_string())?;
+    lab.apply(&workload::namespace(OPERATOR_NAMESPACE).to_string())?;
     let waiting = operator(lab, "waiting")?;
-    until("the operator to say what it waits for", GENEROUS, || says(&waiting, CRD))?;
-    ends_quickly(lab, &waiting)?;
-    lab.remove_namespace(ALONE)
+    until("the operator to log the missing CRD", GENEROUS, || has_logged(&waiting, CRD))?;
+    exits_quickly(lab, &waiting)?;
+    lab.remove_namespace(OPERATOR_NAMESPACE)
 }
 
-fn direct_pools_alone_serve_their_class(lab: &Lab) -> Result<()> {
+fn direct_pools(lab: &Lab) -> Result<()> {
     begin(lab)?;
     let crd = repository().join(CRD);
     lab.kubectl(&["apply", "--server-side", "-f", crd.to_str().context("the path of the CRD")?])?;
-    lab.apply(&workload::namespace(ALONE).to_string())?;
+    lab.apply(&workload::namespace(OPERATOR_NAMESPACE).to_string())?;
     let outcome = serves_its_class(lab);
-    // Everything that it made goes with the CRD; what comes next begins with an empty cluster.
+    // Deleting this CRD removes everything that the operator created, so the next test starts with an empty cluster.
     definitions::delete(lab, "loadbalancerstacks.lbstack.dev")?;
-    lab.remove_namespace(ALONE)?;
+    lab.remove_namespace(OPERATOR_NAMESPACE)?;
     outcome?;
     definitions::wait_ours_gone(lab)?;
     nothing_is_installed(lab)
@@ -68,48 +68,48 @@ fn direct_pools_alone_serve_their_class(lab: &Lab) -> Result<()> {
 
 fn serves_its_class(lab: &Lab) -> Result<()> {
     let first = operator(lab, "first")?;
-    until("the operator to make its kinds", GENEROUS, || {
+    until("the operator to create its CRDs", GENEROUS, || {
         lab.kubectl(&["wait", "crd/ipaddresspools.lbstack.dev", "--for=condition=Established", "--timeout=5s"])
     })?;
     lab.apply(&pool().to_string())?;
     lab.apply(&service("ours", Some(CLASS)).to_string())?;
     lab.apply(&service("classless", None).to_string())?;
     let address = wait_address(lab, "ours")?;
-    ensure!(address == "198.51.100.0", "not the lowest address of the pool, but {address}");
-    std::thread::sleep(LEFT_ALONE);
-    let classless = lab.get_json(&["service", "-n", ALONE, "classless"])?;
+    ensure!(address == "198.51.100.0", "expected the pool's lowest address, got {address}");
+    std::thread::sleep(OBSERVATION);
+    let classless = lab.get_json(&["service", "-n", OPERATOR_NAMESPACE, "classless"])?;
     let conditions = &classless["status"]["conditions"];
     ensure!(conditions.is_null() && addresses(lab, "classless")?.is_empty(), "{}", classless["status"]);
     ensure!(holder(lab)?.starts_with(&host_name()?), "its Lease is held by {}", holder(lab)?);
 
-    // A second one waits, and leads as soon as the first has ended.
+    // A second operator waits, and becomes leader as soon as the first exits.
     let second = operator(lab, "second")?;
-    until("the second one to wait", GENEROUS, || says(&second, "waiting to lead"))?;
-    ensure!(!leads(&second)?, "two lead");
-    let told = Instant::now();
-    ends_quickly(lab, &first)?;
+    until("the second one to wait", GENEROUS, || has_logged(&second, "waiting to lead"))?;
+    ensure!(!leads(&second)?, "both operators are leaders");
+    let signaled = Instant::now();
+    exits_quickly(lab, &first)?;
     until("the second one to lead", GENEROUS, || {
         ensure!(leads(&second)?, "it does not yet");
         Ok(())
     })?;
     lab.apply(&service("next", Some(CLASS)).to_string())?;
     let next = wait_address(lab, "next")?;
-    let took = told.elapsed();
+    let took = signaled.elapsed();
     lab.say(format_args!("SIGTERM to the next allocation: {} ms", took.as_millis()));
-    // Else it would have had to run out.
-    says(&first, "released the lease")?;
+    // Otherwise the second operator would have waited for the Lease to expire.
+    has_logged(&first, "released the lease")?;
     ensure!(next == "198.51.100.1" && addresses(lab, "ours")? == [address], "it is {next}");
 
-    // Nobody takes it now: its last holder leaves it empty.
-    ends_quickly(lab, &second)?;
+    // With no other candidate, the released Lease stays without a holder.
+    exits_quickly(lab, &second)?;
     let holder = holder(lab)?;
     ensure!(holder.is_empty(), "the Lease is still held by {holder}");
-    lab.kubectl(&["delete", "service", "-n", ALONE, "ours", "classless", "next"]).map(drop)
+    lab.kubectl(&["delete", "service", "-n", OPERATOR_NAMESPACE, "ours", "classless", "next"]).map(drop)
 }
 
-/// Not by `Platform`: that brings Flux, which would remember kinds that the next test must not find.
+/// Avoids `Platform`, which starts Flux. Flux would cache kinds that the next test needs to be unknown.
 fn addresses(lab: &Lab, service: &str) -> Result<Vec<String>> {
-    let service = lab.get_json(&["service", "-n", ALONE, service])?;
+    let service = lab.get_json(&["service", "-n", OPERATOR_NAMESPACE, service])?;
     let ingress = service["status"]["loadBalancer"]["ingress"].as_array().cloned().unwrap_or_default();
     Ok(ingress.iter().filter_map(|entry| entry["ip"].as_str()).map(str::to_owned).collect())
 }
@@ -120,24 +120,24 @@ fn wait_address(lab: &Lab, service: &str) -> Result<String> {
     })
 }
 
-/// SIGTERM ends it with 0 in less than [`END`].
-fn ends_quickly(lab: &Lab, operator: &Process) -> Result<()> {
+/// Sends SIGTERM and checks that the operator exits with 0 within [`EXIT_TIMEOUT`].
+fn exits_quickly(lab: &Lab, operator: &Process) -> Result<()> {
     operator.expect_end();
-    let told = Instant::now();
+    let signaled = Instant::now();
     operator.signal(Signal::SIGTERM)?;
-    let ended = operator.wait(GENEROUS).context("it does not end")?;
-    let took = told.elapsed();
+    let ended = operator.wait(GENEROUS).context("the operator did not exit")?;
+    let took = signaled.elapsed();
     lab.say(format_args!("{} ended after {} ms", operator.name(), took.as_millis()));
-    ensure!(ended.success() && took < END, "it ended with {ended} after {took:?}");
+    ensure!(ended.success() && took < EXIT_TIMEOUT, "it ended with {ended} after {took:?}");
     Ok(())
 }
 
-/// The operator of this tree, with the administrator's kubeconfig and without a pod.
+/// Starts the locally built operator as a process with the administrator's kubeconfig.
 fn operator(lab: &Lab, name: &str) -> Result<Process> {
     let binary = binary()?;
     let mut command: Command = lab.command(binary.to_str().context("the path of the binary")?);
     command.arg("operator").args(["--listen", "127.0.0.1:0", "--log-format", "human", "--load-balancer-class", CLASS]);
-    command.env("POD_NAMESPACE", ALONE).env_remove("POD_NAME");
+    command.env("POD_NAMESPACE", OPERATOR_NAMESPACE).env_remove("POD_NAME");
     lab.spawn(&format!("operator-{name}"), &mut command)
 }
 
@@ -148,20 +148,20 @@ pub(crate) fn binary() -> Result<PathBuf> {
     Ok(binary)
 }
 
-fn says(operator: &Process, words: &str) -> Result<()> {
+fn has_logged(operator: &Process, words: &str) -> Result<()> {
     let log = std::fs::read_to_string(operator.log()).context("its log")?;
-    ensure!(log.contains(words), "it does not say {words:?}: {log}");
+    ensure!(log.contains(words), "the log does not contain {words:?}: {log}");
     Ok(())
 }
 
-/// Whether it has said that it leads.
+/// Whether the operator has logged that it is the leader.
 fn leads(operator: &Process) -> Result<bool> {
     let log = std::fs::read_to_string(operator.log()).context("its log")?;
     Ok(log.lines().any(|line| line.ends_with(" leading")))
 }
 
 fn holder(lab: &Lab) -> Result<String> {
-    lab.kubectl(&["get", "lease", "-n", ALONE, OPERATOR_LEASE, "-o", "jsonpath={.spec.holderIdentity}"])
+    lab.kubectl(&["get", "lease", "-n", OPERATOR_NAMESPACE, OPERATOR_LEASE, "-o", "jsonpath={.spec.holderIdentity}"])
 }
 
 fn host_name() -> Result<String> {
@@ -169,9 +169,9 @@ fn host_name() -> Result<String> {
     Ok(name.trim().to_owned())
 }
 
-/// An empty cluster, but for what a test that failed may have left of ours.
+/// Removes the leftovers of a failed test and checks that lbstack is not installed.
 fn begin(lab: &Lab) -> Result<()> {
-    lab.remove_namespace(ALONE)?;
+    lab.remove_namespace(OPERATOR_NAMESPACE)?;
     nothing_is_installed(lab)
 }
 
@@ -187,13 +187,13 @@ fn pool() -> Value {
     json!({
         "apiVersion": "lbstack.dev/v1alpha1",
         "kind": "IPAddressPool",
-        "metadata": {"name": "alone", "namespace": ALONE},
+        "metadata": {"name": "standalone", "namespace": OPERATOR_NAMESPACE},
         "spec": {"addresses": [POOL]},
     })
 }
 
 fn service(name: &str, class: Option<&str>) -> Value {
-    let mut service = workload::service(ALONE, name);
+    let mut service = workload::service(OPERATOR_NAMESPACE, name);
     if let Some(class) = class {
         service["spec"]["loadBalancerClass"] = json!(class);
     }

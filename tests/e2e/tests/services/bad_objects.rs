@@ -1,8 +1,9 @@
-//! Bad objects of every kind, one after another, while a client is served: each is refused by the schema, or says in a condition
-//! what is wrong with it; and nobody answers for an address that was not answered for before.
+//! Submits invalid objects of every kind while a client uses a Service. Each must be rejected by the schema or report
+//! its error in a condition, and no new address may be announced.
 //!
-//! The schema's cases stand beside its rules (`crds/tests/cases`); here they are written for good, into the namespace where the
-//! operator looks, and those of the stack as edits of the one in force. Stacks that pass the schema and stall are in `faults.rs`.
+//! The schema cases come from `crds/tests/cases`. This test submits them without a dry run to the operator's namespace,
+//! and applies the stack cases as edits of the active stack. `platform/faults.rs` covers stacks that pass the schema
+//! and then stall.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -25,12 +26,12 @@ use serde_json::{Value, json};
 
 use crate::schema;
 
-/// The namespace of bad Services.
+/// The namespace of the invalid Services.
 const NAMESPACE: &str = "bad";
-/// How many there must be at least.
-const ENOUGH: usize = 60;
+/// The minimum number of cases, which shows that the tables were read.
+const MIN_CASES: usize = 60;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("no_bad_object_changes_the_wire", change_nothing)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("invalid_objects_change_no_announcement", change_nothing)];
 
 fn change_nothing(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
@@ -40,43 +41,44 @@ fn change_nothing(lab: &Lab) -> Result<()> {
         (platform.in_force()?, lab.observers().holdings().history().held_now(), Timestamp::now());
     let probe = served.probe()?;
     let asking = Asking::start_every(Duration::from_millis(20), network::BRIDGE, segment)?;
-    let (refused, objects, services) = (refused(lab)?, said_of_objects(&platform)?, said_of_services(&platform)?);
+    let (refused, objects, services) =
+        (refused(lab)?, check_object_errors(&platform)?, check_service_errors(&platform)?);
     let tried = refused + objects + services;
     lab.say(format_args!(
-        "{refused} refused by the schema; {objects} objects and {services} Services say what is wrong"
+        "{refused} rejected by the schema; {objects} objects and {services} Services report their error"
     ));
-    ensure!(tried >= ENOUGH && objects > 10 && services > 10, "{tried} bad objects: the tables were not read");
+    ensure!(tried >= MIN_CASES && objects > 10 && services > 10, "{tried} bad objects: the tables were not read");
     drop(asking);
     platform.lab.remove_namespace(NAMESPACE)?;
     let report = probe.stop()?;
-    lab.say(format_args!("beside {tried} bad objects: {report}"));
+    lab.say(format_args!("with {tried} invalid objects: {report}"));
     ensure!(report.longest_outage() < TOLERATED, "the client saw an outage: {report}");
-    nothing_new(&platform, since, &allowed)?;
+    no_new_address_announced(&platform, since, &allowed)?;
     served.kept_its_address()?;
     platform.wait_settled(GENEROUS)?;
-    ensure!(platform.in_force()?.digest == before.digest, "something else is in force than before");
+    ensure!(platform.in_force()?.digest == before.digest, "the active configuration has changed");
     Ok(())
 }
 
-/// Every address of the segment that a bad object might bring to life, or take.
+/// Every address on the segment that an invalid object could cause to be announced.
 fn segment() -> BTreeSet<IpAddr> {
     (200..=254).map(|last| IpAddr::from(Ipv4Addr::new(192, 168, 33, last))).collect()
 }
 
-/// No frame since then claims an address in the name of a node that was not held before; the nodes' own are no business of this.
-fn nothing_new(platform: &Platform<'_>, since: Timestamp, allowed: &BTreeSet<IpAddr>) -> Result<()> {
+/// Checks that every address of [`segment`] that was claimed after `since` is in `allowed`.
+fn no_new_address_announced(platform: &Platform<'_>, since: Timestamp, allowed: &BTreeSet<IpAddr>) -> Result<()> {
     let candidates = segment();
     let sightings = platform.lab.observers().recorder().sightings(since, Timestamp::now());
     let claimed: BTreeSet<IpAddr> =
         sightings.iter().filter_map(|sighting| Some(sighting.parsed.claim()?.address)).collect();
     let on_segment: BTreeSet<IpAddr> = claimed.intersection(&candidates).copied().collect();
-    ensure!(!on_segment.is_empty(), "nobody answered for the served address: nothing is proven");
+    ensure!(!on_segment.is_empty(), "no claim of the served address was recorded, so the check is inconclusive");
     let new: Vec<_> = on_segment.difference(allowed).collect();
-    ensure!(new.is_empty(), "answered for since: {new:?}");
+    ensure!(new.is_empty(), "newly announced: {new:?}");
     Ok(())
 }
 
-/// What the schema refuses; how many.
+/// Submits the cases that the schema must reject, and returns their number.
 fn refused(lab: &Lab) -> Result<usize> {
     let refused = |case: &&Case| case.before.is_none() && matches!(case.expected, Expected::Refused { .. });
     let cases = cases::all();
@@ -95,7 +97,7 @@ fn refused(lab: &Lab) -> Result<usize> {
     Ok(cases.len())
 }
 
-/// What the schema lets pass and the operator does not: kind, spec, reason of `Ready=False`, words of the message.
+/// Objects that pass the schema but not the operator: kind, spec, reason of `Ready=False`, and part of the message.
 fn objects() -> Vec<(&'static str, Value, Reason, &'static str)> {
     let pool = |addresses: Value| json!({"addresses": addresses});
     let reserved = |reservations: Value| json!({"addresses": ["192.168.33.245"], "reservations": reservations});
@@ -143,7 +145,7 @@ fn objects() -> Vec<(&'static str, Value, Reason, &'static str)> {
     ]
 }
 
-fn said_of_objects(platform: &Platform<'_>) -> Result<usize> {
+fn check_object_errors(platform: &Platform<'_>) -> Result<usize> {
     let rows = objects();
     for (kind, spec, reason, words) in &rows {
         let object = json!({
@@ -151,7 +153,7 @@ fn said_of_objects(platform: &Platform<'_>) -> Result<usize> {
             "metadata": {"name": "bad", "namespace": SYSTEM}, "spec": spec,
         });
         platform.lab.apply(&object.to_string()).with_context(|| format!("{kind} {spec}"))?;
-        until(&format!("{kind} {spec} to say {reason}"), GENEROUS, || {
+        until(&format!("{kind} {spec} to report {reason}"), GENEROUS, || {
             let now = platform.lab.get_json(&[kind, "-n", SYSTEM, "bad"])?;
             let (status, why, message) = condition(&now, "Ready");
             ensure!(
@@ -165,7 +167,7 @@ fn said_of_objects(platform: &Platform<'_>) -> Result<usize> {
     Ok(rows.len())
 }
 
-/// What annotations and specs of Services cannot be met: a Service, and its reason.
+/// Services whose requests cannot be met, each with the expected reason.
 fn services(served: &str) -> Vec<(Value, WaitingReason)> {
     use WaitingReason::{
         AddressHeld, AddressNotInPool, DualStackNotSupported, FamilyMismatch, InvalidRequest, PoolNotFound,
@@ -211,7 +213,7 @@ fn services(served: &str) -> Vec<(Value, WaitingReason)> {
     ]
 }
 
-fn said_of_services(platform: &Platform<'_>) -> Result<usize> {
+fn check_service_errors(platform: &Platform<'_>) -> Result<usize> {
     let served = platform.addresses(e2e::platform::served::NAMESPACE, "web")?;
     let rows = services(served.first().context("the served Service has no address")?);
     for (number, (service, reason)) in rows.iter().enumerate() {

@@ -16,8 +16,8 @@ use e2e::tools::repository;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("the_api_server_accepts_every_converted_stack", results_are_accepted),
-    ("services_of_metallb_are_taken_over_with_no_address_moved", takeover_keeps_addresses),
+    ("api_server_accepts_every_converted_stack", results_are_accepted),
+    ("takeover_of_metallb_services_moves_no_address", takeover_keeps_addresses),
 ];
 
 const NAMESPACE: &str = "old-metallb";
@@ -73,9 +73,9 @@ fn takeover_keeps_addresses(lab: &Lab) -> Result<()> {
     // Earlier tests leave the shared Service, whose address is in none of MetalLB's pools: `convert` would refuse that.
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{}/web", served::NAMESPACE)));
     lab.kubectl(&["delete", "service", "-n", served::NAMESPACE, "--all"])?;
-    // With another class lbstack leaves these Services alone, as if it were not installed yet.
+    // With another class, lbstack ignores these Services, as if it were not installed yet.
     platform.replace_spec_and_wait(&json!({"loadBalancerClass": OTHER_CLASS, "pools": [usual_pool()]}))?;
-    leave_what_metallb_leaves(lab)?;
+    create_metallb_leftovers(lab)?;
 
     add_holder(lab, "stray", "192.168.33.250")?;
     let refused = convert(lab).arg("--from-cluster").output()?;
@@ -105,7 +105,7 @@ fn takeover_keeps_addresses(lab: &Lab) -> Result<()> {
 }
 
 /// MetalLB's objects and Services, as they are once its controller and speakers have stopped.
-fn leave_what_metallb_leaves(lab: &Lab) -> Result<()> {
+fn create_metallb_leftovers(lab: &Lab) -> Result<()> {
     let mut objects = METALLB_KINDS.map(definition).to_vec();
     objects.extend([workload::namespace(NAMESPACE), workload::deployment(NAMESPACE, "web", 1)]);
     lab.apply(&workload::manifest(&objects))?;

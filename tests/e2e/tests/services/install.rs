@@ -1,4 +1,4 @@
-//! lbstack comes into an empty cluster in the least helpful order of files. In the usual one: `platform/main_job.rs`.
+//! Installs lbstack from one file with its objects in the worst order. `platform/first_commit.rs` covers the usual order.
 
 use anyhow::Result;
 use e2e::harness::Test;

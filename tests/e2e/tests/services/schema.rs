@@ -1,6 +1,7 @@
-//! What the API server accepts and refuses of our kinds: the rules in the CRDs, run by the server that will run them.
+//! Runs the validation rules of the CRDs on a real API server.
 //!
-//! The cases stand beside the rules (`crds/tests/cases`). Nothing is stored but what an update needs before it.
+//! The cases are in `crds/tests/cases`. All requests are dry runs, except for creating the object that an update starts
+//! from.
 
 use anyhow::{Context, Result, ensure};
 use axum::http::Request;
@@ -10,20 +11,19 @@ use e2e::lab::Lab;
 use e2e::platform::workload;
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("the_api_server_accepts_and_refuses_what_the_cases_say", the_server_judges_as_the_cases_say)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("api_server_accepts_and_rejects_the_schema_cases", schema_cases)];
 
-/// No operator looks here for anything but a stack in the wrong place.
+/// The operator ignores this namespace, except to report a misplaced stack.
 const NAMESPACE: &str = "cases";
 
-fn the_server_judges_as_the_cases_say(lab: &Lab) -> Result<()> {
+fn schema_cases(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     let cases = cases::all();
     ensure!(cases.len() > 100, "only {} cases: the files were not read", cases.len());
     let differences: Vec<String> = cases
         .iter()
-        .filter_map(|case| judge(lab, case).err().map(|error| format!("\n- {}: {error:#}", case.name)))
+        .filter_map(|case| check_case(lab, case).err().map(|error| format!("\n- {}: {error:#}", case.name)))
         .collect();
     lab.say(format_args!("{} cases given to the API server", cases.len()));
     lab.remove_namespace(NAMESPACE)?;
@@ -31,7 +31,7 @@ fn the_server_judges_as_the_cases_say(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn judge(lab: &Lab, case: &Case) -> Result<()> {
+fn check_case(lab: &Lab, case: &Case) -> Result<()> {
     let answer = match &case.before {
         None => {
             send(lab, "POST", &collection(&case.object, NAMESPACE)?, ("application/json", "dryRun=All&"), &case.object)
@@ -40,7 +40,7 @@ fn judge(lab: &Lab, case: &Case) -> Result<()> {
             let path = collection(before, NAMESPACE)?;
             let one = format!("{path}/case");
             stored(&send(lab, "POST", &path, ("application/json", ""), before))?;
-            // Not a PUT: somebody writes a status in between, and the version would not fit.
+            // A PUT could fail with a conflict, because the operator writes the status in between.
             let change = json!([{"op": "replace", "path": "/spec", "value": case.object["spec"]}]);
             let answer = send(lab, "PATCH", &one, ("application/json-patch+json", "dryRun=All&"), &change);
             stored(&send(lab, "DELETE", &one, ("application/json", ""), &json!({})))?;
@@ -50,7 +50,7 @@ fn judge(lab: &Lab, case: &Case) -> Result<()> {
     compare(case, &answer)
 }
 
-/// Whether the server answered as the case says.
+/// Checks that the API server's response matches the case's expectation.
 pub(crate) fn compare(case: &Case, answer: &Result<Value, Value>) -> Result<()> {
     match (&case.expected, answer) {
         (Expected::Accepted { spec }, Ok(object)) => {
@@ -61,19 +61,19 @@ pub(crate) fn compare(case: &Case, answer: &Result<Value, Value>) -> Result<()> 
             Ok(())
         }
         (Expected::Refused { field, message }, Err(refusal)) => {
-            let told = |text: &Value| text.as_str().is_some_and(|text| text.contains(message.as_str()));
+            let has_message = |text: &Value| text.as_str().is_some_and(|text| text.contains(message.as_str()));
             let causes = refusal["details"]["causes"].as_array().cloned().unwrap_or_default();
-            let named = causes.iter().any(|cause| cause["field"] == field.as_str() && told(&cause["message"]));
-            let fits = named || (field.is_empty() && told(&refusal["message"]));
+            let named = causes.iter().any(|cause| cause["field"] == field.as_str() && has_message(&cause["message"]));
+            let fits = named || (field.is_empty() && has_message(&refusal["message"]));
             ensure!(fits, "refused, but not for {field:?} with {message:?}: {refusal}");
             Ok(())
         }
         (Expected::Accepted { .. }, Err(refusal)) => anyhow::bail!("refused: {}", refusal["message"]),
-        (Expected::Refused { message, .. }, Ok(_)) => anyhow::bail!("accepted, but {message:?} was to be said"),
+        (Expected::Refused { message, .. }, Ok(_)) => anyhow::bail!("accepted, but expected the error {message:?}"),
     }
 }
 
-/// Where objects of that kind are created.
+/// Returns the URL path of the collection for this object's kind.
 pub(crate) fn collection(object: &Value, namespace: &str) -> Result<String> {
     let (version, kind) = (&object["apiVersion"], &object["kind"]);
     let kind = kind.as_str().context("a kind")?.to_lowercase();
@@ -81,7 +81,7 @@ pub(crate) fn collection(object: &Value, namespace: &str) -> Result<String> {
     Ok(format!("/apis/{}/namespaces/{namespace}/{plural}", version.as_str().context("an apiVersion")?))
 }
 
-/// Asks the API server; `Err` holds the `Status` of a refusal.
+/// Sends a request to the API server. `Err` holds the `Status` of a rejection.
 pub(crate) fn send(
     lab: &Lab,
     method: &str,
@@ -100,5 +100,5 @@ pub(crate) fn send(
 }
 
 fn stored(answer: &Result<Value, Value>) -> Result<()> {
-    answer.as_ref().map(drop).map_err(|refusal| anyhow::anyhow!("what stands before is refused: {refusal}"))
+    answer.as_ref().map(drop).map_err(|refusal| anyhow::anyhow!("a setup or cleanup request was rejected: {refusal}"))
 }

@@ -1,4 +1,4 @@
-//! How Services are served: every reason to wait, how soon one is of use, a thousand of them, addresses that go, a leader that sleeps.
+//! Address allocation: waiting reasons, latency, 1,000 Services, removed ranges, and leader failures.
 
 #[path = "serving/burst.rs"]
 mod burst;
@@ -23,31 +23,28 @@ use e2e::platform::workload;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("every_reason_to_wait_has_a_row", reasons::every_reason_has_a_row),
-    ("every_reason_to_wait_is_said_in_condition_and_event", reasons::every_reason_is_said),
-    ("another_writer_wins_after_three_times", reasons::another_writer_wins),
-    ("long::a_new_service_has_its_address_in_milliseconds", a_service_has_its_address_soon),
-    ("a_new_service_answers_a_client_within_half_a_second", a_service_answers_soon),
-    ("a_removed_range_drains_and_is_released_when_git_says_so", removal::drains_and_is_released),
-    (
-        "a_renumbered_service_answers_at_both_addresses_until_the_old_one_goes",
-        renumber::both_answer_until_the_old_one_goes,
-    ),
-    ("long::restarts_with_a_thousand_services_write_nothing_but_leases", thousand::restarts_write_nothing),
-    ("long::a_leader_that_slept_gives_no_address_twice_and_writes_nothing_late", leader::slept),
-    ("long::a_leader_killed_under_load_is_followed_by_one_that_gives_no_address_twice", leader::killed),
-    ("long::a_leader_told_to_end_under_load_hands_over_at_once", leader::told_to_end),
-    ("without_a_stack_services_wait_and_say_so", reasons::without_a_stack_services_wait),
+    ("every_waiting_reason_has_a_row", reasons::every_reason_has_a_row),
+    ("every_waiting_reason_appears_in_the_condition_and_an_event", reasons::every_reason_is_reported),
+    ("operator_yields_after_another_controller_overwrites_the_status_three_times", reasons::another_writer_wins),
+    ("long::new_service_gets_its_address_in_milliseconds", allocation_latency),
+    ("new_service_answers_a_client_within_half_a_second", first_response_latency),
+    ("removed_range_drains_until_on_removal_is_release", removal::drains_and_is_released),
+    ("renumbered_service_answers_at_both_addresses_until_the_old_one_is_released", renumber::both_addresses_answer),
+    ("long::restarts_with_1000_services_write_only_leases", thousand::restarts_write_nothing),
+    ("long::stalled_leader_allocates_no_address_twice_and_writes_nothing_after_resuming", leader::stalled),
+    ("long::successor_of_a_leader_killed_under_load_allocates_no_address_twice", leader::killed),
+    ("long::leader_hands_over_immediately_on_sigterm_under_load", leader::terminated),
+    ("services_wait_with_no_configuration_while_the_stack_is_missing", reasons::without_a_stack_services_wait),
 ];
 
-/// An order of magnitude over the promise of 25 ms, for a machine that is busy with other things; and if that machine's API server is
-/// slow as well, so many times what it takes itself for the same requests.
+/// Ten times the promised 25 ms, to allow for a busy machine. If the API server is slow too, the limit is
+/// [`TIMES_BARE`] times its own time for the same requests.
 const ADDRESS_BOUND: Duration = Duration::from_millis(250);
 const TIMES_BARE: u32 = 10;
-/// An order of magnitude over the promise of half a second.
+/// Ten times the promised half second.
 const ANSWER_BOUND: Duration = Duration::from_secs(5);
 
-fn a_service_has_its_address_soon(lab: &Lab) -> Result<()> {
+fn allocation_latency(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::namespace("soon").to_string())?;
     let (mut took, mut bare) = (Vec::new(), Vec::new());
@@ -66,7 +63,7 @@ fn a_service_has_its_address_soon(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn a_service_answers_soon(lab: &Lab) -> Result<()> {
+fn first_response_latency(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::manifest(&[workload::namespace("answer"), workload::deployment("answer", "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", "answer", "deployment/web", "--timeout=300s"])?;

@@ -1,6 +1,7 @@
-//! Operator and speakers run with the accounts that we ship, and never ask for more than those may.
+//! Least privilege: the operator and the speakers run with the shipped service accounts and never exceed their RBAC
+//! rules.
 //!
-//! It judges all that the other areas did, so it runs after them.
+//! This checks the audit log of the other areas, so it runs after them.
 
 use anyhow::{Result, ensure};
 use crds::names::object;
@@ -11,59 +12,57 @@ use e2e::lab::Lab;
 use e2e::platform::NAMESPACE;
 use jiff::{SignedDuration, Timestamp};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("operator_and_speakers_do_nothing_that_they_may_not", nothing_is_forbidden)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("operator_and_speakers_send_no_forbidden_request", nothing_is_forbidden)];
 
-/// How long the API server may take until it knows of rights that have just come back, or has just started: it reads them by a
-/// watch of its own.
-const LEARNING: SignedDuration = SignedDuration::from_secs(5);
+/// Time for the API server's RBAC cache to catch up after a restart or after permissions are restored.
+const RBAC_DELAY: SignedDuration = SignedDuration::from_secs(5);
 
-/// Whatever the audit log says was refused to our accounts since the lab's start, while they had the rights that we ship.
+/// Fails if the audit log has a denied request by lbstack's accounts while they had their shipped permissions.
 fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
     e2e::platform::installed::installed(lab)?;
     let all = lab.observers().audit().since(Mark::default())?;
-    let mut withdrawn = withdrawn(&all);
-    // An API server that has just started knows of nobody's rights.
+    let mut revoked = revoked(&all);
+    // An API server that has just started has not loaded any RBAC rules yet.
     let outages = lab.control_plane().api_server().outages().spans(Timestamp::now());
-    withdrawn.extend(outages.into_iter().map(|outage| (outage.from, outage.to + REUNION + LEARNING)));
+    revoked.extend(outages.into_iter().map(|outage| (outage.from, outage.to + REUNION + RBAC_DELAY)));
     let users = [object::OPERATOR, object::SPEAKER].map(|name| format!("system:serviceaccount:{NAMESPACE}:{name}"));
     let ours = |entry: &&Entry| users.contains(&entry.user);
-    let asked = all.iter().filter(ours).count();
-    ensure!(asked > 100, "our accounts asked for {asked} things only: the log is not the lab's");
+    let requests = all.iter().filter(ours).count();
+    ensure!(requests > 100, "lbstack's accounts sent only {requests} requests: is this the lab's audit log?");
     let refused = all.iter().filter(ours).filter(|entry| entry.code == 403);
-    // No right helps there: an event about a Service meets the deletion of its namespace.
+    // No permission allows an event in a namespace that is being deleted.
     let refused = refused.filter(|entry| !entry.message.ends_with("because it is being terminated"));
-    let (meanwhile, forbidden): (Vec<_>, Vec<_>) =
-        refused.partition(|entry| withdrawn.iter().any(|(from, to)| (from..=to).contains(&&entry.at)));
-    for entry in meanwhile {
-        lab.say(format_args!("refused while nobody had the rights: {entry}"));
+    let (excused, forbidden): (Vec<_>, Vec<_>) =
+        refused.partition(|entry| revoked.iter().any(|(from, to)| (from..=to).contains(&&entry.at)));
+    for entry in excused {
+        lab.say(format_args!("denied while the permissions were missing: {entry}"));
     }
-    ensure!(forbidden.is_empty(), "refused to our accounts: {forbidden:#?}");
+    ensure!(forbidden.is_empty(), "denied to lbstack's accounts: {forbidden:#?}");
     Ok(())
 }
 
-/// Spans in which git had taken our accounts' rights away: from the deletion of a role or a binding of ours until all that were
-/// deleted had been applied again and the API server knew of it.
-fn withdrawn(all: &[Entry]) -> Vec<(Timestamp, Timestamp)> {
+/// Returns the time spans in which lbstack's permissions were missing: from the deletion of a role or binding until all
+/// deleted ones were applied again, plus [`RBAC_DELAY`].
+fn revoked(all: &[Entry]) -> Vec<(Timestamp, Timestamp)> {
     let mut spans = Vec::new();
-    let mut away: Vec<&Entry> = Vec::new();
-    for entry in all.iter().filter(|entry| is_rights(entry) && entry.is_write() && entry.code < 300) {
+    let mut deleted: Vec<&Entry> = Vec::new();
+    for entry in all.iter().filter(|entry| affects_permissions(entry) && entry.is_write() && entry.code < 300) {
         let same = |gone: &&Entry| gone.resource == entry.resource && gone.object == entry.object;
         if entry.verb == "delete" {
-            away.push(entry);
+            deleted.push(entry);
             continue;
         }
-        let Some(first) = away.iter().map(|gone| gone.at).min() else { continue };
-        away.retain(|gone| !same(gone));
-        if away.is_empty() {
-            spans.push((first, entry.at + LEARNING));
+        let Some(first) = deleted.iter().map(|gone| gone.at).min() else { continue };
+        deleted.retain(|gone| !same(gone));
+        if deleted.is_empty() {
+            spans.push((first, entry.at + RBAC_DELAY));
         }
     }
-    spans.extend(away.iter().map(|gone| gone.at).min().map(|first| (first, Timestamp::MAX)));
+    spans.extend(deleted.iter().map(|gone| gone.at).min().map(|first| (first, Timestamp::MAX)));
     spans
 }
 
-fn is_rights(entry: &Entry) -> bool {
+fn affects_permissions(entry: &Entry) -> bool {
     let kind = entry.resource.strip_suffix(".rbac.authorization.k8s.io");
     let is_kind =
         kind.is_some_and(|kind| ["clusterroles", "clusterrolebindings", "roles", "rolebindings"].contains(&kind));

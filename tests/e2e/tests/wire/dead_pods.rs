@@ -33,7 +33,7 @@ const KUBELET_PORT: u16 = 10_250;
 const MARKED: &str = "lbstack_fast_failover_pods_marked_total";
 const FALSE_ALARMS: &str = "lbstack_fast_failover_false_alarms_total";
 
-/// The lab with the switch on, and the Service `web` with a pod on each node.
+/// A lab with `fastFailover.pods` enabled and the Service `web` with a pod on each node.
 struct Shop<'lab> {
     lab: &'lab Lab,
     platform: Platform<'lab>,
@@ -239,11 +239,11 @@ fn node_lives(lab: &Lab) -> Result<()> {
     shop.close()
 }
 
-/// Every node is silent to the operator, so the silence of one whose speaker has died proves nothing.
+/// No kubelet answers the operator, so an unreachable kubelet does not prove that its node is dead.
 fn kubelets_hidden(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
-    let walls = lab.all_nodes().into_iter().map(|node| Firewall::close_port(&node.netns()?, KUBELET_PORT));
-    let walls = walls.collect::<Result<Vec<_>>>()?;
+    let firewalls = lab.all_nodes().into_iter().map(|node| Firewall::close_port(&node.netns()?, KUBELET_PORT));
+    let firewalls = firewalls.collect::<Result<Vec<_>>>()?;
     let shop = Shop::open_without_permission(lab)?;
     shop.platform.permit_marking(true)?;
     shop.wait_endpoints("web", 3)?;
@@ -252,7 +252,7 @@ fn kubelets_hidden(lab: &Lab) -> Result<()> {
     let before = shop.platform.operator_metric(&unreachable)?;
     let stopped = Fault::Asleep.strike(&shop.platform, "a")?;
     shop.wait_counted(&unreachable, before + 1.0)?;
-    drop((stopped, walls));
+    drop((stopped, firewalls));
     shop.platform.wait_marking_possible()?;
     shop.has_marked(&[])?;
     shop.close()

@@ -1,7 +1,8 @@
-//! Nodes that answer lose their power, one by one and two at once, and come back.
+//! Failover when owner nodes lose power, one by one or two at once, and then return.
 //!
-//! Their speakers' fellows notice within a third of a second. A client sees more where pods die too: they stay endpoints until the API
-//! server has noticed as well. So what a client may miss is judged where the endpoints are on survivors, all else by frames.
+//! The other speakers detect a failure within a third of a second. Pods on a dead node stay endpoints until the API
+//! server notices too, which prolongs the outage for clients. The tests therefore measure client outages only when all
+//! endpoints are on surviving nodes, and check captured frames otherwise.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -15,15 +16,15 @@ use e2e::platform::{GENEROUS, NAMESPACE, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
 
-use crate::membership::{SOON, succeeded};
-use crate::speakers::{hold_metallbs_ports, never_silent};
+use crate::membership::{SOON, wait_takeover};
+use crate::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::nodes_that_die_one_by_one_are_succeeded_by_speakers_and_by_nothing_else", one_by_one),
-    ("two_of_three_nodes_that_die_without_an_api_server_are_succeeded_by_the_last", two_deaths_without_api),
+    ("long::successive_node_failures_fail_over_only_while_a_speaker_runs", one_by_one),
+    ("last_of_three_nodes_takes_over_without_the_api_server", two_deaths_without_api),
 ];
 
-/// How long nobody must answer where no speaker can: many times what a failover takes.
+/// How long the address must stay unanswered while no speaker runs: many times the failover time.
 const SILENCE: Duration = Duration::from_secs(3);
 
 fn one_by_one(lab: &Lab) -> Result<()> {
@@ -31,84 +32,90 @@ fn one_by_one(lab: &Lab) -> Result<()> {
     let served = Served::of_both_families(&platform)?;
     let _asking = served.ask()?;
     let first = served.wait_owner()?;
-    let second = a_power_cut(&platform, &served, &first)?;
-    a_rollout_without_one(&platform, &served, (&first, &second))?;
-    nobody_takes_over(&platform, &served, (&first, &second))?;
-    come_back(&platform, &served, [&first, &second])?;
+    let second = cut_power(&platform, &served, &first)?;
+    roll_out_with_dead_node(&platform, &served, (&first, &second))?;
+    no_failover_without_speaker(&platform, &served, (&first, &second))?;
+    restore_nodes(&platform, &served, [&first, &second])?;
     served.kept_its_address()
 }
 
-/// Endpoints are on survivors: what the client misses is the address.
-fn a_power_cut(platform: &Platform<'_>, served: &Served<'_>, owner: &str) -> Result<String> {
+/// Powers off the owner and returns its successor. All endpoints survive, so the outage is the failover time.
+fn cut_power(platform: &Platform<'_>, served: &Served<'_>, owner: &str) -> Result<String> {
     let (probe, since) = (served.probe()?, served.mark()?);
     platform.lab.node(owner)?.power_off()?;
-    let heir = succeeded(platform, served, &[owner], since)?;
+    let successor = wait_takeover(platform, served, &[owner], since)?;
     served.answers()?;
     let report = probe.stop()?;
     platform.lab.say(format_args!("power cut of {owner}: {} ms; {report}", report.longest_outage().as_millis()));
     ensure!(report.longest_outage() < SOON, "an outage of {:?}: {report}", report.longest_outage());
-    ensure!(report.iter().all(|(_, report)| report.failed() > 0), "nobody noticed that {owner} died: {report}");
-    Ok(heir)
+    ensure!(report.iter().all(|(_, report)| report.failed() > 0), "no probe failed when {owner} died: {report}");
+    Ok(successor)
 }
 
-/// The DaemonSet cannot replace the dead node's speaker; all others are replaced all the same, also beside MetalLB, and nobody notices.
-fn a_rollout_without_one(platform: &Platform<'_>, served: &Served<'_>, (dead, owner): (&str, &str)) -> Result<()> {
+/// The DaemonSet cannot replace the dead node's speaker. It must still replace the others without a failed connection,
+/// even while MetalLB's ports are taken.
+fn roll_out_with_dead_node(platform: &Platform<'_>, served: &Served<'_>, (dead, owner): (&str, &str)) -> Result<()> {
     let lab = platform.lab;
-    let living: Vec<_> = lab.all_nodes().into_iter().filter(|node| node.name() != dead).collect();
-    let before = living.iter().map(|node| platform.speaker_pod(node.name())).collect::<Result<Vec<_>>>()?;
-    let _ports = living.iter().map(|node| hold_metallbs_ports(node)).collect::<Result<Vec<_>>>()?;
+    let survivors: Vec<_> = lab.all_nodes().into_iter().filter(|node| node.name() != dead).collect();
+    let before = survivors.iter().map(|node| platform.speaker_pod(node.name())).collect::<Result<Vec<_>>>()?;
+    let _ports = survivors.iter().map(|node| hold_metallbs_ports(node)).collect::<Result<Vec<_>>>()?;
     lab.wait_node(dead, false, GENEROUS)?;
     let (probe, since) = (served.probe()?, served.mark()?);
     lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "daemonset/lbstack-speaker"])?;
-    until("the speakers on living nodes to be replaced", GENEROUS, || {
-        living.iter().try_for_each(|node| {
+    until("the speakers on surviving nodes to be replaced", GENEROUS, || {
+        survivors.iter().try_for_each(|node| {
             let pod = platform.speaker_pod(node.name())?;
-            ensure!(!before.contains(&pod), "{pod} is an old one");
+            ensure!(!before.contains(&pod), "{pod} has not been replaced");
             Ok(())
         })
     })?;
     let report = probe.stop()?;
     lab.say(format_args!("rollout beside a dead node: {report}"));
     ensure!(report.failed() == 0, "connections failed: {report}");
-    never_silent(lab, served, since)?;
+    ensure_no_reply_gap(lab, served, since)?;
     served.stayed_with(owner, since)
 }
 
-/// The control of all failovers here: what moves an address is another speaker, and nothing else. The last one sleeps.
-fn nobody_takes_over(platform: &Platform<'_>, served: &Served<'_>, (dead, owner): (&str, &str)) -> Result<()> {
+/// Control experiment: with the last speaker stopped, the address must not move. This shows that only speakers cause
+/// the failovers in these tests.
+fn no_failover_without_speaker(
+    platform: &Platform<'_>,
+    served: &Served<'_>,
+    (dead, owner): (&str, &str),
+) -> Result<()> {
     let lab = platform.lab;
     let nodes = lab.all_nodes();
     let last =
         nodes.iter().map(|node| node.name()).find(|node| ![dead, owner].contains(node)).context("a third node")?;
     let probe = served.probe()?;
-    until("the first pages", GENEROUS, || {
+    until("the first successful requests", GENEROUS, || {
         ensure!(probe.answered() > 10, "{} so far", probe.answered());
         Ok(())
     })?;
-    let asleep = Fault::Asleep.strike(platform, last)?;
+    let stalled = Fault::Asleep.strike(platform, last)?;
     lab.node(owner)?.power_off()?;
     let cut = Timestamp::now();
     sleep(SILENCE);
     let (report, claims) = (probe.stop()?, served.claims(cut)?);
-    ensure!(claims.values().all(Vec::is_empty), "no speaker is there, and {claims:?} claimed the addresses");
+    ensure!(claims.values().all(Vec::is_empty), "no speaker is running, but {claims:?} claimed the addresses");
     for (address, report) in report.iter() {
-        let outage = report.outages().pop().context("no attempt failed although nobody answers")?;
-        ensure!(!outage.ended, "somebody answered again for {address}: {report}");
+        let outage = report.outages().pop().context("no attempt failed although no speaker is running")?;
+        ensure!(!outage.ended, "the outage of {address} ended: {report}");
     }
-    drop(asleep);
+    drop(stalled);
     served.wait_owner_is(last, GENEROUS)?;
     served.answers()
 }
 
-/// They hold down, then the first takes its addresses back; nobody notices.
-fn come_back(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
+/// The returning nodes hold down, then the first one takes its addresses back with less than a second of outage.
+fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
     let probe = served.probe()?;
     power_on(platform.lab, dead)?;
     served.wait_owner_is(dead[0], GENEROUS)?;
     platform.wait_speakers()?;
     let report = probe.stop()?;
     platform.lab.say(format_args!("return of {dead:?}: {report}"));
-    ensure!(report.longest_outage() < Duration::from_secs(1), "their return was noticed: {report}");
+    ensure!(report.longest_outage() < Duration::from_secs(1), "the return of the nodes caused an outage: {report}");
     Ok(())
 }
 
@@ -122,7 +129,7 @@ fn power_on(lab: &Lab, nodes: [&str; 2]) -> Result<()> {
     nodes.iter().try_for_each(|node| lab.wait_node(node.name(), true, GENEROUS))
 }
 
-/// The last one hears nobody, so nobody confirms the deaths: it asks the segment.
+/// The last speaker has no member left to confirm the deaths, so it probes the segment.
 fn two_deaths_without_api(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
@@ -135,11 +142,11 @@ fn two_deaths_without_api(lab: &Lab) -> Result<()> {
     let _asking = served.ask()?;
     let since = served.mark()?;
     let died = lab.node(&owner)?.power_off().and_then(|()| other.power_off());
-    // On a busy machine the first to die may be succeeded by the second before that has died.
-    let heir = died.and_then(|()| succeeded(&platform, &served, &dead, since));
+    // On a busy machine, the second node may take over briefly before it is powered off too.
+    let successor = died.and_then(|()| wait_takeover(&platform, &served, &dead, since));
     lab.control_plane().api_server().start_again(lab.site())?;
     power_on(lab, dead)?;
-    ensure!(heir? == last.name(), "{} is the only one that lives", last.name());
+    ensure!(successor? == last.name(), "{} is the only survivor and must take over", last.name());
     platform.wait_speakers()?;
     served.answers()?;
     served.kept_its_address()

@@ -1,6 +1,6 @@
-//! What a client, and its kernel, see of a Service's two addresses.
+//! A dual-stack Service as seen by a client and its kernel.
 //!
-//! Rule: the client's kernel is the judge: it believes an answer only if flags, options and checksum are right.
+//! The client's kernel validates the replies: it accepts one only if flags, options and checksum are correct.
 
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
@@ -10,12 +10,10 @@ use e2e::platform::served::Served;
 use e2e::wait::until;
 use serde_json::Value;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "a_client_that_knows_nobody_finds_the_owner_in_both_families_and_one_that_takes_the_address_finds_it_taken",
-    both_are_found,
-)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("client_resolves_both_families_and_its_duplicate_address_detection_fails", resolves_both_families)];
 
-fn both_are_found(lab: &Lab) -> Result<()> {
+fn resolves_both_families(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let client = lab.client();
@@ -25,7 +23,7 @@ fn both_are_found(lab: &Lab) -> Result<()> {
 
     let six = served.addresses().iter().find(|address| address.is_ipv6()).context("no IPv6 address")?.to_string();
     let own = format!("{six}/64");
-    // The lab's hosts do without it, to be quick.
+    // The lab's hosts disable duplicate address detection to start faster.
     client.run("sysctl", &["-w", "net.ipv6.conf.eth0.accept_dad=1"])?;
     client.run("ip", &["address", "add", &own, "dev", "eth0"])?;
     let detected = until("duplicate address detection to fail", GENEROUS, || {
@@ -36,7 +34,7 @@ fn both_are_found(lab: &Lab) -> Result<()> {
         ensure!(entry.is_some_and(|entry| entry["dadfailed"] == true), "it is {entry:?}");
         Ok(())
     });
-    // Also after a failure: the client would have the Service's address for good.
+    // Clean up after a failure too, or the client would keep the Service's address.
     client.run("ip", &["address", "delete", &own, "dev", "eth0"])?;
     client.run("sysctl", &["-w", "net.ipv6.conf.eth0.accept_dad=0"])?;
     detected

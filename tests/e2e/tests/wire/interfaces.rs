@@ -1,7 +1,7 @@
-//! Interfaces that come, go and change under a running speaker.
+//! Interfaces that are added, changed and removed while a speaker runs.
 //!
-//! Rule: times are those of frames, as the kernel stamps them on the far end of the cable, where the address is asked for every
-//! [`ASK_EVERY`]: programs that ask and wait take longer than what they would measure.
+//! Times are kernel timestamps of frames at the far end of the link, which requests the address every [`REQUEST_INTERVAL`].
+//! Running a tool such as `arping` would take longer than the delays being measured.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,19 +19,19 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("an_interface_that_comes_changes_and_goes_is_followed", an_interface_is_followed)];
+    &[("speaker_follows_an_interface_that_is_added_changed_and_removed", interface_lifecycle)];
 
-/// An order of magnitude over the promise of a second: the machine has other work.
-const SOON: Duration = Duration::from_secs(10);
-/// How exact a time is.
-const ASK_EVERY: Duration = Duration::from_millis(20);
-/// A segment behind node `a`, on no interface at first.
+/// Ten times the promised second, because the machine may be busy.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Also the resolution of the measured times.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(20);
+/// A segment behind node `a`. At first no interface is attached to it.
 const SEGMENT: &str = "10.77.0";
 const HOST: &str = "behind";
 const MAC: &str = "02:77:00:00:00:01";
 const MOVED_MAC: &str = "02:77:00:00:00:99";
 
-fn an_interface_is_followed(lab: &Lab) -> Result<()> {
+fn interface_lifecycle(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let pool = json!({"name": "behind", "addresses": [format!("{SEGMENT}.10-{SEGMENT}.12")], "autoAssign": false});
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool(), pool]}))?;
@@ -44,7 +44,7 @@ fn an_interface_is_followed(lab: &Lab) -> Result<()> {
 
     let behind = Netns::create(HOST)?;
     let outcome = follow(&platform, &behind, &address);
-    // Where the test got no further, the node's end goes with this one.
+    // If the test failed early, this also deletes the node's end of the veth pair.
     let _gone = behind.run("ip", &["link", "delete", "eth0"]);
     behind.delete()?;
     outcome?;
@@ -62,29 +62,32 @@ fn follow(platform: &Platform<'_>, behind: &Netns, address: &str) -> Result<()> 
     let lab = platform.lab;
     let node = lab.node("a")?.netns()?;
     let far_end = FarEnd::set_up(behind, address.parse().context("the Service's address")?)?;
-    let (came, after_up) = far_end.comes_to(&node)?;
-    let (owner, announced) = until("the status to name it", GENEROUS, || {
+    let (added, after_up) = far_end.attach_to(&node)?;
+    let (owner, announced) = until("the status to list the new interface", GENEROUS, || {
         let (owner, announced) = announcing(platform, address)?;
         ensure!(announced["interfaces"] == json!(["lan1"]) && announced["note"].is_null(), "{owner}: {announced}");
         Ok((owner, announced))
     })?;
     ensure!(owner == "a", "{owner} announces {announced}");
-    let changed = far_end.changes(&node)?;
-    let went = far_end.goes(&node, lab.observers().recorder())?;
+    let changed = far_end.change_mac(&node)?;
+    let removed = far_end.remove(&node, lab.observers().recorder())?;
     lab.say(format_args!(
-        "a new interface answers {} ms after it came and {} ms after it was up, with a new MAC after {} ms; {} ms after it went, \
+        "a new interface answers {} ms after it was added and {} ms after link-up, with a new MAC after {} ms; {} ms after its removal, \
          another one answers",
-        came.as_millis(),
+        added.as_millis(),
         after_up.as_millis(),
         changed.as_millis(),
-        went.as_millis()
+        removed.as_millis()
     ));
-    let times = [came, changed, went];
-    ensure!(times.iter().all(|time| *time < SOON), "an interface that came, changed and went: {times:?}");
+    let times = [added, changed, removed];
+    ensure!(
+        times.iter().all(|time| *time < TIMEOUT),
+        "delays after adding, changing and removing the interface: {times:?}"
+    );
     Ok(())
 }
 
-/// The host at the other end of the new interface's cable: asks without pause who has the address, and records the answers.
+/// The host at the far end of the new link. It requests the address continuously and records the replies.
 struct FarEnd {
     netns: Netns,
     target: IpAddr,
@@ -93,44 +96,44 @@ struct FarEnd {
 }
 
 impl FarEnd {
-    /// Makes the cable, both ends still at the host, and begins to ask.
+    /// Creates the veth pair with both ends on this host, and starts sending requests.
     fn set_up(netns: &Netns, target: IpAddr) -> Result<Self> {
         netns.run("ip", &["link", "add", "lan1", "address", MAC, "type", "veth", "peer", "name", "eth0"])?;
         netns.run("ip", &["address", "add", &format!("{SEGMENT}.2/24"), "dev", "eth0"])?;
-        // Whoever asks needs an address of either family.
+        // The sender needs a source address in each family.
         netns.run("ip", &["address", "add", "fd77::2/64", "dev", "eth0", "nodad"])?;
         netns.run("ip", &["link", "set", "eth0", "up"])?;
         let (recorder, asking) = netns.within(move || {
             let recorder = Recorder::start("eth0")?;
-            Ok((recorder, Asking::start_every(ASK_EVERY, "eth0", move || [target].into())?))
+            Ok((recorder, Asking::start_every(REQUEST_INTERVAL, "eth0", move || [target].into())?))
         })?;
         Ok(Self { netns: netns.clone(), target, recorder, _asking: asking })
     }
 
-    /// Plugs the cable's end into a node; how long after it came, and after it was up, the address was answered there.
-    fn comes_to(&self, node: &Netns) -> Result<(Duration, Duration)> {
-        let came = Timestamp::now();
+    /// Moves one end into a node. Returns the time to the first reply, from the move and from link-up.
+    fn attach_to(&self, node: &Netns) -> Result<(Duration, Duration)> {
+        let added = Timestamp::now();
         self.netns.run("ip", &["link", "set", "lan1", "netns", node.name()])?;
         node.run("ip", &["address", "add", &format!("{SEGMENT}.1/24"), "dev", "lan1"])?;
         let up = Timestamp::now();
         node.run("ip", &["link", "set", "lan1", "up"])?;
-        let answered = self.first_answer(MAC, came)?;
-        Ok((between(came, answered), between(up, answered)))
+        let answered = self.first_answer(MAC, added)?;
+        Ok((between(added, answered), between(up, answered)))
     }
 
-    /// Gives the node's end another MAC; how long after it the address was answered with that.
-    fn changes(&self, node: &Netns) -> Result<Duration> {
+    /// Changes the MAC of the node's end. Returns the time to the first reply with the new MAC.
+    fn change_mac(&self, node: &Netns) -> Result<Duration> {
         let changed = Timestamp::now();
         node.run("ip", &["link", "set", "lan1", "address", MOVED_MAC])?;
         Ok(between(changed, self.first_answer(MOVED_MAC, changed)?))
     }
 
-    /// Takes the cable away; how long after it somebody answered on the lab's segment instead.
-    fn goes(&self, node: &Netns, segment: &Recorder) -> Result<Duration> {
-        let went = Timestamp::now();
+    /// Deletes the link. Returns the time until a node claims the address on the lab's segment.
+    fn remove(&self, node: &Netns, segment: &Recorder) -> Result<Duration> {
+        let removed = Timestamp::now();
         node.run("ip", &["link", "delete", "lan1"])?;
-        let claimed = first_claim(segment, went, |claim| claim.address == self.target)?;
-        Ok(between(went, claimed))
+        let claimed = first_claim(segment, removed, |claim| claim.address == self.target)?;
+        Ok(between(removed, claimed))
     }
 
     fn first_answer(&self, mac: &str, since: Timestamp) -> Result<Timestamp> {
@@ -140,12 +143,12 @@ impl FarEnd {
     }
 }
 
-/// When the first claim of this kind since a moment passed; waits for it.
-fn first_claim(recorder: &Recorder, since: Timestamp, of_this_kind: impl Fn(&Claim) -> bool) -> Result<Timestamp> {
+/// Waits for the first matching claim after `since` and returns its time.
+fn first_claim(recorder: &Recorder, since: Timestamp, matches: impl Fn(&Claim) -> bool) -> Result<Timestamp> {
     until("a frame that claims the address", GENEROUS, || {
         let sightings = recorder.sightings(since, Timestamp::now());
-        let first = sightings.iter().find(|sighting| sighting.parsed.claim().is_some_and(|claim| of_this_kind(&claim)));
-        first.map(|sighting| sighting.at).with_context(|| format!("{} frames, and it is none of them", sightings.len()))
+        let first = sightings.iter().find(|sighting| sighting.parsed.claim().is_some_and(|claim| matches(&claim)));
+        first.map(|sighting| sighting.at).with_context(|| format!("none of {} frames matches", sightings.len()))
     })
 }
 
@@ -153,7 +156,7 @@ fn between(from: Timestamp, to: Timestamp) -> Duration {
     to.duration_since(from).unsigned_abs()
 }
 
-/// Who announces an address, and how.
+/// Returns the node that announces an address, and its status entry.
 fn announcing(platform: &Platform<'_>, address: &str) -> Result<(String, Value)> {
     let speakers = platform.lab.get_json(&["speakers", "-n", NAMESPACE])?;
     let mut found = Vec::new();
@@ -164,5 +167,5 @@ fn announcing(platform: &Platform<'_>, address: &str) -> Result<(String, Value)>
             .extend(entries.into_iter().filter(|entry| entry["address"] == address).map(|entry| (name.clone(), entry)));
     }
     ensure!(found.len() == 1, "announced by {found:?}");
-    found.pop().context("there is one")
+    found.pop().context("the list has one entry")
 }

@@ -14,13 +14,13 @@ use serde_json::{Value, json};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("gateways_are_published_and_an_address_bound_to_a_node_is_not_announced", node_addresses),
     ("services_of_cilium_and_annotated_ones_are_announced_without_pods", services_without_pods),
-    ("long::a_restart_of_calico_moves_nothing_and_the_last_candidate_stays", network_unavailable),
-    ("long::an_address_allocated_before_the_speakers_start_is_probed", probed_at_start),
-    ("long::a_missing_interface_and_one_without_an_ipv4_address_are_named", interface_problems),
+    ("long::calico_restart_moves_nothing_and_the_last_candidate_stays", network_unavailable),
+    ("long::address_allocated_before_the_speakers_start_is_probed", probed_at_start),
+    ("long::missing_interface_and_interface_without_ipv4_are_named", interface_problems),
     ("long::every_condition_names_its_node_above_200_addresses", many_addresses),
 ];
 
-const WORLD: &str = "neighbors";
+const TEST_NAMESPACE: &str = "neighbors";
 const ANNOUNCED: &str = "lbstack.dev/Announced";
 const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
 /// An address on the nodes' segment, outside the usual pool.
@@ -33,18 +33,18 @@ fn with_pool(addresses: &str) -> Value {
 
 /// A Service in the pool `extra` that is announced although it has no pods.
 fn extra_service(name: &str) -> Value {
-    let mut service = workload::service(WORLD, name);
+    let mut service = workload::service(TEST_NAMESPACE, name);
     service["metadata"]["annotations"] = json!({"lbstack.dev/address-pool": "extra", ALWAYS_ANNOUNCE: "true"});
     service
 }
 
 fn create(lab: &Lab, objects: impl IntoIterator<Item = Value>) -> Result<()> {
-    let objects: Vec<_> = [workload::namespace(WORLD)].into_iter().chain(objects).collect();
+    let objects: Vec<_> = [workload::namespace(TEST_NAMESPACE)].into_iter().chain(objects).collect();
     lab.apply(&workload::manifest(&objects)).map(drop)
 }
 
 fn clean_up(platform: &Platform<'_>) -> Result<()> {
-    platform.lab.remove_namespace(WORLD)?;
+    platform.lab.remove_namespace(TEST_NAMESPACE)?;
     platform.restore()
 }
 
@@ -64,19 +64,19 @@ fn node_addresses(lab: &Lab) -> Result<()> {
     // On the owner, the kernel's answer has the same hardware address as the speaker's and confuses no client.
     let (node, bound) = (lab.node(&owner)?.netns()?, format!("{ADDRESS}/32"));
     node.run("ip", &["address", "add", &bound, "dev", "eth0"])?;
-    let withheld = platform.wait_reason((WORLD, "web"), ANNOUNCED, "AddressInUse");
+    let withheld = platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "AddressInUse");
     node.run("ip", &["address", "delete", &bound, "dev", "eth0"])?;
     let (status, message) = withheld?;
     ensure!(status == "False" && message.contains(&format!("bound to eth0 of node {owner}")), "{status}: {message}");
-    platform.wait_reason((WORLD, "web"), ANNOUNCED, "Announced")?;
-    ensure!(platform.addresses(WORLD, "web")? == [ADDRESS], "the Service must keep its address");
+    platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "Announced")?;
+    ensure!(platform.addresses(TEST_NAMESPACE, "web")? == [ADDRESS], "the Service must keep its address");
     clean_up(&platform)
 }
 
 fn services_without_pods(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let service = |name: &str| {
-        let mut service = workload::service(WORLD, name);
+        let mut service = workload::service(TEST_NAMESPACE, name);
         service["spec"]["externalTrafficPolicy"] = json!("Local");
         service["spec"]["selector"] = Value::Null;
         service
@@ -87,17 +87,17 @@ fn services_without_pods(lab: &Lab) -> Result<()> {
     let placeholder = json!({
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
-        "metadata": {"name": "ingress", "namespace": WORLD, "labels": {"kubernetes.io/service-name": "ingress"}},
+        "metadata": {"name": "ingress", "namespace": TEST_NAMESPACE, "labels": {"kubernetes.io/service-name": "ingress"}},
         "addressType": "IPv4",
         "endpoints": [{"addresses": ["192.192.192.192"], "conditions": {"ready": true}}],
         "ports": [{"port": 9999, "protocol": "TCP"}],
     });
     create(lab, [gateway, annotated, service("ingress"), placeholder, service("plain")])?;
     for name in ["gateway", "annotated", "ingress"] {
-        platform.wait_owner(&platform.wait_address(WORLD, name, GENEROUS)?, GENEROUS)?;
+        platform.wait_owner(&platform.wait_address(TEST_NAMESPACE, name, GENEROUS)?, GENEROUS)?;
     }
-    platform.wait_reason((WORLD, "plain"), ANNOUNCED, "NoEndpoints")?;
-    lab.remove_namespace(WORLD)
+    platform.wait_reason((TEST_NAMESPACE, "plain"), ANNOUNCED, "NoEndpoints")?;
+    lab.remove_namespace(TEST_NAMESPACE)
 }
 
 /// Sets the condition as Calico does, with a transition that lies this many seconds in the past.
@@ -164,9 +164,9 @@ fn start_speakers_late(platform: &Platform<'_>, mac: &str) -> Result<()> {
         Ok(())
     })?;
     create(lab, [extra_service("early")])?;
-    platform.wait_address(WORLD, "early", GENEROUS)?;
+    platform.wait_address(TEST_NAMESPACE, "early", GENEROUS)?;
     platform.replace_spec(&with_pool(ADDRESS))?;
-    let (_, message) = platform.wait_reason((WORLD, "early"), ANNOUNCED, "AddressInUse")?;
+    let (_, message) = platform.wait_reason((TEST_NAMESPACE, "early"), ANNOUNCED, "AddressInUse")?;
     ensure!(message.contains(mac), "the foreign host is {mac}: {message}");
     let answers = lab.client().answerers(ADDRESS.parse()?)?;
     ensure!(answers == [mac.to_lowercase()], "{answers:?} answer, and only {mac} should");
@@ -178,8 +178,8 @@ fn interface_problems(lab: &Lab) -> Result<()> {
     let mut stack = with_pool("10.78.0.10");
     stack["l2Advertisements"] = json!([{"name": "vlan", "ipAddressPools": ["extra"], "interfaces": ["bare0"]}]);
     platform.replace_spec_and_wait(&stack)?;
-    create(lab, [workload::deployment(WORLD, "web", 1), extra_service("web")])?;
-    let (_, message) = platform.wait_reason((WORLD, "web"), ANNOUNCED, "NoInterface")?;
+    create(lab, [workload::deployment(TEST_NAMESPACE, "web", 1), extra_service("web")])?;
+    let (_, message) = platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "NoInterface")?;
     ensure!(message.contains("L2Advertisement vlan needs interface bare0, but node a has eth0"), "{message}");
     let client = Netns::create("vlan")?;
     let outcome =
@@ -217,19 +217,19 @@ fn dead_until_it_has_a_route(platform: &Platform<'_>, client: &Netns) -> Result<
     let node = lab.node("a")?.netns()?;
     node.run("sysctl", &["-w", "net.ipv4.conf.bare0.rp_filter=0"])?;
     node.run("ip", &["address", "delete", "10.78.0.1/24", "dev", "bare0"])?;
-    platform.wait_reason((WORLD, "web"), ANNOUNCED, "NoReturnRoute")?;
+    platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "NoReturnRoute")?;
     let degraded = platform.wait_condition(("Degraded", "True", "TrafficAtRisk"), GENEROUS)?;
     ensure!(degraded.contains(advice) && platform.condition("Ready")?.0 == "True", "{degraded}");
     let page = || client.run("curl", &["-sf", "-m", "2", "http://10.78.0.10/"]);
     ensure!(page().is_err(), "the replies were expected to get lost");
-    for arguments in [&["status"][..], &["why", "web", "-n", WORLD]] {
+    for arguments in [&["status"][..], &["why", "web", "-n", TEST_NAMESPACE]] {
         let text = e2e::command::output(lab.command("lbstack").args(arguments))?;
         ensure!(text.contains(advice) && text.contains("OffSubnet"), "{text}");
     }
     node.run("ip", &["route", "add", "10.78.0.0/24", "dev", "bare0"])?;
     until("a page after following the advice", GENEROUS, page)?;
     platform.wait_condition(("Degraded", "", ""), GENEROUS)?;
-    let (_, message) = platform.wait_reason((WORLD, "web"), ANNOUNCED, "Announced")?;
+    let (_, message) = platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "Announced")?;
     ensure!(message.contains("OffSubnet"), "{message}");
     Ok(())
 }
@@ -243,7 +243,7 @@ fn many_addresses(lab: &Lab) -> Result<()> {
     platform.replace_spec_and_wait(&stack)?;
     create(lab, (0..SERVICES).map(|number| extra_service(&format!("s{number}"))))?;
     until("every condition to name node b", GENEROUS, || {
-        let services = lab.get_json(&["services", "-n", WORLD])?;
+        let services = lab.get_json(&["services", "-n", TEST_NAMESPACE])?;
         let services = services["items"].as_array().context("a list of Services")?;
         let named = services.iter().filter(|service| condition(service, ANNOUNCED).2.contains(" from node b ")).count();
         ensure!(named == SERVICES, "{named} of {SERVICES} do");

@@ -1,6 +1,6 @@
-//! The API server goes away and comes back, while datagrams get lost between the nodes.
+//! An API server outage, combined with packet loss between the nodes.
 //!
-//! Rule: with `LBSTACK_ROUNDS` (`make soak`) it is away as many times longer.
+//! `LBSTACK_ROUNDS` (`make soak`) lengthens the outage.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -16,24 +16,23 @@ use e2e::probe::report::Outage;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
-use crate::membership::{rounds, succeeded};
-use crate::speakers::never_silent;
+use crate::membership::{rounds, wait_takeover};
+use crate::speakers::ensure_no_reply_gap;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "long::without_the_api_server_answers_go_on_and_nothing_moves_when_it_is_back_and_calls_nodes_lost",
-    without_api,
-)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api)];
 
-/// How long datagrams get lost at a time: for less than a speaker that was succeeded holds down.
+/// Duration of each period of packet loss. Shorter than a speaker's hold-down.
 const LOSSY: Duration = Duration::from_secs(7);
-/// As long as the cluster needs to call all its nodes lost, and to hear of them again.
-const REUNION: Duration = Duration::from_secs(12);
-/// Of a hundred datagrams between speakers, so many are lost.
-const LOST: u8 = 20;
-/// The owner's node is called lost so often.
+/// Time for the cluster to mark all nodes NotReady and then Ready again.
+const RECOVERY: Duration = Duration::from_secs(12);
+/// Percentage of gossip datagrams that are dropped.
+const LOSS_PERCENT: u8 = 20;
+/// How many times the owner's node is marked NotReady.
 const FLAPS: u32 = 2;
 
-/// One outage for three promises: speakers that go on, one that is succeeded when it dies, and that starts with what it finds on its disk.
+/// Checks three things in one outage: speakers keep answering, a killed speaker fails over, and it restarts from its
+/// state file.
 fn without_api(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
@@ -44,11 +43,13 @@ fn without_api(lab: &Lab) -> Result<()> {
     sleep(LOSSY * (rounds() - 1));
     let killed = served.mark()?;
     speaker.iter().try_for_each(|process| process.signal(Signal::SIGKILL))?;
-    let heir = succeeded(&platform, &served, &[&owner], killed)?;
+    let successor = wait_takeover(&platform, &served, &[&owner], killed)?;
     let (since, losses) = (served.mark()?, lossy(lab)?);
     sleep(LOSSY);
-    served.stayed_with(&heir, since).with_context(|| format!("while {LOST} % of all datagrams got lost"))?;
-    never_silent(lab, &served, since)?;
+    served
+        .stayed_with(&successor, since)
+        .with_context(|| format!("while {LOSS_PERCENT} % of all datagrams got lost"))?;
+    ensure_no_reply_gap(lab, &served, since)?;
     drop(losses);
     served.wait_owner_is(&owner, GENEROUS)?;
     let returned = Timestamp::now();
@@ -57,37 +58,37 @@ fn without_api(lab: &Lab) -> Result<()> {
         returned - killed
     ));
     lab.control_plane().api_server().start_again(lab.site())?;
-    let (back, reunion, losses) = (Timestamp::now(), Instant::now(), lossy(lab)?);
-    called_lost_and_found(lab, &owner)?;
-    sleep(REUNION.saturating_sub(reunion.elapsed()));
+    let (back, recovery, losses) = (Timestamp::now(), Instant::now(), lossy(lab)?);
+    flap_ready_condition(lab, &owner)?;
+    sleep(RECOVERY.saturating_sub(recovery.elapsed()));
     drop(losses);
     served.wait_owner_is(&owner, GENEROUS)?;
     platform.wait_speakers()?;
     let report = probe.stop()?;
     lab.say(format_args!("without API for a while: {report}"));
-    // Nobody answers for the addresses until their speaker is succeeded, and a client may ask just then.
+    // A request can fail between the kill and the failover.
     let moving = |outage: &Outage| killed <= outage.from && outage.from <= returned;
-    // A cluster that hears of its nodes too late calls them lost, and kube-proxy then refuses what is for their pods.
-    let lost = called_lost(lab, back)?;
+    // If heartbeats arrive late, the cluster marks nodes NotReady, and kube-proxy rejects connections to their pods.
+    let lost = nodes_with_ready_transition(lab, back)?;
     let refused = |outage: &Outage| lost.iter().any(|node| *node != owner) && back <= outage.from;
     if !lost.is_empty() {
-        lab.say(format_args!("called lost for a moment: {lost:?}"));
+        lab.say(format_args!("briefly NotReady: {lost:?}"));
     }
     let excused = |outage: &Outage| moving(outage) || refused(outage);
-    ensure!(report.outages().iter().all(excused), "outages beside {killed} to {returned}: {:?}", report.outages());
+    ensure!(report.outages().iter().all(excused), "outages outside {killed} to {returned}: {:?}", report.outages());
     served.stayed_with(&owner, returned)?;
-    never_silent(lab, &served, returned)?;
+    ensure_no_reply_gap(lab, &served, returned)?;
     served.kept_its_address()
 }
 
-/// Every speaker hears four of five datagrams, until what this returns is dropped.
+/// Drops one in five gossip datagrams on every node until the returned guards are dropped.
 fn lossy(lab: &Lab) -> Result<Vec<Firewall>> {
     let nodes = lab.all_nodes();
-    nodes.iter().map(|node| Firewall::lose_datagrams(&node.netns()?, (Way::In, GOSSIP_PORT), LOST)).collect()
+    nodes.iter().map(|node| Firewall::lose_datagrams(&node.netns()?, (Way::In, GOSSIP_PORT), LOSS_PERCENT)).collect()
 }
 
-/// Somebody says of a node that it is not Ready. Its kubelet contradicts.
-fn called_lost_and_found(lab: &Lab, node: &str) -> Result<()> {
+/// Marks a node NotReady and waits for its kubelet to correct that, [`FLAPS`] times.
+fn flap_ready_condition(lab: &Lab, node: &str) -> Result<()> {
     const NOT_READY: &str = r#"{"status":{"conditions":[{"type":"Ready","status":"False","reason":"Test"}]}}"#;
     for _ in 0..FLAPS {
         lab.kubectl(&["patch", "node", node, "--subresource=status", "--patch", NOT_READY])?;
@@ -96,15 +97,15 @@ fn called_lost_and_found(lab: &Lab, node: &str) -> Result<()> {
     Ok(())
 }
 
-/// Nodes whose condition `Ready` has changed since then.
-fn called_lost(lab: &Lab, since: Timestamp) -> Result<Vec<String>> {
+/// Returns the nodes whose `Ready` condition has changed since `since`.
+fn nodes_with_ready_transition(lab: &Lab, since: Timestamp) -> Result<Vec<String>> {
     let nodes = lab.get_json(&["nodes"])?;
     let mut lost = Vec::new();
     for node in nodes["items"].as_array().context("no nodes")? {
         let conditions = node["status"]["conditions"].as_array().context("no conditions")?;
         let ready = conditions.iter().find(|condition| condition["type"] == "Ready").context("no Ready")?;
         let changed: Timestamp = ready["lastTransitionTime"].as_str().context("no time")?.parse()?;
-        // In whole seconds.
+        // The timestamp has a resolution of one second.
         if changed.as_second() >= since.as_second() {
             lost.extend(node["metadata"]["name"].as_str().map(str::to_owned));
         }

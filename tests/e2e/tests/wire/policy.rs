@@ -1,7 +1,7 @@
-//! The admission policies: a speaker speaks for its own node alone, and the operator makes no pod that owns its node.
+//! Admission policies: a speaker can write only its own node's status, and the operator cannot create a privileged pod.
 //!
-//! Rule: what is run for a speaker is the recipe that `docs/security.md` gives to users. They come after `accounts.rs`, which takes each
-//! refusal for a fault.
+//! The speaker test runs the commands from `docs/security.md`. These tests run after `accounts.rs`, which treats every
+//! denied request as a failure.
 
 use std::fs;
 
@@ -15,11 +15,11 @@ use e2e::{kubeconfig, network};
 use serde_json::{Deserializer, Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("a_speakers_token_writes_the_status_of_its_own_node_and_of_no_other", a_token_of_one_node),
-    ("the_operators_token_starts_no_pod_that_owns_its_node", the_operators_token),
+    ("speaker_token_can_write_only_its_own_nodes_status", speaker_token),
+    ("operator_token_cannot_create_a_privileged_pod", operator_token),
 ];
 
-fn a_token_of_one_node(lab: &Lab) -> Result<()> {
+fn speaker_token(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
     let page = fs::read_to_string(repository().join("docs/security.md")).context("the page with the recipe")?;
     let recipe = page.split("```").find(|block| block.contains("kubectl create token")).context("no recipe there")?;
@@ -33,10 +33,10 @@ fn a_token_of_one_node(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn the_operators_token(lab: &Lab) -> Result<()> {
+fn operator_token(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
     let token = lab.kubectl(&["create", "token", "-n", NAMESPACE, "lbstack-operator"])?;
-    // Beside the lab's certificate a token would not count.
+    // Use a separate kubeconfig: the lab's client certificate would take precedence over the token.
     let operator = lab.site().directory.join("kubeconfig/operators-token");
     kubeconfig::write_token(&operator, &network::api_url(), lab.site().authority.certificate(), token.trim())?;
     let operator = operator.to_str().context("the path of the kubeconfig")?;
@@ -47,7 +47,7 @@ fn the_operators_token(lab: &Lab) -> Result<()> {
         let options = ["--kubeconfig", operator, "--validate=false", "--dry-run=server", "-f", file];
         lab.kubectl(&[verb, &options].concat())
     };
-    // What stands there already is refused by the policy first.
+    // Admission runs first, so the policy also denies creating an object that already exists.
     let create = |object: &Value| send(&["create"], object);
     let speakers = lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;
     let speakers = json!({
@@ -56,7 +56,7 @@ fn the_operators_token(lab: &Lab) -> Result<()> {
         "metadata": {"name": "lbstack-speaker", "namespace": NAMESPACE},
         "spec": speakers["spec"],
     });
-    send(&["apply", "--server-side", "--force-conflicts"], &speakers).context("the speakers as they are")?;
+    send(&["apply", "--server-side", "--force-conflicts"], &speakers).context("applying the unchanged DaemonSet")?;
     let pod = "/spec/template/spec";
     let mut volumes = speakers["spec"]["template"]["spec"]["volumes"].clone();
     volumes.as_array_mut().context("speakers have volumes")?.push(json!({"name": "host", "hostPath": {"path": "/"}}));
@@ -68,10 +68,10 @@ fn the_operators_token(lab: &Lab) -> Result<()> {
         (format!("{pod}/containers/0/securityContext"), json!({"privileged": true})),
         (format!("{pod}/containers/0/securityContext/capabilities/add"), json!(["NET_RAW", "SYS_ADMIN"])),
     ] {
-        let mut worse = speakers.clone();
+        let mut escalated = speakers.clone();
         let (parent, field) = path.rsplit_once('/').context("no path")?;
-        worse.pointer_mut(parent).with_context(|| format!("no {parent}"))?[field] = value;
-        ensure_refused(create(&worse), "lbstack-operator-speakers").context(path)?;
+        escalated.pointer_mut(parent).with_context(|| format!("no {parent}"))?[field] = value;
+        ensure_refused(create(&escalated), "lbstack-operator-speakers").context(path)?;
     }
     for (name, kind) in [("other", "Opaque"), ("lbstack-membership", "kubernetes.io/service-account-token")] {
         let annotations = json!({"kubernetes.io/service-account.name": "default"});
@@ -83,8 +83,8 @@ fn the_operators_token(lab: &Lab) -> Result<()> {
 }
 
 fn ensure_refused(answer: Result<String>, policy: &str) -> Result<()> {
-    let Err(refusal) = answer else { anyhow::bail!("it was let through") };
+    let Err(refusal) = answer else { anyhow::bail!("the request was admitted") };
     let refusal = format!("{refusal:#}");
-    ensure!(refusal.contains(policy), "refused for something else: {refusal}");
+    ensure!(refusal.contains(policy), "denied for another reason: {refusal}");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What happens to speakers in the life of a cluster: told to stop, rolled out, started without what they need.
+//! Speaker lifecycle: shutdown, rollout, drain, and startup without a required capability or port.
 
 use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
@@ -16,27 +16,27 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::membership::{SOON, succeeded, wait_metric};
+use crate::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("a_speaker_whose_pod_is_deleted_fails_no_new_connection", a_deleted_pod_fails_nothing),
-    ("long::a_speaker_that_gets_sigterm_hands_over_and_takes_back_and_fails_no_new_connection", sigterm_fails_nothing),
-    ("a_node_leaves_by_the_taint_and_the_cordon_that_the_stack_names", a_sign_on_the_node_moves_its_addresses),
-    ("where_addresses_stay_a_node_that_returns_gets_none_back", addresses_stay),
+    ("deleting_a_speaker_pod_fails_no_new_connection", pod_deleted),
+    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
+    ("taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
+    ("returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
-        "long::where_addresses_stay_one_is_answered_again_whose_speaker_was_replaced_while_it_had_no_endpoints",
-        a_keeper_forgets,
+        "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints",
+        owner_restarts_without_endpoints,
     ),
-    ("a_speaker_without_net_raw_exits_saying_so", without_net_raw),
-    ("long::a_metrics_port_that_is_taken_is_named_with_its_field_and_announcements_go_on", a_taken_metrics_port),
-    ("an_operator_whose_port_is_taken_names_the_flag", a_taken_operator_port),
+    ("speaker_without_net_raw_exits_and_names_the_capability", without_net_raw),
+    ("long::metrics_port_in_use_is_logged_with_its_field_and_announcements_continue", metrics_port_in_use),
+    ("operator_names_the_flag_when_its_port_is_in_use", operator_port_in_use),
 ];
 
-/// Ten times and more what lies between two answers when all is well, for a machine that is busy with other things; a successor
-/// that learns of the end from the API server needs longer.
-const AN_INSTANT: Duration = Duration::from_millis(500);
+/// Over ten times the normal gap between replies, to allow for a busy machine. A successor that learned of the shutdown
+/// from the API server would take longer.
+const MAX_HANDOVER_GAP: Duration = Duration::from_millis(500);
 
-fn a_deleted_pod_fails_nothing(lab: &Lab) -> Result<()> {
+fn pod_deleted(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let owner = served.wait_owner()?;
@@ -47,25 +47,27 @@ fn a_deleted_pod_fails_nothing(lab: &Lab) -> Result<()> {
     served.wait_owner_is(&owner, GENEROUS)?;
     let report = probe.stop()?;
     lab.say(format_args!("speaker's pod on {owner} deleted, claimed by {:?}: {report}", served.claimants(since)?));
-    never_silent(lab, &served, since)?;
+    ensure_no_reply_gap(lab, &served, since)?;
     served.only_cut_connections(&report)
 }
 
-/// Make before break: the next one answers before the last one falls silent. What a busy machine makes of that is known from how it
-/// lets a node pause that goes on answering. That has a bound too: the speakers of a rollout have one MAC, and count as one node.
-pub(crate) fn never_silent(lab: &Lab, served: &Served<'_>, since: Timestamp) -> Result<()> {
+/// Checks make-before-break: the new owner answers before the old one stops.
+///
+/// The allowed gap grows with the longest pause of a single owner, which measures the machine's load. That pause is
+/// limited too, because the old and new speaker of a rollout share a MAC and count as one owner.
+pub(crate) fn ensure_no_reply_gap(lab: &Lab, served: &Served<'_>, since: Timestamp) -> Result<()> {
     for Silences { between_owners, told, pause } in served.silences(since)? {
         lab.say(format_args!(
             "the longest silence between two owners: {between_owners:?}, {told}; the longest pause of one: {pause:?}"
         ));
-        ensure!(pause < TOLERATED, "nobody answered for {pause:?} while one node had the address; {told}");
-        let bound = AN_INSTANT + 2 * pause.min(AN_INSTANT);
-        ensure!(between_owners < bound, "nobody answered for {between_owners:?}, {told}; {bound:?} were allowed");
+        ensure!(pause < TOLERATED, "no reply for {pause:?} while one node owned the address; {told}");
+        let bound = MAX_HANDOVER_GAP + 2 * pause.min(MAX_HANDOVER_GAP);
+        ensure!(between_owners < bound, "no reply for {between_owners:?}, {told}; the limit is {bound:?}");
     }
     Ok(())
 }
 
-fn sigterm_fails_nothing(lab: &Lab) -> Result<()> {
+fn sigterm(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let owner = served.wait_owner()?;
@@ -80,14 +82,14 @@ fn sigterm_fails_nothing(lab: &Lab) -> Result<()> {
     served.wait_owner_is(&owner, GENEROUS)?;
     let report = probe.stop()?;
     lab.say(format_args!("SIGTERM of the speaker on {owner}, claimed by {claimants:?}: {report}"));
-    never_silent(lab, &served, since)?;
+    ensure_no_reply_gap(lab, &served, since)?;
     served.only_cut_connections(&report)?;
     let log = lab.kubectl(&["logs", "-n", NAMESPACE, &pod, "--previous"])?;
     ensure!(log.contains("GracefulLeave"), "it ended without a graceful leave:\n{log}");
     Ok(())
 }
 
-/// Replaces all speakers, and sees that the one on `node` was.
+/// Restarts all speakers and checks that the pod on `node` was replaced.
 fn roll_out(platform: &Platform<'_>, node: &str) -> Result<()> {
     let before = platform.speaker_pod(node)?;
     platform.lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "daemonset/lbstack-speaker"])?;
@@ -102,24 +104,25 @@ fn roll_out(platform: &Platform<'_>, node: &str) -> Result<()> {
     Ok(())
 }
 
-/// `preempt: false`: the election would give the address back, and the node that has it is not the one that it names.
-fn addresses_stay(lab: &Lab) -> Result<()> {
+/// With `preempt: false`, the current owner keeps the address although the election prefers another node.
+fn no_preemption(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let elected = served.wait_owner()?;
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
     signal_speaker(&platform, &elected, Signal::SIGTERM)?;
-    let heir = served.wait_other_owner(&elected)?;
+    let successor = served.wait_other_owner(&elected)?;
     platform.wait_speakers()?;
     let (_asking, since) = (served.ask()?, Timestamp::now());
-    roll_out(&platform, &heir)?;
-    served.stayed_with(&heir, since).context("while all were replaced")?;
-    never_silent(lab, &served, since)?;
-    // It is killed when others answer: the kubelet may have the next one up before anybody misses it.
-    let speaker = lab.pod_processes(NAMESPACE, &platform.speaker_pod(&heir)?, "lbstack")?;
+    roll_out(&platform, &successor)?;
+    served.stayed_with(&successor, since).context("while all were replaced")?;
+    ensure_no_reply_gap(lab, &served, since)?;
+    // Stop the speaker, and kill it only after the failover. Otherwise the kubelet may restart it before the others
+    // notice.
+    let speaker = lab.pod_processes(NAMESPACE, &platform.speaker_pod(&successor)?, "lbstack")?;
     let signal = |signal| speaker.iter().try_for_each(|process| process.signal(signal));
     signal(Signal::SIGSTOP)?;
-    succeeded(&platform, &served, &[&heir], since)?;
+    wait_takeover(&platform, &served, &[&successor], since)?;
     signal(Signal::SIGKILL)?;
     platform.wait_speakers()?;
     platform.restore()?;
@@ -127,15 +130,16 @@ fn addresses_stay(lab: &Lab) -> Result<()> {
     served.kept_its_address()
 }
 
-/// `preempt: false`: nobody takes over what has no endpoints, so the others last heard of it from a speaker that is no more.
-fn a_keeper_forgets(lab: &Lab) -> Result<()> {
+/// With `preempt: false`, no node takes over an address without endpoints, so the last known owner is a speaker that no
+/// longer exists.
+fn owner_restarts_without_endpoints(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let elected = served.wait_owner()?;
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
-    // A deleted pod's successor may be there before the address has gone, and then rightly keeps it.
+    // Drain the node instead of deleting the pod: a replacement pod could start before the address moves and keep it.
     lab.kubectl(&["label", "node", &elected, &format!("{DRAIN}=true")])?;
-    let keeper = served.wait_other_owner(&elected)?;
+    let owner = served.wait_other_owner(&elected)?;
     lab.kubectl(&["label", "node", &elected, &format!("{DRAIN}-")])?;
     let select = |label: Value| {
         let patch = json!({"spec": {"selector": {"of-no-pod": label}}}).to_string();
@@ -143,9 +147,9 @@ fn a_keeper_forgets(lab: &Lab) -> Result<()> {
     };
     select(json!("true"))?;
     let replaced = wait_metric(&platform, &elected, "lbstack_speaker_withheld{reason=\"NoEndpoints\"}", 1.0)
-        .and_then(|()| platform.delete_speakers(&[platform.speaker_pod(&keeper)?]))
+        .and_then(|()| platform.delete_speakers(&[platform.speaker_pod(&owner)?]))
         .and_then(|()| platform.end_hold_downs());
-    // Also after a failure: other tests need the Service.
+    // Restore the Service after a failure too, because other tests need it.
     select(Value::Null)?;
     let answered = replaced.and_then(|()| served.wait_owner_is(&elected, SOON * 4));
     platform.restore()?;
@@ -153,7 +157,7 @@ fn a_keeper_forgets(lab: &Lab) -> Result<()> {
     served.answers()
 }
 
-/// Sends a signal to the speaker on a node; the name of its pod.
+/// Sends a signal to the speaker on a node and returns its pod name.
 fn signal_speaker(platform: &Platform<'_>, node: &str, signal: Signal) -> Result<String> {
     let pod = platform.speaker_pod(node)?;
     let processes = platform.lab.pod_processes(NAMESPACE, &pod, "lbstack")?;
@@ -161,47 +165,47 @@ fn signal_speaker(platform: &Platform<'_>, node: &str, signal: Signal) -> Result
     Ok(pod)
 }
 
-/// What MetalLB's speaker and its FRR listen on, on every node: gossip, metrics and health. Ours must do without.
+/// Binds the gossip, metrics and health ports of MetalLB's speaker and FRR. lbstack must not need them.
 pub(crate) fn hold_metallbs_ports(node: &Node) -> Result<(Vec<TcpListener>, UdpSocket)> {
     const GOSSIP: u16 = 7946;
     const METRICS: [u16; 3] = [9120, 9121, 17472];
     node.netns()?.within(|| {
         let listen = |port| TcpListener::bind(("0.0.0.0", port)).with_context(|| format!("taking port {port}"));
         let listeners = METRICS.into_iter().chain([GOSSIP]).map(listen).collect::<Result<_>>()?;
-        Ok((listeners, UdpSocket::bind(("0.0.0.0", GOSSIP)).context("taking MetalLB's port of gossip")?))
+        Ok((listeners, UdpSocket::bind(("0.0.0.0", GOSSIP)).context("binding MetalLB's gossip port")?))
     })
 }
 
-fn a_sign_on_the_node_moves_its_addresses(lab: &Lab) -> Result<()> {
+fn drain_on(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let owner = served.wait_owner()?;
-    let signs = json!({"taints": ["example.com/leaves"], "cordon": true});
-    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"drainOn": signs}}))?;
-    let signs: [[&[&str]; 2]; 2] = [
+    let triggers = json!({"taints": ["example.com/leaves"], "cordon": true});
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"drainOn": triggers}}))?;
+    let triggers: [[&[&str]; 2]; 2] = [
         [
             &["taint", "node", &owner, "example.com/leaves=soon:PreferNoSchedule"],
             &["taint", "node", &owner, "example.com/leaves-"],
         ],
         [&["cordon", &owner], &["uncordon", &owner]],
     ];
-    for [make, undo] in signs {
+    for [make, undo] in triggers {
         let (probe, _asking, since) = (served.probe()?, served.ask()?, Timestamp::now());
         lab.kubectl(make)?;
         let moved = served.wait_other_owner(&owner);
-        // Also after a failure: other tests need the node.
+        // Restore the node after a failure too, because other tests need it.
         lab.kubectl(undo)?;
         let moved = moved?;
         served.wait_owner_is(&owner, GENEROUS)?;
         let report = probe.stop()?;
         lab.say(format_args!("{make:?} moved the address from {owner} to {moved} and back: {report}"));
-        never_silent(lab, &served, since)?;
+        ensure_no_reply_gap(lab, &served, since)?;
         served.only_cut_connections(&report)?;
     }
     platform.restore()
 }
 
-/// Our DaemonSet's own pod, but for the capability.
+/// Runs the DaemonSet's pod template without the capability.
 fn without_net_raw(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
     let daemonset = lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;
@@ -213,9 +217,9 @@ fn without_net_raw(lab: &Lab) -> Result<()> {
     for probe in ["startupProbe", "readinessProbe", "livenessProbe"] {
         container[probe] = Value::Null;
     }
-    let log = run_to_its_end(lab, "powerless", &pod, "NET_RAW")?;
+    let log = run_until_failed(lab, "powerless", &pod, "NET_RAW")?;
     ensure!(!log.contains("cannot report the missing capability"), "it could not write its status:\n{log}");
-    until("the speaker that runs there to put the node's status right", GENEROUS, || {
+    until("the regular speaker to correct the node's status", GENEROUS, || {
         let speaker = lab.get_json(&["speaker", "a", "-n", NAMESPACE])?;
         let (_, reason, message) = condition(&speaker, "PreflightFailed");
         ensure!(reason != "MissingCapability", "{message}");
@@ -224,8 +228,8 @@ fn without_net_raw(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "pod", "-n", NAMESPACE, "powerless", "--timeout=300s"]).map(drop)
 }
 
-/// Runs a pod beside ours, under our name space's rules, and waits until it has ended by an error that says `word`. Gives back its log.
-fn run_to_its_end(lab: &Lab, name: &str, pod: &Value, word: &str) -> Result<String> {
+/// Runs a pod in lbstack's namespace, waits until it fails, and returns its log, which must contain `word`.
+fn run_until_failed(lab: &Lab, name: &str, pod: &Value, word: &str) -> Result<String> {
     let manifest = json!({
         "apiVersion": "v1",
         "kind": "Pod",
@@ -233,22 +237,22 @@ fn run_to_its_end(lab: &Lab, name: &str, pod: &Value, word: &str) -> Result<Stri
         "spec": pod,
     });
     lab.apply(&manifest.to_string())?;
-    until(&format!("pod {name} to end by an error"), GENEROUS, || {
+    until(&format!("pod {name} to fail"), GENEROUS, || {
         let pod = lab.get_json(&["pod", "-n", NAMESPACE, name])?;
         ensure!(pod["status"]["phase"] == "Failed", "its status is {}", pod["status"]);
         Ok(())
     })?;
     let log = lab.kubectl(&["logs", "-n", NAMESPACE, name, "--all-containers"])?;
-    ensure!(log.contains(word), "its log does not say {word}:\n{log}");
+    ensure!(log.contains(word), "the log does not contain {word}:\n{log}");
     Ok(log)
 }
 
-fn a_taken_metrics_port(lab: &Lab) -> Result<()> {
+fn metrics_port_in_use(lab: &Lab) -> Result<()> {
     const PORT: u16 = 17_947;
     let platform = crate::installed(lab)?;
     let served = Served::of_both_families(&platform)?;
     let owner = served.wait_owner()?;
-    let squatter = lab
+    let listener = lab
         .node(&owner)?
         .netns()?
         .within(|| TcpListener::bind(("0.0.0.0", PORT)).context("taking the speaker's metrics port"))?;
@@ -262,12 +266,12 @@ fn a_taken_metrics_port(lab: &Lab) -> Result<()> {
     let line = until("the log to name the field", GENEROUS, || {
         let log = lab.kubectl(&["logs", "-n", NAMESPACE, &pod])?;
         let line = log.lines().find(|line| line.contains("spec.speakers.ports.metrics"));
-        line.map(str::to_owned).with_context(|| format!("it says:\n{log}"))
+        line.map(str::to_owned).with_context(|| format!("the log is:\n{log}"))
     })?;
     ensure!(line.contains(&PORT.to_string()), "the port is not named: {line}");
     served.wait_owner_is(&owner, GENEROUS)?;
     served.answers()?;
-    drop(squatter);
+    drop(listener);
     let url = format!("http://{}:{PORT}/metrics", lab.node(&owner)?.host().ipv4());
     let client = lab.client();
     let metrics = until("metrics on the port that is free again", GENEROUS, || client.curl(&url))?;
@@ -276,8 +280,9 @@ fn a_taken_metrics_port(lab: &Lab) -> Result<()> {
     platform.wait_speakers()
 }
 
-/// Two operators in one pod share its address, so one of them finds the port taken. They run without our account: neither may lead.
-fn a_taken_operator_port(lab: &Lab) -> Result<()> {
+/// Two operators in one pod share its address, so one finds the port in use. They use the default service account, so
+/// that neither can become leader.
+fn operator_port_in_use(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
     let deployment = lab.get_json(&["deployment", "-n", NAMESPACE, "lbstack-operator"])?;
     let mut pod = deployment["spec"]["template"]["spec"].clone();
@@ -294,15 +299,15 @@ fn a_taken_operator_port(lab: &Lab) -> Result<()> {
     let manifest = json!({
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": "crowded", "namespace": NAMESPACE},
+        "metadata": {"name": "two-operators", "namespace": NAMESPACE},
         "spec": pod,
     });
     lab.apply(&manifest.to_string())?;
     until("one of two operators to name its flag", GENEROUS, || {
-        let pod = lab.get_json(&["pod", "-n", NAMESPACE, "crowded"])?;
-        let log = lab.kubectl(&["logs", "-n", NAMESPACE, "crowded", "--all-containers"])?;
+        let pod = lab.get_json(&["pod", "-n", NAMESPACE, "two-operators"])?;
+        let log = lab.kubectl(&["logs", "-n", NAMESPACE, "two-operators", "--all-containers"])?;
         let line = log.lines().find(|line| line.contains("--listen") && line.contains("8080"));
         line.map(drop).with_context(|| format!("{}\n{log}", condition(&pod, "Ready").2))
     })?;
-    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, "crowded", "--grace-period=1", "--timeout=300s"]).map(drop)
+    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, "two-operators", "--grace-period=1", "--timeout=300s"]).map(drop)
 }

@@ -1,7 +1,7 @@
-//! Every reason for which a speaker is silent, produced from real objects and read from `Speaker` statuses.
+//! Produces every reason for withholding an address from real objects, and reads it from the `Speaker` status.
 //!
-//! Rule: [`PROOFS`] has a row for each reason of `speaker/core`; a reason without a row fails. What nobody answers for stands
-//! by address in `status.withheld`; where another node answers, the reason is counted in `status.withheldReasons`.
+//! [`PROOFS`] needs a row for each reason in `speaker/core`. An address that no node announces is listed in
+//! `status.withheld`. If another node announces it, the reason is only counted in `status.withheldReasons`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,29 +21,29 @@ mod watched;
 use watched::Watched;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("every_reason_of_the_speaker_has_a_proof", every_reason_has_a_proof),
-    ("every_reason_that_lies_in_a_node_is_said_by_it_and_goes_with_its_cause", reasons_of_nodes),
-    ("every_reason_that_lies_in_an_address_is_said_of_it", reasons_of_addresses),
-    ("long::a_speaker_whose_node_is_deleted_says_so_and_goes_on_when_it_is_back", a_deleted_node),
+    ("every_withheld_reason_has_a_proof", every_reason_has_a_proof),
+    ("node_reasons_are_reported_and_cleared_with_their_cause", node_reasons),
+    ("address_reasons_are_reported_per_address", address_reasons),
+    ("long::speaker_reports_its_deleted_node_and_resumes_when_it_returns", deleted_node),
 ];
 
 /// How a reason is produced.
 enum Proof {
-    /// By this Service of [`world`]: its address stands in `status.withheld` of every speaker, or of the one named.
+    /// This Service from [`world`]. Its address appears in `status.withheld` of the named speaker, or of all.
     Address(&'static str, Option<&'static str>),
-    /// By this change of node `b`, or of what concerns it; it is counted by `b` until the change is undone.
+    /// A change that affects node `b`, which counts the reason until the change is undone.
     Node(Change),
-    /// By this change, which says of what nobody answers for any more.
+    /// A change after which no node announces the address.
     Everywhere(Change),
-    /// By deleting the Node: its Speaker goes with it, so there is no status to say it in; the speaker's metrics do.
+    /// Deleting the Node. That also deletes its Speaker, so the reason appears only in the speaker's metrics.
     NodeDeleted,
-    /// By fellows that do not hear it: a scene of `membership.rs`.
+    /// Blocking the speaker's gossip; see `membership.rs`.
     Membership,
-    /// By a foreign host or another load balancer that has the address: `strangers.rs` and `install/metallb.rs`.
+    /// A foreign host or another load balancer holds the address; see `conflicts.rs` and `install/metallb.rs`.
     ForeignHost,
 }
 
-/// `kubectl` to do it and to undo it.
+/// The `kubectl` arguments that make a change and undo it.
 struct Change {
     make: &'static [&'static str],
     undo: &'static [&'static str],
@@ -52,13 +52,13 @@ struct Change {
 const EXCLUDE: &str = "node.kubernetes.io/exclude-from-external-load-balancers=";
 const INCLUDE: &str = "node.kubernetes.io/exclude-from-external-load-balancers-";
 
-/// The reason and its proof, in the speaker's order.
+/// Each reason with its proof, in the order in which the speaker checks them.
 const PROOFS: &[(&str, Proof)] = &[
     ("NotInAnyPool", Proof::Address("foreign", None)),
     ("PoolSilenced", Proof::Address("silenced", None)),
     ("NoEndpoints", Proof::Address("empty", None)),
     ("NoAdvertisement", Proof::Address("direct", None)),
-    ("NoCommonNode", Proof::Address("apart", None)),
+    ("NoCommonNode", Proof::Address("disjoint", None)),
     (
         "AllNodesExcluded",
         Proof::Everywhere(Change {
@@ -98,7 +98,7 @@ const PROOFS: &[(&str, Proof)] = &[
             undo: &["taint", "node", "b", "ToBeDeletedByClusterAutoscaler-"],
         }),
     ),
-    // An address of which somebody else is the owner, as long as there is one.
+    // Applies to any address that another node owns.
     ("NotOwner", Proof::Node(Change { make: &["scale", "-n", WORLD, "deployment/web", "--replicas=3"], undo: &[] })),
     ("AddressInUse", Proof::ForeignHost),
     ("AnotherSpeaker", Proof::ForeignHost),
@@ -109,9 +109,9 @@ const NETWORK_UNAVAILABLE: &str =
 const NETWORK_AVAILABLE: &str =
     r#"{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False","reason":"Test"}]}}"#;
 
-/// The namespace of everything here.
+/// The namespace of these tests.
 const WORLD: &str = "mute";
-/// An address that no pool ever had.
+/// An address outside every pool.
 const FOREIGN: &str = "192.168.33.254";
 
 fn every_reason_has_a_proof(_lab: &Lab) -> Result<()> {
@@ -125,9 +125,9 @@ fn every_reason_has_a_proof(_lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn reasons_of_addresses(lab: &Lab) -> Result<()> {
+fn address_reasons(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // Set up and without a peer that is up: no carrier.
+    // A veth interface has no carrier while its peer is down.
     lab.node("a")?.netns()?.run("ip", &["link", "add", "dark0", "type", "veth", "peer", "name", "dark1"])?;
     lab.node("a")?.netns()?.run("ip", &["link", "set", "dark0", "up"])?;
     platform.replace_spec_and_wait(&many_pools())?;
@@ -145,7 +145,7 @@ fn prove_addresses(platform: &Platform<'_>) -> Result<()> {
     for deployment in ["deployment/web", "deployment/at-b"] {
         lab.kubectl(&["rollout", "status", "-n", WORLD, deployment, "--timeout=300s"])?;
     }
-    hold(platform, "foreign", FOREIGN)?;
+    write_status_address(platform, "foreign", FOREIGN)?;
     for (reason, proof) in PROOFS {
         let Proof::Address(service, node) = proof else { continue };
         let address = platform.wait_address(WORLD, service, GENEROUS)?;
@@ -153,13 +153,13 @@ fn prove_addresses(platform: &Platform<'_>) -> Result<()> {
         for node in nodes.iter().map(|node| node.name()).filter(|name| node.is_none_or(|only| only == *name)) {
             until(&format!("{node} to withhold {address} of {service} for {reason}"), GENEROUS, || {
                 let status = status(platform, node)?;
-                let said =
+                let reported =
                     status["withheld"].as_array().into_iter().flatten().find(|one| one["address"] == address.as_str());
-                let said = said.with_context(|| format!("it says nothing of it: {status}"))?;
-                ensure!(said["reason"] == *reason, "it says {said}");
+                let reported = reported.with_context(|| format!("the address is not listed: {status}"))?;
+                ensure!(reported["reason"] == *reason, "the entry is {reported}");
                 ensure!(
-                    said["message"].as_str().is_some_and(|text| !text.is_empty()),
-                    "without a word of help: {said}"
+                    reported["message"].as_str().is_some_and(|text| !text.is_empty()),
+                    "the entry has no message: {reported}"
                 );
                 Ok(())
             })?;
@@ -168,8 +168,8 @@ fn prove_addresses(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A Service with so many pods, for which a node answers; its address.
-fn answered(platform: &Platform<'_>, replicas: u32) -> Result<String> {
+/// Creates a Service with `replicas` pods, waits until it is announced, and returns its address.
+fn announced_service(platform: &Platform<'_>, replicas: u32) -> Result<String> {
     platform.lab.apply(&workload::manifest(&[
         workload::namespace(WORLD),
         workload::deployment(WORLD, "web", replicas),
@@ -180,9 +180,9 @@ fn answered(platform: &Platform<'_>, replicas: u32) -> Result<String> {
     Ok(address)
 }
 
-fn reasons_of_nodes(lab: &Lab) -> Result<()> {
+fn node_reasons(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    let address = answered(&platform, 3)?;
+    let address = announced_service(&platform, 3)?;
     let speaker = Watched::start(lab, "b")?;
     for (reason, proof) in PROOFS {
         let (change, everywhere) = match proof {
@@ -192,22 +192,22 @@ fn reasons_of_nodes(lab: &Lab) -> Result<()> {
         };
         speaker.forget();
         lab.kubectl(change.make)?;
-        let said = until(&format!("b to say {reason}"), GENEROUS, || match everywhere {
+        let reported = until(&format!("b to report {reason}"), GENEROUS, || match everywhere {
             true => withheld(&platform, "b", &address, reason),
             false => speaker.has_counted(reason),
         });
-        // Also after a failure: a node that stays excluded would fail the tests that follow.
+        // Undo after a failure too: a node that stays excluded would fail later tests.
         undo(&platform, change, reason)?;
-        said?;
+        reported?;
         platform.wait_owner(&address, GENEROUS)?;
     }
     platform.lab.remove_namespace(WORLD)
 }
 
-fn a_deleted_node(lab: &Lab) -> Result<()> {
+fn deleted_node(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // One on each node: where the only pod is on the deleted one, nobody has an endpoint, and that is said first.
-    let address = answered(&platform, 3)?;
+    // One pod per node. If the only pod were on the deleted node, `NoEndpoints` would take precedence.
+    let address = announced_service(&platform, 3)?;
     let mut node = lab.get_json(&["node", "b"])?;
     let metadata = &node["metadata"];
     node["metadata"] = json!({"name": "b", "labels": metadata["labels"], "annotations": metadata["annotations"]});
@@ -215,7 +215,7 @@ fn a_deleted_node(lab: &Lab) -> Result<()> {
     let url = format!("http://{}:7947/metrics", lab.node("b")?.host().ipv4());
     lab.kubectl(&["delete", "node", "b"])?;
     let reasons = PROOFS.iter().filter(|(_, proof)| matches!(proof, Proof::NodeDeleted)).map(|(reason, _)| *reason);
-    let said = until("b's speaker to say that it knows no Node b", GENEROUS, || {
+    let reported = until("b's speaker to report that its Node is missing", GENEROUS, || {
         let metrics = lab.client().curl(&url)?;
         for reason in reasons.clone() {
             let line = format!("lbstack_speaker_withheld{{reason=\"{reason}\"}}");
@@ -224,17 +224,17 @@ fn a_deleted_node(lab: &Lab) -> Result<()> {
         }
         Ok(())
     });
-    // As a kubelet registers it, also after a failure: nobody else would.
+    // Register the Node again, even after a failure. The running kubelet does not.
     lab.apply(&node.to_string())?;
-    said?;
+    reported?;
     lab.wait_node("b", true, GENEROUS)?;
     platform.wait_owner(&address, GENEROUS)?;
-    until("b's speaker to know its Node again", GENEROUS, || silent_on(&platform, "b", "NodeUnknown"))?;
+    until("b's speaker to find its Node again", GENEROUS, || reason_cleared(&platform, "b", "NodeUnknown"))?;
     platform.lab.remove_namespace(WORLD)?;
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-/// Whether a node's speaker withholds an address for that reason. Other Services of the shared lab may be withheld beside it.
+/// Checks that a node's speaker withholds the address for this reason. Ignores the other Services in the shared lab.
 fn withheld(platform: &Platform<'_>, node: &str, address: &str, reason: &str) -> Result<()> {
     let status = status(platform, node)?;
     let ours = status["withheld"].as_array().into_iter().flatten().find(|entry| entry["address"] == address);
@@ -242,17 +242,17 @@ fn withheld(platform: &Platform<'_>, node: &str, address: &str, reason: &str) ->
     Ok(())
 }
 
-/// Undoes a change and waits until nobody says the reason any more; some causes end by themselves or last.
+/// Undoes a change, if it has an undo command, and waits until the reason is cleared.
 fn undo(platform: &Platform<'_>, change: &Change, reason: &str) -> Result<()> {
     if change.undo.is_empty() {
         return Ok(());
     }
     platform.lab.kubectl(change.undo)?;
-    until(&format!("b to say {reason} no more"), GENEROUS, || silent_on(platform, "b", reason))
+    until(&format!("b to clear {reason}"), GENEROUS, || reason_cleared(platform, "b", reason))
 }
 
-/// Whether a node's speaker withholds nothing for that reason.
-fn silent_on(platform: &Platform<'_>, node: &str, reason: &str) -> Result<()> {
+/// Checks that a node's speaker withholds no address for this reason.
+fn reason_cleared(platform: &Platform<'_>, node: &str, reason: &str) -> Result<()> {
     let status = status(platform, node)?;
     let counts = status["withheldReasons"].as_array().cloned().unwrap_or_default();
     let is = counts.iter().any(|one| one["reason"] == reason && one["count"].as_i64() > Some(0));
@@ -264,14 +264,14 @@ fn status(platform: &Platform<'_>, node: &str) -> Result<Value> {
     Ok(platform.lab.get_json(&["speaker", "-n", NAMESPACE, node])?["status"].clone())
 }
 
-/// Writes an address into a Service's status by another hand than the operator's.
-fn hold(platform: &Platform<'_>, service: &str, address: &str) -> Result<()> {
+/// Writes an address into a Service's status, bypassing the operator.
+fn write_status_address(platform: &Platform<'_>, service: &str, address: &str) -> Result<()> {
     let patch = json!({"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}}).to_string();
     let arguments = ["patch", "service", "-n", WORLD, service, "--subresource=status", "--patch", &patch];
     platform.lab.kubectl(&arguments).map(drop)
 }
 
-/// Pools of which most are kept from being announced, each in a way of its own.
+/// Pools that cannot be announced, each for a different reason, and the usual pool.
 fn many_pools() -> Value {
     let pool = |name: &str, addresses: &str| json!({"name": name, "addresses": [addresses], "autoAssign": false});
     let mut silenced = pool("silenced", "192.168.33.240-192.168.33.241");
@@ -289,7 +289,7 @@ fn many_pools() -> Value {
             {"name": "lost", "ipAddressPools": ["lost"], "interfaces": ["nosuch0"]},
             {"name": "dark", "ipAddressPools": ["dark"], "interfaces": ["dark0"]},
             {"name": "picky", "ipAddressPools": ["picky"], "nodeSelectors": [{"matchLabels": {"nobody": "has"}}]},
-            // The endpoints of its Service are on b alone, which it does not select.
+            // This pool's Service has endpoints only on b, which the advertisement does not select.
             {"name": "local", "ipAddressPools": ["local"], "nodeSelectors": [on_node("a")]},
         ],
     })
@@ -299,7 +299,7 @@ fn on_node(name: &str) -> Value {
     json!({"matchLabels": {"kubernetes.io/hostname": name}})
 }
 
-/// A Service for each [`Proof::Address`], and what they stand before.
+/// A Service for each [`Proof::Address`], with its backends.
 fn world() -> Vec<Value> {
     let direct = json!({
         "apiVersion": "lbstack.dev/v1alpha1",
@@ -317,14 +317,14 @@ fn world() -> Vec<Value> {
     let mut local = in_pool(service("local", "at-b"), "local");
     local["spec"]["externalTrafficPolicy"] = json!("Local");
     objects.extend([local, in_pool(service("empty", "nobody"), "production")]);
-    // It waits for a pool that does not exist, so what another hand writes into its status stands.
+    // The Service requests a missing pool, so the operator leaves a foreign address in its status untouched.
     objects.push(in_pool(service("foreign", "web"), "nosuch"));
-    objects.extend(partner("apart-b", "b", 80).into_iter().chain(partner("apart", "c", 81)));
+    objects.extend(partner("disjoint-b", "b", 80).into_iter().chain(partner("disjoint", "c", 81)));
     objects
 }
 
-/// One of two that share an address and have no node in common: without a selector, so that their backends are said to be the same,
-/// and with an endpoint on that node alone.
+/// One of two Services that share an address but have no node in common. It has no selector, so the backends count as
+/// identical for sharing, and its only endpoint is on `node`.
 fn partner(name: &str, node: &str, port: u16) -> [Value; 2] {
     let mut service = in_pool(service(name, "web"), "production");
     service["metadata"]["annotations"]["lbstack.dev/allow-shared-ip"] = json!("both");

@@ -1,7 +1,7 @@
-//! Services that are being created without pause while something happens to the leader, and what must be true of their addresses.
+//! Creates Services continuously during a leader failure, and checks their addresses afterwards.
 //!
-//! Rule: the burst lasts until it is told to end, so that whatever happens to the leader happens in its midst, however long it takes.
-//! Not here: what happens to the leader (`leader.rs`).
+//! The burst runs until the test finishes it, so it covers the whole failure however long that takes. `leader.rs`
+//! injects the failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -22,23 +22,24 @@ use kube::api::PostParams;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
-/// So many at once, and then a pause: more in a second than the operator takes for single ones, and hundreds in the time of a Lease.
-const AT_ONCE: usize = 4;
+/// Services per batch. With [`PAUSE`], this exceeds the rate at which the operator allocates one by one, and creates
+/// hundreds within a Lease's duration.
+const CONCURRENCY: usize = 4;
 const PAUSE: Duration = Duration::from_millis(80);
-/// The burst is under way when so many have an address.
+/// The burst counts as started when this many Services have an address.
 pub(super) const SERVED: usize = 20;
 
-/// Services of a namespace, and the pool of that name which they ask for.
+/// Services in one namespace that request a pool of the same name.
 pub(super) struct Burst<'p> {
     platform: &'p Platform<'p>,
     namespace: &'static str,
     mark: Mark,
-    enough: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     creating: JoinHandle<Result<usize>>,
 }
 
 impl<'p> Burst<'p> {
-    /// Begins to create them; returns when the first [`SERVED`] have addresses.
+    /// Starts creating Services, and waits until [`SERVED`] of them have addresses.
     pub(super) fn start(platform: &'p Platform<'p>, namespace: &'static str) -> Result<Self> {
         let lab = platform.lab;
         let pool = json!({"name": namespace, "addresses": ["172.29.0.0/16"], "autoAssign": false});
@@ -46,9 +47,9 @@ impl<'p> Burst<'p> {
         lab.apply(&workload::namespace(namespace).to_string())?;
         platform.wait_leader()?;
         let mark = lab.observers().audit().mark()?;
-        let enough = Arc::new(AtomicBool::new(false));
-        let creating = lab.runtime().spawn(create(lab.kube(), namespace, Arc::clone(&enough)));
-        let burst = Self { platform, namespace, mark, enough, creating };
+        let stop = Arc::new(AtomicBool::new(false));
+        let creating = lab.runtime().spawn(create(lab.kube(), namespace, Arc::clone(&stop)));
+        let burst = Self { platform, namespace, mark, stop, creating };
         until("the burst to be under way", GENEROUS, || {
             let served = burst.served();
             ensure!(served >= SERVED, "{served} have an address");
@@ -57,25 +58,25 @@ impl<'p> Burst<'p> {
         Ok(burst)
     }
 
-    /// The namespace of all of them.
+    /// The namespace of the Services.
     pub(super) fn namespace(&self) -> &'static str {
         self.namespace
     }
 
-    /// Where the audit log stood before the first was created.
+    /// The position in the audit log before the first create.
     pub(super) fn mark(&self) -> Mark {
         self.mark
     }
 
-    /// How many have an address now, as the lab's watch has seen it.
+    /// Counts the Services that have an address, according to the lab's watch.
     pub(super) fn served(&self) -> usize {
         self.held().len()
     }
 
-    /// Ends the burst, waits until each Service has an address, judges, and cleans up.
+    /// Ends the burst, waits until each Service has an address, checks that all are unique, and cleans up.
     pub(super) fn finish(mut self) -> Result<()> {
         let lab = self.platform.lab;
-        self.enough.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let services = lab.block_on(&mut self.creating).context("the burst")??;
         until("an address for each", GENEROUS, || {
             let now = self.served();
@@ -83,7 +84,7 @@ impl<'p> Burst<'p> {
             Ok(())
         })?;
         std::thread::sleep(Duration::from_secs(1));
-        self.given_once(services)?;
+        self.ensure_unique_addresses(services)?;
         lab.say(format_args!("{services} Services, each with an address of its own"));
         lab.remove_namespace(self.namespace)?;
         self.platform.wait_operators()?;
@@ -101,8 +102,8 @@ impl<'p> Burst<'p> {
         held
     }
 
-    /// No Service has ever shown an address that another one showed.
-    fn given_once(&self, services: usize) -> Result<()> {
+    /// Checks that no address ever appeared on two Services.
+    fn ensure_unique_addresses(&self, services: usize) -> Result<()> {
         let mut holders: BTreeMap<IpAddr, BTreeSet<String>> = BTreeMap::new();
         for change in self.platform.lab.observers().holdings().history().changes() {
             if change.service.starts_with(&format!("{}/", self.namespace)) {
@@ -112,23 +113,23 @@ impl<'p> Burst<'p> {
             }
         }
         let twice: Vec<_> = holders.iter().filter(|(_, services)| services.len() > 1).collect();
-        ensure!(twice.is_empty(), "given to several: {twice:?}");
+        ensure!(twice.is_empty(), "allocated more than once: {twice:?}");
         ensure!(holders.len() == services, "{} addresses for {services} Services", holders.len());
         Ok(())
     }
 }
 
-/// Creates Services of the pool that is called like their namespace until that is enough; how many.
-async fn create(client: kube::Client, namespace: &'static str, enough: Arc<AtomicBool>) -> Result<usize> {
+/// Creates Services until `stop` is set, and returns their number. They request the pool named after their namespace.
+async fn create(client: kube::Client, namespace: &'static str, stop: Arc<AtomicBool>) -> Result<usize> {
     let api: Api<Service> = Api::namespaced(client, namespace);
     let service = plain(json!({}), &[("lbstack.dev/address-pool", namespace)]);
     let (mut count, parameters) = (0, PostParams::default());
-    while !enough.load(Ordering::Relaxed) {
-        let numbers = count..count + AT_ONCE;
+    while !stop.load(Ordering::Relaxed) {
+        let numbers = count..count + CONCURRENCY;
         let next = numbers.map(|number| typed(&service, namespace, &format!("web-{number}")));
         let next = next.collect::<Result<Vec<_>>>()?;
         try_join_all(next.iter().map(|service| api.create(&parameters, service))).await.context("creating Services")?;
-        count += AT_ONCE;
+        count += CONCURRENCY;
         tokio::time::sleep(PAUSE).await;
     }
     Ok(count)

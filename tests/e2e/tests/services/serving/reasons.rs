@@ -1,6 +1,7 @@
-//! Every reason for which a Service waits, produced from real objects: the condition says it, and a Warning event with the same words.
+//! Produces every reason for which a Service waits, and checks that the condition and a Warning event have the same
+//! message.
 //!
-//! Invariant: [`ROWS`] names every reason once, so that a new one without a row fails.
+//! [`ROWS`] must list every reason exactly once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,93 +19,101 @@ use super::plain;
 
 /// How a reason is produced.
 enum Row {
-    /// By a Service that asks for this, beside the holders; the message has these words.
-    Asks(fn() -> Value, &'static [&'static str]),
-    /// By what happens to a Service or to the stack: the function of that name.
-    Happens(&'static str),
-    /// Only by a first install, which `changes/field.rs` makes.
+    /// A Service that requests this while the holders exist. The message must contain these strings.
+    Requests(fn() -> Value, &'static [&'static str]),
+    /// The named test produces it.
+    InTest(&'static str),
+    /// Only by a first install, which `changes/user_inputs.rs` makes.
     AtFirstInstall,
 }
 
-use Row::{Asks, AtFirstInstall, Happens};
+use Row::{AtFirstInstall, InTest, Requests};
 
 const ROWS: &[(WaitingReason, Row)] = &[
-    (WaitingReason::NoConfiguration, Happens("without_a_stack_services_wait_and_say_so")),
+    (WaitingReason::NoConfiguration, InTest("services_wait_with_no_configuration_while_the_stack_is_missing")),
     (WaitingReason::WaitingForSpeakers, AtFirstInstall),
-    (WaitingReason::NoFreeAddress, Asks(|| plain(json!({"ipFamilies": ["IPv6"]}), &[]), &["six", "IPv6"])),
-    (WaitingReason::PoolExhausted, Asks(|| asks_pool("single"), &["pool single", "IPv4"])),
-    (WaitingReason::PoolNotFound, Asks(|| asks_pool("nowhere"), &["no pool nowhere"])),
-    (WaitingReason::PoolNotAllowed, Asks(|| asks_pool("fenced"), &["pool fenced", "namespace reasons"])),
-    (WaitingReason::PoolPaused, Asks(|| asks_pool("halted"), &["pool halted is paused"])),
-    (WaitingReason::PoolDraining, Asks(|| asks_pool("leaving"), &["pool leaving", "drained"])),
+    (WaitingReason::NoFreeAddress, Requests(|| plain(json!({"ipFamilies": ["IPv6"]}), &[]), &["six", "IPv6"])),
+    (WaitingReason::PoolExhausted, Requests(|| requests_pool("single"), &["pool single", "IPv4"])),
+    (WaitingReason::PoolNotFound, Requests(|| requests_pool("nowhere"), &["no pool nowhere"])),
+    (WaitingReason::PoolNotAllowed, Requests(|| requests_pool("fenced"), &["pool fenced", "namespace reasons"])),
+    (WaitingReason::PoolPaused, Requests(|| requests_pool("halted"), &["pool halted is paused"])),
+    (WaitingReason::PoolDraining, Requests(|| requests_pool("leaving"), &["pool leaving", "drained"])),
     (
         WaitingReason::NoPoolOfFamily,
-        Asks(
+        Requests(
             || plain(json!({"ipFamilies": ["IPv6"]}), &[("lbstack.dev/address-pool", "single")]),
             &["pool single has no IPv6"],
         ),
     ),
-    (WaitingReason::InvalidRequest, Asks(|| asks_address("ten"), &["loadBalancerIPs", "\"ten\""])),
+    (WaitingReason::InvalidRequest, Requests(|| requests_address("ten"), &["loadBalancerIPs", "\"ten\""])),
     (
         WaitingReason::AddressNotInPool,
-        Asks(|| plain(json!({"loadBalancerIP": "203.0.113.9"}), &[]), &["203.0.113.9 is in no pool"]),
+        Requests(|| plain(json!({"loadBalancerIP": "203.0.113.9"}), &[]), &["203.0.113.9 is in no pool"]),
     ),
-    (WaitingReason::AddressHeld, Asks(|| asks_address("10.8.0.1"), &["10.8.0.1", "reasons/holds-single"])),
-    (WaitingReason::AddressBlocked, Asks(|| asks_address("192.168.33.21"), &["192.168.33.21", "node "])),
-    (WaitingReason::AddressReserved, Asks(|| asks_address("10.8.3.5"), &["10.8.3.5", "elsewhere/thing"])),
-    (WaitingReason::FamilyMismatch, Asks(|| asks_address("fd00:32::9"), &["fd00:32::9", "spec.ipFamilies"])),
+    (WaitingReason::AddressHeld, Requests(|| requests_address("10.8.0.1"), &["10.8.0.1", "reasons/holds-single"])),
+    (WaitingReason::AddressBlocked, Requests(|| requests_address("192.168.33.21"), &["192.168.33.21", "node "])),
+    (WaitingReason::AddressReserved, Requests(|| requests_address("10.8.3.5"), &["10.8.3.5", "elsewhere/thing"])),
+    (WaitingReason::FamilyMismatch, Requests(|| requests_address("fd00:32::9"), &["fd00:32::9", "spec.ipFamilies"])),
     (
         WaitingReason::DualStackNotSupported,
-        Asks(
+        Requests(
             || plain(json!({"ipFamilyPolicy": "RequireDualStack"}), &[("lbstack.dev/address-pool", "kept")]),
             &["RequireDualStack", "pool kept has no IPv6"],
         ),
     ),
-    (WaitingReason::AnotherController, Happens("another_writer_wins_after_three_times")),
-    (WaitingReason::QuotaExceeded, Asks(|| asks_pool("rationed"), &["pool rationed", "quota", "namespace reasons"])),
+    (
+        WaitingReason::AnotherController,
+        InTest("operator_yields_after_another_controller_overwrites_the_status_three_times"),
+    ),
+    (
+        WaitingReason::QuotaExceeded,
+        Requests(|| requests_pool("rationed"), &["pool rationed", "quota", "namespace reasons"]),
+    ),
 ];
 
 /// The namespace of this area's Services.
 const NAMESPACE: &str = "reasons";
 
-/// Needs no lab; it stands here because the rows do.
+/// Needs no lab, but lives next to the rows that it checks.
 pub(super) fn every_reason_has_a_row(_lab: &Lab) -> Result<()> {
     for reason in WaitingReason::ALL {
         let rows = ROWS.iter().filter(|(row, _)| row == reason).count();
         ensure!(rows == 1, "{reason} has {rows} rows");
     }
     let tests: Vec<&str> = super::TESTS.iter().map(|(name, _)| *name).collect();
-    let happens = ROWS.iter().filter_map(|(_, row)| if let Happens(test) = row { Some(*test) } else { None });
-    happens.into_iter().try_for_each(|test| {
+    let named_tests = ROWS.iter().filter_map(|(_, row)| if let InTest(test) = row { Some(*test) } else { None });
+    named_tests.into_iter().try_for_each(|test| {
         ensure!(tests.contains(&test), "there is no test {test}");
         Ok(())
     })
 }
 
-pub(super) fn every_reason_is_said(lab: &Lab) -> Result<()> {
+pub(super) fn every_reason_is_reported(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     platform.replace_spec_and_wait(&json!({"pools": pools(true)}))?;
     let holders = [
-        ("holds-single", asks_pool("single")),
+        ("holds-single", requests_pool("single")),
         ("holds-six", plain(json!({"ipFamilies": ["IPv6"]}), &[])),
-        ("holds-leaving", asks_pool("leaving")),
-        ("holds-rationed", asks_pool("rationed")),
+        ("holds-leaving", requests_pool("leaving")),
+        ("holds-rationed", requests_pool("rationed")),
     ];
     apply(lab, &holders)?;
     for (name, _) in &holders {
         platform.wait_address(NAMESPACE, name, GENEROUS)?;
     }
     platform.replace_spec_and_wait(&json!({"pools": pools(false)}))?;
-    let asking: Vec<_> = ROWS
+    let requesting: Vec<_> = ROWS
         .iter()
-        .filter_map(|(reason, row)| if let Asks(service, _) = row { Some((name(*reason), service())) } else { None })
+        .filter_map(
+            |(reason, row)| if let Requests(service, _) = row { Some((name(*reason), service())) } else { None },
+        )
         .collect();
-    let named: Vec<_> = asking.iter().map(|(name, service)| (name.as_str(), service.clone())).collect();
+    let named: Vec<_> = requesting.iter().map(|(name, service)| (name.as_str(), service.clone())).collect();
     apply(lab, &named)?;
-    let said = until("every Service to wait for its reason", GENEROUS, || said(&platform))?;
+    let reported = until("every Service to wait for its reason", GENEROUS, || reported(&platform))?;
     until("a Warning event for each", GENEROUS, || {
-        said.iter().try_for_each(|(name, (reason, message))| {
+        reported.iter().try_for_each(|(name, (reason, message))| {
             let warnings = platform.service_warnings(NAMESPACE, name)?;
             ensure!(warnings.contains(&(reason.clone(), message.clone())), "{name}: {warnings:?}, not {message}");
             Ok(())
@@ -114,64 +123,65 @@ pub(super) fn every_reason_is_said(lab: &Lab) -> Result<()> {
     platform.restore()
 }
 
-/// Reason and message of every Service that asks, once all are as their rows say.
-fn said(platform: &Platform<'_>) -> Result<BTreeMap<String, (String, String)>> {
+/// Checks each requesting Service against its row, and returns the reasons and messages.
+fn reported(platform: &Platform<'_>) -> Result<BTreeMap<String, (String, String)>> {
     let list = platform.lab.get_json(&["services", "-n", NAMESPACE])?;
     let services = list["items"].as_array().context("a list")?;
-    let mut said = BTreeMap::new();
+    let mut reported = BTreeMap::new();
     for (reason, row) in ROWS {
-        let Asks(_, words) = row else { continue };
+        let Requests(_, words) = row else { continue };
         let name = name(*reason);
         let service = services.iter().find(|service| service["metadata"]["name"] == name.as_str());
         let service = service.with_context(|| format!("no Service {name}"))?;
         let (status, now, message) = condition(service, ALLOCATED);
-        ensure!(status == "False" && now == reason.as_str(), "{name} says {status} {now}: {message}");
+        ensure!(status == "False" && now == reason.as_str(), "{name} has {status} {now}: {message}");
         for word in *words {
-            ensure!(message.contains(word), "{name}: {message:?} does not say {word:?}");
+            ensure!(message.contains(word), "{name}: {message:?} does not contain {word:?}");
         }
         let ingress = &service["status"]["loadBalancer"]["ingress"];
         ensure!(ingress.is_null(), "{name} waits and has {ingress}");
-        said.insert(name, (now, message));
+        reported.insert(name, (now, message));
     }
-    Ok(said)
+    Ok(reported)
 }
 
 pub(super) fn another_writer_wins(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.observers().declare(|declared| {
-        declared.changes.insert("contested/web".to_owned());
+        declared.changes.insert("overwritten/web".to_owned());
     });
-    lab.apply(&workload::namespace("contested").to_string())?;
+    lab.apply(&workload::namespace("overwritten").to_string())?;
     let mut service = plain(json!({}), &[]);
-    service["metadata"] = json!({"name": "web", "namespace": "contested"});
+    service["metadata"] = json!({"name": "web", "namespace": "overwritten"});
     lab.apply(&service.to_string())?;
-    let address = platform.wait_address("contested", "web", GENEROUS)?;
+    let address = platform.wait_address("overwritten", "web", GENEROUS)?;
     let foreign =
         json!({"status": {"loadBalancer": {"ingress": [{"ip": "203.0.113.77", "ipMode": "VIP"}]}}}).to_string();
     let manager = "--field-manager=cloud-controller";
     let subresource = "--subresource=status";
     for time in 1..=3 {
-        lab.kubectl(&["patch", "service", "-n", "contested", "web", subresource, manager, "--patch", &foreign])?;
+        lab.kubectl(&["patch", "service", "-n", "overwritten", "web", subresource, manager, "--patch", &foreign])?;
         if time < 3 {
-            until("our address to be put back", GENEROUS, || {
-                let now = platform.addresses("contested", "web")?;
+            until("the operator to restore its address", GENEROUS, || {
+                let now = platform.addresses("overwritten", "web")?;
                 ensure!(now == [address.as_str()], "it has {now:?}");
                 Ok(())
             })?;
         }
     }
     let reason = WaitingReason::AnotherController.as_str();
-    let (status, message) = platform.wait_reason(("contested", "web"), ALLOCATED, reason)?;
+    let (status, message) = platform.wait_reason(("overwritten", "web"), ALLOCATED, reason)?;
     ensure!(status == "False" && message.contains("cloud-controller"), "{status}: {message}");
-    platform.wait_warning("contested", "web", reason)?;
-    // It stops: what the other wrote stays.
+    platform.wait_warning("overwritten", "web", reason)?;
+    // The operator must now leave the other controller's address in place.
     std::thread::sleep(Duration::from_millis(500));
-    let now = platform.addresses("contested", "web")?;
-    ensure!(now == ["203.0.113.77"], "it goes on: {now:?}");
-    lab.remove_namespace("contested")
+    let now = platform.addresses("overwritten", "web")?;
+    ensure!(now == ["203.0.113.77"], "the operator overwrote the status again: {now:?}");
+    lab.remove_namespace("overwritten")
 }
 
-/// The stack is gone (and its grace of 30 s over): holders keep what they have, others wait; when it is back they are served.
+/// After the stack is deleted and its 30 s grace period ends, holders keep their addresses and new Services wait until
+/// it returns.
 pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::namespace("stackless").to_string())?;
@@ -183,7 +193,7 @@ pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     named("before")?;
     let address = platform.wait_address("stackless", "before", GENEROUS)?;
     lab.kubectl(&["delete", "lbs", "-n", SYSTEM, "lbstack", "--timeout=300s"])?;
-    until("speakers and configuration to be taken away with the stack", GENEROUS, || {
+    until("the speakers and the configuration to be removed", GENEROUS, || {
         let (sets, maps) = (lab.get_json(&["daemonsets", "-n", SYSTEM])?, lab.get_json(&["configmaps", "-n", SYSTEM])?);
         let names = [&sets, &maps].into_iter().flat_map(|list| list["items"].as_array().into_iter().flatten());
         let left: Vec<_> = names
@@ -231,11 +241,11 @@ fn pools(with_leaving: bool) -> Vec<Value> {
     pools
 }
 
-fn asks_pool(pool: &str) -> Value {
+fn requests_pool(pool: &str) -> Value {
     plain(json!({}), &[("metallb.io/address-pool", pool)])
 }
 
-fn asks_address(address: &str) -> Value {
+fn requests_address(address: &str) -> Value {
     plain(json!({}), &[("lbstack.dev/loadBalancerIPs", address)])
 }
 

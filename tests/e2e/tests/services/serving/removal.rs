@@ -1,4 +1,4 @@
-//! A range that is taken out of git while a Service holds an address of it: it stays, until git says that it goes.
+//! A Service keeps an address of a removed range until `onRemoval` is `Release`.
 
 use anyhow::{Result, ensure};
 use e2e::lab::Lab;
@@ -20,7 +20,7 @@ pub(super) fn drains_and_is_released(lab: &Lab) -> Result<()> {
         workload::service(NAMESPACE, "web"),
     ]))?;
     let address = platform.wait_address(NAMESPACE, "web", GENEROUS)?;
-    ensure!(address == "192.168.33.245", "the pool with a priority comes first, and it got {address}");
+    ensure!(address == "192.168.33.245", "expected the address of the pool with a priority, got {address}");
     let page = |address: &str| lab.client().pod_behind(&format!("http://{address}/"));
     until("a page", GENEROUS, || page(&address))?;
 
@@ -31,7 +31,7 @@ pub(super) fn drains_and_is_released(lab: &Lab) -> Result<()> {
 
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{NAMESPACE}/web")));
     platform.replace_spec_and_wait(&json!({"onRemoval": "Release", "pools": [usual_pool()]}))?;
-    let next = until("an address of the pool that is left", GENEROUS, || {
+    let next = until("an address from the remaining pool", GENEROUS, || {
         let held = platform.addresses(NAMESPACE, "web")?;
         ensure!(held.len() == 1 && held[0] != address, "it holds {held:?}");
         Ok(held[0].clone())

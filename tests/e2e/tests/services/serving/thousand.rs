@@ -1,5 +1,6 @@
-//! A thousand Services: how long they take, what they cost, and that restarts write nothing. Nobody answers for them, as they have no pods;
-//! so there is one more that is served, or speakers would have nothing to write of.
+//! Allocation time and memory for 1,000 Services, and restarts that write nothing.
+//!
+//! These Services have no pods and are not announced. One more Service is, so that the speakers have a status to write.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,14 +22,15 @@ use super::create_many;
 
 const NAMESPACE: &str = "thousand";
 const SERVICES: usize = 1_000;
-/// Requests under way at once: what a busy user is to the API server.
-const AT_ONCE: usize = 16;
-/// So long without a write is rest: new Services are called unannounced after 2 s, and events are held back as long.
-const REST: Duration = Duration::from_secs(4);
-/// The same where an address may seem to be announced no more: that must stand for 10 s before it is written.
-const REST_OF_DOUBT: Duration = Duration::from_secs(11);
+/// Concurrent requests, as from a busy user.
+const CONCURRENCY: usize = 16;
+/// lbstack counts as idle after this long without a write. It reports new Services as unannounced, and emits events,
+/// after 2 s.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
+/// The same after a restart, when an address may appear unannounced. That is debounced for 10 s.
+const QUIET_PERIOD_AFTER_RESTART: Duration = Duration::from_secs(11);
 
-/// A thousand Services left behind would weigh on every later test, so they go also when this one fails.
+/// Removes the Services after a failure too, because they would slow down every later test.
 pub(super) fn restarts_write_nothing(lab: &Lab) -> Result<()> {
     let outcome = restarts(lab);
     lab.observers().declare(|declared| declared.changes_everywhere |= outcome.is_err());
@@ -44,31 +46,31 @@ fn restarts(lab: &Lab) -> Result<()> {
     platform.replace_spec_and_wait(&json!({"pools": [usual_pool(), many]}))?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     let began = Instant::now();
-    lab.block_on(create_many(lab.kube(), (NAMESPACE, "many"), SERVICES, AT_ONCE))?;
+    lab.block_on(create_many(lab.kube(), (NAMESPACE, "many"), SERVICES, CONCURRENCY))?;
     let created = began.elapsed();
     let before = until("an address for each", GENEROUS, || all_held(lab, SERVICES))?;
     lab.say(format_args!("{SERVICES} Services created in {created:?}, all with addresses after {:?}", began.elapsed()));
-    // Until then there is more to write, however long it takes to begin with it.
-    until("each to say whether it is announced", GENEROUS, || all_said(lab))?;
-    platform.rest(REST)?;
+    // Writes are pending until every Service has this condition, however late they start.
+    until("every Service to have an Announced condition", GENEROUS, || all_have_announced_condition(lab))?;
+    platform.rest(QUIET_PERIOD)?;
     for component in ["operator", "speaker"] {
         lab.say(format_args!("{component}: {:?} MiB resident", resident_mebibytes(component)?));
     }
     let mark = lab.observers().audit().mark()?;
     platform.restart_operator()?;
     platform.wait_leader()?;
-    platform.rest(REST_OF_DOUBT)?;
+    platform.rest(QUIET_PERIOD_AFTER_RESTART)?;
     nothing_written(lab, mark, "the operator's restart")?;
     let mark = lab.observers().audit().mark()?;
     lab.kubectl(&["rollout", "restart", "-n", SYSTEM, "daemonset/lbstack-speaker"])?;
     lab.kubectl(&["rollout", "status", "-n", SYSTEM, "daemonset/lbstack-speaker", "--timeout=300s"])?;
-    platform.rest(REST_OF_DOUBT)?;
+    platform.rest(QUIET_PERIOD_AFTER_RESTART)?;
     nothing_written(lab, mark, "the speakers' restart")?;
     ensure!(all_held(lab, SERVICES)? == before, "addresses have moved");
     served.kept_its_address()
 }
 
-/// Which Service holds which address, once `count` hold one each and no two the same.
+/// Checks that `count` Services hold distinct addresses, and returns the holder of each address.
 fn all_held(lab: &Lab, count: usize) -> Result<BTreeMap<String, String>> {
     let api: Api<Service> = Api::namespaced(lab.kube(), NAMESPACE);
     let services = lab.block_on(api.list(&ListParams::default())).context("listing Services")?;
@@ -86,20 +88,20 @@ fn all_held(lab: &Lab, count: usize) -> Result<BTreeMap<String, String>> {
     Ok(held)
 }
 
-/// Whether every Service has its second condition.
-fn all_said(lab: &Lab) -> Result<()> {
+/// Checks that every Service has an `Announced` condition.
+fn all_have_announced_condition(lab: &Lab) -> Result<()> {
     let api: Api<Service> = Api::namespaced(lab.kube(), NAMESPACE);
     let services = lab.block_on(api.list(&ListParams::default())).context("listing Services")?;
-    let silent = services.into_iter().filter(|service| {
+    let missing = services.into_iter().filter(|service| {
         let conditions = service.status.iter().flat_map(|status| status.conditions.iter().flatten());
         !conditions.into_iter().any(|condition| condition.type_ == ANNOUNCED)
     });
-    let silent = silent.count();
-    ensure!(silent == 0, "{silent} do not");
+    let missing = missing.count();
+    ensure!(missing == 0, "{missing} do not");
     Ok(())
 }
 
-/// What our accounts wrote, Leases apart.
+/// Returns the writes of lbstack's service accounts, except to Leases.
 fn ours(lab: &Lab, since: Mark) -> Result<Vec<Entry>> {
     let ours = |user: &str| user.starts_with(&format!("system:serviceaccount:{SYSTEM}:"));
     let writes = lab.observers().audit().writes_since(since, ours)?;

@@ -1,4 +1,4 @@
-//! Every status that a node's speaker has written, by a watch: one that stands for a second only is missed by whoever looks now and then.
+//! Records every status that a node's speaker writes. Polling would miss a status that lasts only a second.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 
@@ -18,7 +18,7 @@ pub(super) struct Watched {
 }
 
 impl Watched {
-    /// Begins to watch; returns when the present status is known.
+    /// Starts the watch and returns once the current status is known.
     pub(super) fn start(lab: &Lab, node: &str) -> Result<Self> {
         let api: Api<Speaker> = Api::namespaced(lab.kube(), NAMESPACE);
         let of_node = Config::default().fields(&format!("metadata.name={node}"));
@@ -33,7 +33,7 @@ impl Watched {
                         Ok(Event::Apply(speaker) | Event::InitApply(speaker)) => {
                             lock(&statuses).extend(speaker.status);
                         }
-                        // Nobody waits for a second list.
+                        // Only the first list has a receiver.
                         Ok(Event::InitDone) => _ = listed.send(()),
                         Ok(Event::Init | Event::Delete(_)) | Err(_) => {}
                     }
@@ -52,7 +52,7 @@ impl Watched {
         statuses.drain(..former);
     }
 
-    /// Whether a status since then has counted an address that is withheld for this reason.
+    /// Checks that a recorded status counts an address as withheld for this reason.
     pub(super) fn has_counted(&self, reason: &str) -> Result<()> {
         let statuses = lock(&self.statuses);
         let mut counts = statuses.iter().flat_map(|status| &status.withheld_reasons);

@@ -1,8 +1,9 @@
-//! The operator killed between any two of its writes, and an API server that fails: the next one finishes the work.
+//! Crash recovery: the operator is killed between any two writes, or the API server fails, and the work still
+//! completes.
 //!
-//! A proxy stands between one operator and the API server; it lets so many writes through and then nothing. An installation is
-//! walked through by operators of which each lives for one write; a change is begun anew for each of its gaps. More orders, and
-//! failures of each write, are in `operator/src/stack/tests.rs`, against a scripted API server.
+//! A proxy between the operator and the API server passes a set number of writes and then hangs. A gap is the point
+//! between two writes. The installation test kills each operator after one write. The change test starts a new change
+//! for each gap. `operator/src/stack/tests.rs` covers more orders and failures against a scripted API server.
 
 use std::time::Duration;
 
@@ -23,16 +24,16 @@ use serde_json::{Value, json};
 use crate::stackless::binary;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::operators_that_live_for_one_write_each_install_everything_together", every_gap_of_an_installation),
-    ("long::an_operator_that_is_killed_between_two_writes_is_followed_by_one_that_finishes", every_gap_is_finished),
-    ("long::failures_of_the_api_server_are_said_and_tried_again", failures_of_the_api_server_are_said),
+    ("long::installation_completes_when_each_operator_is_killed_after_one_write", interrupted_installation),
+    ("long::next_operator_completes_a_change_interrupted_between_any_two_writes", interrupted_change),
+    ("long::api_server_errors_are_reported_and_retried", api_server_errors),
 ];
 
-/// How many gaps a change can have at most; each is one write of the walk.
+/// Upper bound on the number of writes in one change.
 const GAPS: usize = 12;
 
-/// Writes of the first walk: what the stack means, and its status.
-fn is_ours(passage: &Passage) -> bool {
+/// Matches the stack controller's writes: the stack's children and its status.
+fn is_stack_write(passage: &Passage) -> bool {
     let parts = [
         "ipaddresspools",
         "l2advertisements",
@@ -44,11 +45,11 @@ fn is_ours(passage: &Passage) -> bool {
     is_write(passage) && parts.iter().any(|part| passage.path.contains(part))
 }
 
-/// How many operators an installation may need: a definition of each kind, Secret, pool, configuration, Service, DaemonSet.
-const LIVES: usize = 20;
+/// Upper bound on the writes of an installation: each CRD, the Secret, pool, configuration, Service and DaemonSet.
+const MAX_OPERATORS: usize = 20;
 
-/// What an installation makes. No status: an operator whose only write is what it has to say would never get anywhere.
-fn is_made(passage: &Passage) -> bool {
+/// Matches the writes of an installation. Excludes status, or each operator would spend its only write on it.
+fn is_install_write(passage: &Passage) -> bool {
     let parts = [
         "customresourcedefinitions",
         "secrets",
@@ -61,60 +62,60 @@ fn is_made(passage: &Passage) -> bool {
     is_write(passage) && !passage.path.contains("/status") && parts.iter().any(|part| passage.path.contains(part))
 }
 
-fn every_gap_of_an_installation(lab: &Lab) -> Result<()> {
+fn interrupted_installation(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::shared(&platform)?;
     let digest = platform.in_force()?.digest;
     let mut proxied = Proxied::start(&platform)?;
     uninstall(&proxied)?;
     lab.apply(STACK)?;
-    let mut lives = 0;
+    let mut killed = 0;
     while proxied.stops_at_a_gap()? {
-        lives += 1;
-        ensure!(lives < LIVES, "{lives} operators were not enough: {:?}", proxied.proxy.passages().last());
-        proxied.succeed(|proxy| proxy.after(1, Fault::Hang, is_made))?;
+        killed += 1;
+        ensure!(killed < MAX_OPERATORS, "{killed} operators were not enough: {:?}", proxied.proxy.passages().last());
+        proxied.replace_operator(|proxy| proxy.after(1, Fault::Hang, is_install_write))?;
     }
-    lab.say(format_args!("{lives} operators were killed"));
-    ensure!(lives > 10, "{lives} operators only: each kind's definition is a write, and what follows");
+    lab.say(format_args!("{killed} operators were killed"));
+    ensure!(killed > 10, "only {killed} operators were killed, but each CRD and each child needs a write");
     platform.wait_settled(GENEROUS)?;
-    ensure!(platform.in_force()?.digest == digest, "something else is in force");
+    ensure!(platform.in_force()?.digest == digest, "the active configuration has changed");
     proxied.stop()?;
     served.kept_its_address()?;
     served.answers()?;
-    // The stack is Flux's again.
+    // Hand the stack back to Flux.
     platform.gitops.flux().reconcile(KUSTOMIZATION, GENEROUS)?;
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-/// Takes the stack and all that was made of it, and lets no operator make anything again.
+/// Deletes the stack and its children, and blocks the operator from recreating them.
 fn uninstall(proxied: &Proxied<'_>) -> Result<()> {
     let lab = proxied.platform.lab;
     lab.kubectl(&["delete", "lbs", "-n", NAMESPACE, "lbstack", "--wait=true"])?;
-    until("all that was made of the stack to be removed", GENEROUS, || {
+    until("the stack's children to be removed", GENEROUS, || {
         let left = ["configmap/lbstack-configuration", "secret/lbstack-membership", "daemonset/lbstack-speaker"];
         let left = lab.kubectl(&[&["get", "-n", NAMESPACE, "-o", "name", "--ignore-not-found"], &left[..]].concat())?;
         ensure!(left.trim().is_empty(), "still there: {left}");
         Ok(())
     })?;
-    proxied.proxy.after(0, Fault::Hang, is_made);
+    proxied.proxy.after(0, Fault::Hang, is_install_write);
     definitions::delete_ours(lab, |name| !name.starts_with("loadbalancerstacks."))
 }
 
-fn every_gap_is_finished(lab: &Lab) -> Result<()> {
+fn interrupted_change(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let bystander = Bystander::start(&platform, "gaps")?;
     let mut proxied = Proxied::start(&platform)?;
-    let mut walked = 0;
+    let mut gaps_tested = 0;
     for gap in 0..GAPS {
         let spec = change(gap);
-        proxied.proxy.after(gap, Fault::Hang, is_ours);
+        proxied.proxy.after(gap, Fault::Hang, is_stack_write);
         platform.replace_spec(&spec)?;
         if !proxied.stops_at_a_gap()? {
-            // Fewer writes than that: the change went through whole.
+            // The change completed with fewer writes, so every gap has been tested.
             break;
         }
-        walked = gap + 1;
-        proxied.succeed(FaultProxy::clear)?;
+        gaps_tested = gap + 1;
+        proxied.replace_operator(FaultProxy::clear)?;
         let stack = platform.wait_settled(GENEROUS).with_context(|| format!("killed before write {}", gap + 1))?;
         let pools: Vec<_> =
             stack["status"]["pools"].as_array().into_iter().flatten().map(|pool| &pool["name"]).collect();
@@ -123,14 +124,17 @@ fn every_gap_is_finished(lab: &Lab) -> Result<()> {
             lab.kubectl(&["get", "ipaddresspools", "-n", NAMESPACE, "-o", "jsonpath={.items[*].metadata.name}"])?;
         ensure!(made == format!("production {}", extra(gap)), "gap {gap}: {made}");
     }
-    ensure!((4..GAPS).contains(&walked), "{walked} gaps: a change has a pool, a configuration, a removal and a status");
-    lab.say(format_args!("{walked} gaps"));
+    ensure!(
+        (4..GAPS).contains(&gaps_tested),
+        "{gaps_tested} gaps: a change has a pool, a configuration, a removal and a status"
+    );
+    lab.say(format_args!("{gaps_tested} gaps"));
     proxied.stop()?;
     platform.restore()?;
     bystander.noticed_nothing()
 }
 
-/// Another pool each time: one is made, the configuration changes, the last one is removed.
+/// Uses a different pool for each gap, so each change creates a pool, updates the configuration and removes a pool.
 fn change(gap: usize) -> Value {
     let pool = json!({"name": extra(gap), "addresses": [format!("192.168.33.{}", 240 + gap % 8)]});
     let mut spec = usual();
@@ -142,7 +146,7 @@ fn extra(gap: usize) -> String {
     format!("x{gap}")
 }
 
-fn failures_of_the_api_server_are_said(lab: &Lab) -> Result<()> {
+fn api_server_errors(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let proxied = Proxied::start(&platform)?;
     let pools = |method: &'static str| {
@@ -162,7 +166,7 @@ fn failures_of_the_api_server_are_said(lab: &Lab) -> Result<()> {
     let entries = platform.stack()?["status"]["inventory"]["entries"].to_string();
     ensure!(entries.contains("_x0_lbstack.dev_IPAddressPool"), "it left the inventory before it was gone: {entries}");
     proxied.proxy.clear();
-    // What was told to go stays in the inventory until it was seen to be gone.
+    // A pruned object stays in the inventory until the operator observes its deletion.
     let stack = until("x0 to leave the inventory", GENEROUS, || {
         let stack = platform.wait_settled(GENEROUS)?;
         let inventory = &stack["status"]["inventory"];
@@ -173,15 +177,17 @@ fn failures_of_the_api_server_are_said(lab: &Lab) -> Result<()> {
     proxied.stop()
 }
 
-/// One operator that talks to the API server through a proxy: a process beside the cluster, with the account of the pods, whose Deployment has
-/// none meanwhile. A pod for each of many short lives would take the kubelet longer than the lives.
+/// An operator that reaches the API server through a proxy.
+///
+/// It runs as a process outside the cluster with the pods' service account, while the Deployment is scaled to zero.
+/// Starting a pod for each short run would take longer than the run.
 struct Proxied<'p> {
     platform: &'p Platform<'p>,
     proxy: FaultProxy,
     operator: Process,
 }
 
-/// A pod that never runs. The operator reads there which image speakers get.
+/// A pod that never runs. The operator reads the speakers' image from it.
 const POD: &str = "lbstack-operator-outside";
 
 impl<'p> Proxied<'p> {
@@ -196,12 +202,11 @@ impl<'p> Proxied<'p> {
         pod["spec"]["schedulingGates"] = json!([{"name": "lab/never"}]);
         lab.apply(&pod.to_string())?;
         scale(lab, 0)?;
-        let operator = begin(lab, &proxy)?;
+        let operator = start_operator(lab, &proxy)?;
         Ok(Self { platform, proxy, operator })
     }
 
-    /// Whether the operator comes to a write that is not let through; if not, the stack has settled without one. How long either
-    /// takes is the machine's affair.
+    /// Waits until the proxy blocks a write (`true`) or the stack settles (`false`).
     fn stops_at_a_gap(&self) -> Result<bool> {
         until("the operator to stop at a gap, or the stack to settle", GENEROUS, || {
             if self.proxy.faults() > 0 {
@@ -211,20 +216,20 @@ impl<'p> Proxied<'p> {
         })
     }
 
-    /// Kills the operator as a power cut does, and lets its successor begin at once, through a proxy that is told `first`.
-    fn succeed(&mut self, first: impl FnOnce(&FaultProxy)) -> Result<()> {
+    /// Kills the operator, configures the proxy with `first`, and starts the next operator.
+    fn replace_operator(&mut self, first: impl FnOnce(&FaultProxy)) -> Result<()> {
         let lab = self.platform.lab;
         self.operator.expect_end();
         self.operator.signal(Signal::SIGKILL)?;
-        self.operator.wait(GENEROUS).context("the operator lives")?;
+        self.operator.wait(GENEROUS).context("the operator is still running")?;
         first(&self.proxy);
-        // Its successor would wait out its Lease, which is proven elsewhere.
+        // Skip the wait for the Lease to expire. Other tests cover it.
         lab.kubectl(&["delete", "lease", "-n", NAMESPACE, "lbstack-operator", "--ignore-not-found"])?;
-        self.operator = begin(lab, &self.proxy)?;
+        self.operator = start_operator(lab, &self.proxy)?;
         Ok(())
     }
 
-    /// Back to two operators without a proxy.
+    /// Restores the two regular replicas.
     fn stop(self) -> Result<()> {
         let platform = self.platform;
         drop(self);
@@ -238,7 +243,7 @@ impl<'p> Proxied<'p> {
         self.proxy.clear();
         self.operator.expect_end();
         self.operator.signal(Signal::SIGTERM)?;
-        self.operator.wait(GENEROUS).context("the operator does not end")?;
+        self.operator.wait(GENEROUS).context("the operator did not exit")?;
         lab.kubectl(&["delete", "pod", "-n", NAMESPACE, POD, "--ignore-not-found"])?;
         scale(lab, 2)
     }
@@ -253,8 +258,8 @@ impl Drop for Proxied<'_> {
     }
 }
 
-/// Starts an operator and returns when it leads.
-fn begin(lab: &Lab, proxy: &FaultProxy) -> Result<Process> {
+/// Starts an operator and waits until it is the leader.
+fn start_operator(lab: &Lab, proxy: &FaultProxy) -> Result<Process> {
     let token = lab.kubectl(&["create", "token", "-n", NAMESPACE, "lbstack-operator"])?;
     let file = lab.site().directory.join("kubeconfig/proxied-operator");
     kubeconfig::write_token(
@@ -268,7 +273,7 @@ fn begin(lab: &Lab, proxy: &FaultProxy) -> Result<Process> {
     command.arg("operator").args(["--listen", "127.0.0.1:0", "--log-format", "human", "--adoption-seconds", "1"]);
     command.env("KUBECONFIG", file).env("POD_NAMESPACE", NAMESPACE).env("POD_NAME", POD);
     let operator = lab.spawn("operator-proxied", &mut command)?;
-    until("it to lead", GENEROUS, || {
+    until("the operator to become leader", GENEROUS, || {
         let lease = lab.get_json(&["lease", "-n", NAMESPACE, "lbstack-operator"])?;
         ensure!(
             lease["spec"]["holderIdentity"].as_str().is_some_and(|holder| holder.starts_with(POD)),
@@ -280,7 +285,7 @@ fn begin(lab: &Lab, proxy: &FaultProxy) -> Result<Process> {
     Ok(operator)
 }
 
-/// Gives the Deployment so many operators; of none it returns when the last one has ended.
+/// Scales the operator's Deployment. For zero replicas, waits until the last pod is gone.
 fn scale(lab: &Lab, replicas: u32) -> Result<()> {
     lab.kubectl(&["scale", "-n", NAMESPACE, "deployment/lbstack-operator", &format!("--replicas={replicas}")])?;
     if replicas > 0 {

@@ -1,4 +1,4 @@
-//! `Ready=True` means that every address is announced: what breaks it, what does not, and how soon it says so.
+//! The stack's `Ready` condition, which means that every address is announced: which failures change it, and how soon.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -15,19 +15,19 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("a_stack_at_rest_tells_all_that_works", a_stack_at_rest),
-    ("long::a_speaker_that_crashes_makes_the_stack_unready_until_it_is_back", a_speaker_that_crashes),
-    ("long::a_node_that_lost_its_power_leaves_the_stack_ready", a_dark_node_is_not_counted),
-    ("an_address_that_nobody_announces_makes_the_stack_unready", an_address_that_nobody_announces),
+    ("idle_stack_reports_every_condition_and_step_as_healthy", idle_stack),
+    ("long::crashing_speaker_makes_the_stack_unready_until_it_recovers", crashing_speaker),
+    ("long::powered_off_node_leaves_the_stack_ready", powered_off_node),
+    ("unannounced_address_makes_the_stack_unready", unannounced_address),
 ];
 
-fn a_stack_at_rest(lab: &Lab) -> Result<()> {
+fn idle_stack(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // What former tests let go is counted a moment later.
-    until("a stack that tells all that works", GENEROUS, || tells_all_that_works(&platform))
+    // Addresses that earlier tests released take a moment to leave the counts.
+    until("the stack to report a healthy status", GENEROUS, || reports_healthy_status(&platform))
 }
 
-fn tells_all_that_works(platform: &Platform<'_>) -> Result<()> {
+fn reports_healthy_status(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
     let stack = platform.wait_settled(GENEROUS)?;
     for (type_, reason) in [
@@ -44,11 +44,11 @@ fn tells_all_that_works(platform: &Platform<'_>) -> Result<()> {
     let steps = stack["status"]["steps"].as_array().context("no steps")?;
     ensure!(steps.len() == 6 && steps.iter().all(|step| step["status"] == "Succeeded"), "{steps:?}");
     ensure!(stack["status"]["summary"] == json!({"pools": "1", "speakers": "3/3"}), "{}", stack["status"]["summary"]);
-    let (pool, in_force) = (&stack["status"]["pools"][0], platform.in_force()?);
+    let (pool, active) = (&stack["status"]["pools"][0], platform.in_force()?);
     ensure!(pool["availableIPv4"] == 40 && pool["assignedIPv4"] == 0, "{pool}");
     ensure!(pool["advertisedBy"].as_str().is_some_and(|by| by.contains("production")), "{pool}");
-    ensure!(stack["status"]["configuration"]["digest"] == in_force.digest.as_str(), "{}", stack["status"]);
-    ensure!(stack["status"]["history"][0]["digest"] == in_force.digest.as_str(), "{}", stack["status"]["history"]);
+    ensure!(stack["status"]["configuration"]["digest"] == active.digest.as_str(), "{}", stack["status"]);
+    ensure!(stack["status"]["history"][0]["digest"] == active.digest.as_str(), "{}", stack["status"]["history"]);
     let entries = stack["status"]["inventory"]["entries"].to_string();
     for object in ["_production_lbstack.dev_IPAddressPool", "_lbstack-speaker_apps_DaemonSet"] {
         ensure!(entries.contains(object), "{object} is not in the inventory: {entries}");
@@ -61,31 +61,31 @@ fn tells_all_that_works(platform: &Platform<'_>) -> Result<()> {
         let owner = &speaker["metadata"]["ownerReferences"][0];
         ensure!(owner["kind"] == "Node" && owner["name"] == node.name(), "{owner}");
         ensure!(speaker["spec"]["nodeName"] == node.name(), "{}", speaker["spec"]);
-        ensure!(speaker["status"]["configuration"] == in_force.number, "{}", speaker["status"]["configuration"]);
+        ensure!(speaker["status"]["configuration"] == active.number, "{}", speaker["status"]["configuration"]);
     }
     Ok(())
 }
 
-/// 15 s are wanted; the bound is an order of magnitude above, the figure is printed.
-fn a_speaker_that_crashes(lab: &Lab) -> Result<()> {
+/// The target is 15 s. The test allows over ten times that and prints the measured time.
+fn crashing_speaker(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let pods = ["-l", "lbstack.dev/component=speaker", "--field-selector=spec.nodeName=c", "-o", "name"];
     let pod = lab.kubectl(&[&["get", "pods", "-n", NAMESPACE], &pods[..]].concat())?;
     let pod = pod.trim().strip_prefix("pod/").context("no speaker on node c")?.to_owned();
     wait_for_old_nodes(lab)?;
-    let enough = AtomicBool::new(false);
+    let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            while !enough.load(Ordering::Relaxed) {
+            while !stop.load(Ordering::Relaxed) {
                 for process in lab.pod_processes(NAMESPACE, &pod, "lbstack").unwrap_or_default() {
-                    // Gone already, which is what is wanted.
+                    // An error means that the process has already exited.
                     let _ = process.signal(Signal::SIGKILL);
                 }
                 std::thread::sleep(Duration::from_millis(100));
             }
         });
         let began = Instant::now();
-        // All in one status: the next one may be of a speaker that has come up between two crashes.
+        // Check everything in one snapshot: the next status may be from a moment between two crashes.
         let unready = until("a stack that is not Ready", GENEROUS, || {
             let stack = platform.stack()?;
             let (status, reason, message) = condition(&stack, "Ready");
@@ -99,15 +99,15 @@ fn a_speaker_that_crashes(lab: &Lab) -> Result<()> {
             Ok(())
         });
         lab.say(format_args!("Ready=False {} ms after the first crash", began.elapsed().as_millis()));
-        enough.store(true, Ordering::Relaxed);
+        stop.store(true, Ordering::Relaxed);
         unready
     })?;
-    // The kubelet's patience with what crashes is over the sooner the sooner there is a new pod.
+    // A new pod avoids the kubelet's crash loop backoff.
     lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
     platform.wait_settled(GENEROUS).map(drop)
 }
 
-fn a_dark_node_is_not_counted(lab: &Lab) -> Result<()> {
+fn powered_off_node(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let before = ready_since(&platform)?;
     let node = lab.node("c")?;
@@ -129,32 +129,32 @@ fn a_dark_node_is_not_counted(lab: &Lab) -> Result<()> {
     })?;
     platform.wait_speaker("c", "True")?;
     platform.wait_settled(GENEROUS)?;
-    ensure!(ready_since(&platform)? == before, "Ready has left True meanwhile");
+    ensure!(ready_since(&platform)? == before, "Ready changed during the test");
     Ok(())
 }
 
-fn an_address_that_nobody_announces(lab: &Lab) -> Result<()> {
+fn unannounced_address(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    let bystander = Bystander::start(&platform, "unheard")?;
+    let bystander = Bystander::start(&platform, "unannounced")?;
     let mut spec = usual();
     let nowhere = json!([{"matchLabels": {"kubernetes.io/hostname": "nowhere"}}]);
     spec["pools"] = json!([spec["pools"][0], {"name": "silent", "addresses": ["192.168.33.245"], "autoAssign": false}]);
     spec["l2Advertisements"] = json!([{"name": "nowhere", "ipAddressPools": ["silent"], "nodeSelectors": nowhere}]);
     platform.replace_spec_and_wait(&spec)?;
-    let mut service = workload::service("unheard", "silent");
+    let mut service = workload::service("unannounced", "silent");
     service["metadata"]["annotations"] = json!({"lbstack.dev/address-pool": "silent"});
     service["spec"]["selector"] = json!({"app": "web"});
     lab.apply(&service.to_string())?;
-    platform.wait_address("unheard", "silent", GENEROUS)?;
+    platform.wait_address("unannounced", "silent", GENEROUS)?;
     let message = platform.wait_condition(("Ready", "False", "NotAnnounced"), GENEROUS)?;
-    ensure!(message.contains("192.168.33.245") && message.contains("unheard/silent"), "{message}");
-    lab.observers().declare(|declared| _ = declared.changes.insert("unheard/silent".to_owned()));
-    lab.kubectl(&["delete", "service", "-n", "unheard", "silent"])?;
+    ensure!(message.contains("192.168.33.245") && message.contains("unannounced/silent"), "{message}");
+    lab.observers().declare(|declared| _ = declared.changes.insert("unannounced/silent".to_owned()));
+    lab.kubectl(&["delete", "service", "-n", "unannounced", "silent"])?;
     platform.restore()?;
     bystander.noticed_nothing()
 }
 
-/// A node that has just joined is given a minute to bring up its speaker.
+/// Waits out the minute that the operator gives a new node to start its speaker.
 fn wait_for_old_nodes(lab: &Lab) -> Result<()> {
     until("every node to be Ready for over a minute", GENEROUS, || {
         let nodes = lab.get_json(&["nodes"])?;

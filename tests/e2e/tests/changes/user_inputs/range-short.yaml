@@ -1,4 +1,4 @@
-# The end gives only the last octet.
+# The end gives only the last byte.
 ---
 apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack

@@ -1,4 +1,4 @@
-//! The main job: a commit, one reconcile, Ready; a Service gets its address, and a client its pages.
+//! The main use case: one commit becomes Ready in one reconcile, a Service gets an address, and a client reaches it.
 
 use std::collections::BTreeSet;
 
@@ -9,18 +9,18 @@ use e2e::lab::Lab;
 use e2e::platform::{GENEROUS, NAMESPACE, Platform, STACK, workload};
 use e2e::wait::until;
 
-/// Runs before any install: Flux remembers a kind that it has seen, and then reports its absence in other words.
+/// Runs before any install, because Flux reports a missing kind differently once it has cached that kind.
 pub(crate) const CONTROL: &[(&str, Test)] =
-    &[("without_the_crd_the_same_commit_does_not_become_ready", without_the_crd_nothing_becomes_ready)];
+    &[("same_commit_without_the_crd_does_not_become_ready", without_the_crd_nothing_becomes_ready)];
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
-    ("a_service_gets_the_first_address_and_a_client_pages_from_all_pods", a_service_gets_its_address),
+    ("service_gets_the_first_address_and_a_client_reaches_all_pods", service_gets_its_address),
     // The bounds are those of the release image, which only `make test-all` runs.
     ("long::speaker_and_operator_stay_small", speaker_and_operator_stay_small),
 ];
 
-/// The control: the layout that MetalLB's users know, where the kind comes later than its object.
+/// Control experiment with the layout familiar from MetalLB, in which the CRD arrives later than its object.
 fn without_the_crd_nothing_becomes_ready(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     let git = platform.gitops.git();
@@ -40,10 +40,11 @@ fn without_the_crd_nothing_becomes_ready(lab: &Lab) -> Result<()> {
 
 fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    // It waits for the load balancer as a cluster's first applications do.
+    // This Service exists before the load balancer, like a new cluster's first applications.
     let (namespace, deployment) = (workload::namespace("early"), workload::deployment("early", "web", 1));
     let mut early = workload::service("early", "web");
-    // Not the first of the pool: what it lets go rests, and the next test wants the first.
+    // Avoid the pool's first address: a released address is retained for its last holder, and the next test expects the
+    // first one.
     early["spec"]["loadBalancerIP"] = "192.168.33.239".into();
     lab.apply(&workload::manifest(&[namespace, deployment, early]))?;
     lab.kubectl(&["rollout", "status", "-n", "early", "deployment/web", "--timeout=300s"])?;
@@ -68,7 +69,7 @@ fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     platform.lab.remove_namespace("early")
 }
 
-fn a_service_gets_its_address(lab: &Lab) -> Result<()> {
+fn service_gets_its_address(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::manifest(&[
         workload::namespace("shop"),
@@ -76,7 +77,7 @@ fn a_service_gets_its_address(lab: &Lab) -> Result<()> {
         workload::service("shop", "web"),
     ]))?;
     let address = platform.wait_address("shop", "web", GENEROUS)?;
-    ensure!(address == "192.168.33.200", "not the first of the pool but {address}");
+    ensure!(address == "192.168.33.200", "expected the pool's first address, got {address}");
     let url = format!("http://{address}/");
     let client = lab.client();
     let mut pods = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! Ordinary inputs from users' reports about other load balancers. Each file in `field/` says what the right result is.
+//! Ordinary inputs from users' reports about other load balancers. Each file in `user_inputs/` states its expected result.
 
 use std::fs;
 
@@ -15,11 +15,11 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     // It installs lbstack, so it comes first.
-    ("a_service_that_predates_the_install_does_not_get_the_gateway", first_install),
-    ("services_get_the_addresses_that_they_ask_for", requests),
-    ("pools_are_read_as_people_type_them", typed_pools),
-    ("a_pool_of_a_nodes_address_names_the_node", pools_of_nodes),
-    ("long::a_foreign_condition_without_a_time_stops_no_service", condition_without_time),
+    ("service_that_predates_the_install_does_not_get_the_gateway", first_install),
+    ("services_get_the_addresses_that_they_request", requests),
+    ("pools_accept_common_ways_to_write_a_range", typed_pools),
+    ("pool_with_only_a_node_address_names_the_node", pools_of_nodes),
+    ("long::foreign_condition_without_a_time_blocks_no_service", condition_without_time),
 ];
 
 /// The namespace of the inputs' Services.
@@ -36,7 +36,7 @@ fn first_install(lab: &Lab) -> Result<()> {
     has(&platform, "early", "192.168.33.2")?;
     let replay = format!("/api/v1/namespaces/{SHOP}/services?watch=true&timeoutSeconds=1&resourceVersion={before}");
     let history = lab.kubectl(&["get", "--raw", &replay])?;
-    ensure!(!is_first || history.contains("WaitingForSpeakers"), "it never said why it waited: {history}");
+    ensure!(!is_first || history.contains("WaitingForSpeakers"), "the Service never reported why it waited: {history}");
     delete_services(lab)?;
     platform.change_stack("Use the usual pool", STACK)
 }
@@ -67,8 +67,8 @@ fn requests(lab: &Lab) -> Result<()> {
 
     let named =
         [("b-ingress", 200), ("pinned", 225), ("gw", 230), ("ext-only", 231), ("kubevip", 234), ("cilium", 235)];
-    for (service, octet) in named.into_iter().chain([("one", 228), ("two", 229)]) {
-        has(&platform, service, &format!("192.168.33.{octet}"))?;
+    for (service, host) in named.into_iter().chain([("one", 228), ("two", 229)]) {
+        has(&platform, service, &format!("192.168.33.{host}"))?;
     }
     platform.wait_address(SHOP, "a-app", GENEROUS)?;
     let warning = platform.wait_warning(SHOP, "singular", "RequestIgnored")?;
@@ -100,7 +100,7 @@ fn typed_pools(lab: &Lab) -> Result<()> {
     has(&platform, "hostbits", "192.168.33.192")?;
     until("the pool to state its real range", GENEROUS, || {
         let (_, _, message) = condition(&lab.get_json(&["lbpool", "-n", NAMESPACE, "production"])?, "Ready");
-        ensure!(message.contains("192.168.33.192-192.168.33.207"), "it says {message:?}");
+        ensure!(message.contains("192.168.33.192-192.168.33.207"), "the message is {message:?}");
         Ok(())
     })?;
     delete_services(lab)?;
@@ -140,7 +140,7 @@ fn condition_without_time(lab: &Lab) -> Result<()> {
     delete_services(lab)
 }
 
-/// The documents of one file in `field/`.
+/// The documents of one file in `user_inputs/`.
 struct Input {
     stack: Option<String>,
     services: String,
@@ -148,7 +148,7 @@ struct Input {
 
 impl Input {
     fn read(name: &str) -> Result<Self> {
-        let path = repository().join(format!("tests/e2e/tests/changes/field/{name}.yaml"));
+        let path = repository().join(format!("tests/e2e/tests/changes/user_inputs/{name}.yaml"));
         let text = fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))?;
         let of_kind = |kind: &'static str| text.split("---\n").filter(move |document| document.contains(kind));
         Ok(Self {

@@ -1,4 +1,5 @@
-//! What real users do today, from their own write-ups, with their own addresses: each as a commit, checked as they would check it.
+//! Setups from published MetalLB write-ups, with their original addresses. Each is delivered as a commit and checked as
+//! its author would check it.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,10 @@ use e2e::platform::{GENEROUS, NAMESPACE as SYSTEM, Platform, STACK, workload};
 use e2e::wait::until;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::the_tutorial_on_one_segment_answers_from_all_three_pods", tutorial),
-    ("long::a_range_that_terraform_fills_in_is_a_pool", terraform),
-    ("long::a_managed_cluster_respects_and_refuses_requested_addresses", managed),
-    ("long::podinfo_behind_a_pool_on_no_interface_is_reached", recipe),
+    ("long::tutorial_setup_serves_from_all_three_pods", tutorial),
+    ("long::range_from_a_terraform_config_map_becomes_a_pool", terraform),
+    ("long::managed_cluster_grants_free_requested_addresses_and_refuses_others", managed),
+    ("long::podinfo_is_reachable_through_an_off_subnet_pool", recipe),
 ];
 
 /// The tutorial's pool and advertisement, as a stack.
@@ -32,7 +33,7 @@ spec:
       ipAddressPools: [production]
 ";
 
-/// The tutorial's Service, as it stands there.
+/// The tutorial's Service, unchanged.
 const TUTORIAL_SERVICE: &str = "apiVersion: v1
 kind: Service
 metadata:
@@ -57,13 +58,13 @@ fn tutorial(lab: &Lab) -> Result<()> {
         [("apps/tutorial/namespace.yaml", namespace.as_str()), ("apps/tutorial/service.yaml", TUTORIAL_SERVICE)];
     deliver(&platform, "Add nginx", "tutorial", &files)?;
     let address = platform.wait_address("tutorial", "nginx", GENEROUS)?;
-    ensure!(address == "10.252.252.100", "not the first of the pool but {address}");
+    ensure!(address == "10.252.252.100", "expected the pool's first address, got {address}");
     let url = format!("http://{address}/");
-    ensure!(lab.client().curl(&url).is_err(), "a page without a pod");
+    ensure!(lab.client().curl(&url).is_err(), "a request succeeded although there is no pod");
     let (status, message) = platform.wait_reason(("tutorial", "nginx"), ANNOUNCED, "NoEndpoints")?;
     ensure!(status == "False", "{message}");
     for node in lab.all_nodes() {
-        until(&format!("{} to withhold it for want of endpoints", node.name()), GENEROUS, || {
+        until(&format!("{} to withhold the address with NoEndpoints", node.name()), GENEROUS, || {
             let speaker = lab.get_json(&["speaker", "-n", SYSTEM, node.name()])?;
             let withheld = &speaker["status"]["withheld"][0];
             ensure!(withheld["address"] == "10.252.252.100" && withheld["reason"] == "NoEndpoints", "{speaker}");
@@ -85,11 +86,11 @@ fn tutorial(lab: &Lab) -> Result<()> {
     platform.change_stack("Use the usual pool again", STACK)
 }
 
-/// The template's two boundaries, as Terraform fills them in.
+/// The first and last address that Terraform fills into its template.
 const BOUNDARIES: [&str; 2] = ["192.168.33.240", "192.168.33.250"];
 
-/// What the template makes of them: the range of its old ConfigMap, as a pool's.
-fn filled_in() -> String {
+/// The rendered template: a ConfigMap with the range as a pool.
+fn terraform_config_map() -> String {
     let [lower, upper] = BOUNDARIES;
     format!(
         "apiVersion: v1
@@ -107,7 +108,7 @@ data:
     )
 }
 
-/// A stack without a range of its own: it comes from where Terraform wrote it.
+/// A stack that takes its range from Terraform's ConfigMap.
 const TERRAFORM_STACK: &str = "apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
@@ -120,8 +121,8 @@ spec:
 
 fn terraform(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // By Terraform, not by Flux.
-    lab.apply(&filled_in())?;
+    // Terraform applies this directly, without Flux.
+    lab.apply(&terraform_config_map())?;
     platform.change_stack("Take the range that Terraform wrote", TERRAFORM_STACK)?;
     let namespace = workload::namespace("terraform").to_string();
     let deployment = web("terraform", "nginx", "nginx", 8080).to_string();
@@ -135,7 +136,7 @@ fn terraform(lab: &Lab) -> Result<()> {
     ];
     deliver(&platform, "Add nginx on port 8080", "terraform", &files)?;
     let address = platform.wait_address("terraform", "nginx", GENEROUS)?;
-    ensure!(address == BOUNDARIES[0], "not the first of the range but {address}");
+    ensure!(address == BOUNDARIES[0], "expected the range's first address, got {address}");
     let shown = lab.kubectl(&["get", "svc", "-n", "terraform", "nginx"])?;
     ensure!(shown.contains(&address) && shown.contains("8080"), "kubectl get svc: {shown}");
     let url = format!("http://{address}:8080/");
@@ -145,7 +146,7 @@ fn terraform(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "layer2-configuration"]).map(drop)
 }
 
-/// What is typed into the form when the cluster is made.
+/// The pool that a managed cluster's creation form produces.
 const MANAGED_STACK: &str = "apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
@@ -157,7 +158,7 @@ spec:
       addresses: [10.8.0.0/24]
 ";
 
-/// The same form, later, with one more range.
+/// The same pool after a second range was added.
 const WIDENED_STACK: &str = "apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
@@ -169,8 +170,8 @@ spec:
       addresses: [10.8.0.0/24, 10.9.0.0/24]
 ";
 
-/// A user's Service that wants this very address.
-fn wants(name: &str, address: &str) -> String {
+/// A Service that requests a specific address.
+fn service_requesting(name: &str, address: &str) -> String {
     format!(
         "apiVersion: v1
 kind: Service
@@ -194,23 +195,24 @@ fn managed(lab: &Lab) -> Result<()> {
     platform.change_stack("Give the cluster its pool", MANAGED_STACK)?;
     let namespace = workload::namespace("managed").to_string();
     let deployment = web("managed", "web", "web", 8443).to_string();
-    let one = wants("wants-one", "10.8.0.7");
+    let one = service_requesting("wants-one", "10.8.0.7");
     let files = [
         ("apps/managed/namespace.yaml", namespace.as_str()),
         ("apps/managed/deployment.yaml", &deployment),
         ("apps/managed/wants-one.yaml", &one),
     ];
-    deliver(&platform, "Want an address", "managed", &files)?;
+    deliver(&platform, "Request an address", "managed", &files)?;
     let address = platform.wait_address("managed", "wants-one", GENEROUS)?;
     ensure!(address == "10.8.0.7", "asked for 10.8.0.7, got {address}");
     until("a page from 10.8.0.7", GENEROUS, || lab.client().pod_behind("http://10.8.0.7:443/"))?;
-    let (same, foreign) = (wants("wants-the-same", "10.8.0.7"), wants("wants-a-foreign-one", "10.9.0.1"));
+    let (same, foreign) =
+        (service_requesting("wants-the-same", "10.8.0.7"), service_requesting("wants-a-foreign-one", "10.9.0.1"));
     let more = [("apps/managed/same.yaml", Some(same.as_str())), ("apps/managed/foreign.yaml", Some(&foreign))];
-    change(&platform, "Want what cannot be had", "managed", &more)?;
+    change(&platform, "Request unavailable addresses", "managed", &more)?;
     refused(&platform, "wants-the-same", "AddressHeld", "10.8.0.7 is held by managed/wants-one")?;
     refused(&platform, "wants-a-foreign-one", "AddressNotInPool", "10.9.0.1 is in no pool")?;
     let before = versions(lab)?;
-    change(&platform, "Give it up", "managed", &[("apps/managed/wants-one.yaml", None)])?;
+    change(&platform, "Release the address", "managed", &[("apps/managed/wants-one.yaml", None)])?;
     platform.change_stack("Widen the pool", WIDENED_STACK)?;
     for (name, wanted) in [("wants-the-same", "10.8.0.7"), ("wants-a-foreign-one", "10.9.0.1")] {
         let address = platform.wait_address("managed", name, GENEROUS)?;
@@ -223,7 +225,7 @@ fn managed(lab: &Lab) -> Result<()> {
     platform.change_stack("Use the usual pool again", STACK)
 }
 
-/// The condition, the Warning event, and what `kubectl describe service` shows say why.
+/// Checks that the condition and the Warning event in `kubectl describe service` explain the refusal.
 fn refused(platform: &Platform<'_>, name: &str, reason: &str, why: &str) -> Result<()> {
     let (status, message) = platform.wait_reason(("managed", name), ALLOCATED, reason)?;
     ensure!(status == "False" && message.contains(why), "{name}: {status} {message}");
@@ -231,13 +233,13 @@ fn refused(platform: &Platform<'_>, name: &str, reason: &str, why: &str) -> Resu
     until(&format!("the warning in the description of {name}"), GENEROUS, || {
         let described = platform.lab.kubectl(&["describe", "service", "-n", "managed", name])?;
         let mut events = described.lines().skip_while(|line| !line.starts_with("Events:"));
-        let told = events.any(|line| line.contains("Warning") && line.contains(reason) && line.contains(why));
-        ensure!(told, "{described}");
+        let warned = events.any(|line| line.contains("Warning") && line.contains(reason) && line.contains(why));
+        ensure!(warned, "{described}");
         Ok(())
     })
 }
 
-/// Who asks what: a user's hand on a Service would be a new generation or a later write of its annotations.
+/// Returns the spec and annotations of each waiting Service, to show that they needed no edit.
 fn versions(lab: &Lab) -> Result<Vec<(String, String)>> {
     let list = lab.get_json(&["services", "-n", "managed"])?;
     let items = list["items"].as_array().context("a list")?;
@@ -296,14 +298,14 @@ fn recipe(lab: &Lab) -> Result<()> {
     platform.change_stack("Add the load balancer's pool", RECIPE_STACK)?;
     ensure!(platform.addresses("podinfo", "podinfo")?.is_empty(), "an address for a ClusterIP");
     let outside = podinfo("LoadBalancer");
-    change(&platform, "Bring podinfo out", "podinfo", &[("apps/podinfo/service.yaml", Some(&outside))])?;
+    change(&platform, "Expose podinfo", "podinfo", &[("apps/podinfo/service.yaml", Some(&outside))])?;
     let address = platform.wait_address("podinfo", "podinfo", GENEROUS)?;
-    ensure!(address.starts_with("192.168.32."), "{address} is not of the pool");
+    ensure!(address.starts_with("192.168.32."), "{address} is not in the pool");
     let shown = lab.kubectl(&["get", "services", "-n", "podinfo"])?;
     ensure!(shown.contains(&address), "kubectl get services: {shown}");
     until("a page at the client", GENEROUS, || lab.client().pod_behind(&format!("http://{address}:9898/")))?;
     let owner = platform.wait_owner(&address, GENEROUS)?;
-    until("the owner's Speaker to say OffSubnet", GENEROUS, || {
+    until("the owner's Speaker to report OffSubnet", GENEROUS, || {
         let speaker = lab.get_json(&["speaker", "-n", SYSTEM, &owner])?;
         let announcing = speaker["status"]["announcing"].as_array().cloned().unwrap_or_default();
         let entry = announcing.iter().find(|entry| entry["address"] == address.as_str());
@@ -311,12 +313,12 @@ fn recipe(lab: &Lab) -> Result<()> {
         ensure!(note.contains("OffSubnet"), "its note is {note}");
         Ok(())
     })?;
-    // Taken back in by a commit: nobody holds the address any more.
+    // Changing the type back to ClusterIP releases the address.
     lab.observers().declare(|declared| {
         declared.changes.insert("podinfo/podinfo".to_owned());
     });
-    change(&platform, "Take podinfo in again", "podinfo", &[("apps/podinfo/service.yaml", Some(&inside))])?;
-    until("the address to be given up", GENEROUS, || {
+    change(&platform, "Make podinfo internal again", "podinfo", &[("apps/podinfo/service.yaml", Some(&inside))])?;
+    until("the address to be released", GENEROUS, || {
         ensure!(platform.addresses("podinfo", "podinfo")?.is_empty(), "it is still there");
         Ok(())
     })?;
@@ -324,7 +326,7 @@ fn recipe(lab: &Lab) -> Result<()> {
     platform.change_stack("Use the usual pool again", STACK)
 }
 
-/// podinfo in the place of the users' web servers, on their port: its pages name pod and node.
+/// Runs podinfo in place of the original web server, on the same port. Its responses name the pod and the node.
 fn web(namespace: &str, name: &str, app: &str, port: u16) -> serde_json::Value {
     let mut deployment = workload::deployment(namespace, name, 3);
     let labels = serde_json::json!({"app": app});
@@ -340,22 +342,22 @@ fn web(namespace: &str, name: &str, app: &str, port: u16) -> serde_json::Value {
     deployment
 }
 
-/// Commits an application's files and the Kustomization of their directory `apps/NAME`; applied when this returns.
+/// Commits an application's files with a Kustomization for `apps/NAME`, and waits until Flux has applied them.
 fn deliver(platform: &Platform<'_>, message: &str, name: &str, files: &[(&str, &str)]) -> Result<()> {
     let path = format!("./apps/{name}");
     let files: Vec<_> = files.iter().map(|(path, text)| (*path, Some(*text))).collect();
-    // Flux looks every five seconds whether what it waits for is ready; the tests look themselves.
+    // Flux checks readiness only every 5 s, so the tests poll for it themselves.
     let delivery = Delivery { wait: false, ..Delivery::new(name, &path) };
     platform.gitops.deliver(message, &files, &delivery, GENEROUS).map(drop)
 }
 
-/// Commits a change of an application; applied when this returns.
+/// Commits a change to an application and waits until Flux has applied it.
 fn change(platform: &Platform<'_>, message: &str, name: &str, files: &[(&str, Option<&str>)]) -> Result<()> {
     let commit = platform.gitops.git().commit(message, files)?;
     platform.gitops.wait_for(&commit, name, GENEROUS).map(drop)
 }
 
-/// Takes an application away as its owner does: the Kustomization, which prunes, and then its files.
+/// Removes an application: first its Kustomization, which prunes the objects, then its files.
 fn remove(platform: &Platform<'_>, name: &str) -> Result<()> {
     platform.lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=300s"])?;
     platform.gitops.git().commit(&format!("Remove {name}"), &[(&format!("apps/{name}"), None)]).map(drop)

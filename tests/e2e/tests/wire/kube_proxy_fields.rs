@@ -1,4 +1,4 @@
-//! Services whose spec asks for something of kube-proxy alone: lbstack gives them an address, announces it, and keeps out of the rest.
+//! Service fields that only concern kube-proxy: lbstack allocates and announces the address, and ignores the fields.
 
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
@@ -9,13 +9,13 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "a_service_with_endpoints_by_hand_and_no_node_port_serves_the_sources_that_it_allows",
-    endpoints_by_hand_serve_allowed_sources,
+    "service_with_manual_endpoints_and_no_node_port_serves_only_allowed_sources",
+    manual_endpoints_and_source_ranges,
 )];
 
 const NAMESPACE: &str = "unusual";
 
-fn endpoints_by_hand_serve_allowed_sources(lab: &Lab) -> Result<()> {
+fn manual_endpoints_and_source_ranges(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let _pods = Served::of_both_families(&platform)?;
     let pods = lab.get_json(&["pods", "-n", served::NAMESPACE, "-l", "app=web"])?;
@@ -28,9 +28,9 @@ fn endpoints_by_hand_serve_allowed_sources(lab: &Lab) -> Result<()> {
     ensure!(spec["ports"][0]["nodePort"].is_null(), "it has a node port: {spec}");
 
     lab.apply(&service("203.0.113.0/24").to_string())?;
-    let briefly = ["--silent", "--fail", "--noproxy", "*", "--max-time", "1", &url];
-    until("a source that is not allowed to be left without an answer", GENEROUS, || {
-        ensure!(lab.client().run("curl", &briefly).is_err(), "it has a page");
+    let short_request = ["--silent", "--fail", "--noproxy", "*", "--max-time", "1", &url];
+    until("requests from a disallowed source to fail", GENEROUS, || {
+        ensure!(lab.client().run("curl", &short_request).is_err(), "the request succeeded");
         Ok(())
     })?;
     platform.wait_owner(&address, GENEROUS)?;
@@ -48,7 +48,7 @@ fn service(sources: &str) -> Value {
     service
 }
 
-/// One endpoint that no controller has made, on no node that is named.
+/// A manually managed endpoint without a node name.
 fn slice(address: &str) -> Value {
     json!({
         "apiVersion": "discovery.k8s.io/v1",
