@@ -1,4 +1,4 @@
-//! BGP and BFD against real routers, judged by the routers' own tables.
+//! BGP and BFD against real routers, verified in the routers' own tables.
 //!
 //! An area is a file in `tests/bgp/` with a table of its tests. Each test starts its own routers and replaces the stack's
 //! spec; [`cluster::Cluster::prepare`] removes what the test before it left.

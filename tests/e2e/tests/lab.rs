@@ -1,6 +1,7 @@
-//! The tests that share one lab: a real cluster of three nodes with its network and a client.
+//! Tests of the lab itself: a real cluster of three nodes with its network and a client.
 //!
-//! An area is a file in `tests/lab/`; it ends in a table of its tests. `cargo test -p e2e --test lab -- NAME` runs what contains NAME.
+//! Each area is a file in `tests/lab/` with a table of its tests. `cargo test -p e2e --test lab -- NAME` runs the tests
+//! whose name contains NAME.
 
 #[path = "lab/instruments.rs"]
 mod instruments;

@@ -11,8 +11,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, no_reset_since, on, peer};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("each_field_of_an_advertisement_shows_in_the_tables_of_frr", advertisements)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("every_advertisement_field_appears_in_the_frr_tables", advertisements)];
 
 /// A prefix that the external router sends to the speakers.
 const FOREIGN: &str = "203.0.113.0/24";

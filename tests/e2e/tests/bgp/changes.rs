@@ -19,7 +19,7 @@ use crate::cluster::{
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("other_services_other_peers_and_a_bad_commit_reset_no_session", |lab| unrelated_changes(lab, 5)),
-    ("long::a_hundred_services_come_and_go_without_a_reset", |lab| unrelated_changes(lab, 100)),
+    ("long::churn_of_100_services_resets_no_session", |lab| unrelated_changes(lab, 100)),
     ("rollout_loses_no_route_and_drain_warns_before_it_withdraws", rollout_and_drain),
 ];
 

@@ -1,4 +1,4 @@
-//! What the BGP tests share: the cluster with pods to route to, and builders for peers and router configurations.
+//! Shared by the BGP tests: the cluster with pods to route to, and builders for peers and router configurations.
 
 use anyhow::{Context, Result, ensure};
 use crds::names::label;

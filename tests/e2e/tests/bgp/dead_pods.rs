@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, peer};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("long::pod_of_a_dead_node_is_marked_with_bgp_alone", power_cut)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("long::pod_of_a_dead_node_is_marked_with_bgp_only", power_cut)];
 
 fn power_cut(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;

@@ -89,7 +89,7 @@ fn wait_sessions(platform: &Platform<'_>, sessions: &str) -> Result<()> {
     })
 }
 
-/// With BGP alone, a speaker has no gossip port and no packet socket, and it does not listen on port 179.
+/// With BGP only, a speaker has no gossip port and no packet socket, and it does not listen on port 179.
 fn no_layer2_socket(lab: &Lab, node: &str) -> Result<()> {
     let sockets = lab.node(node)?.netns()?.run("ss", &["--listening", "--numeric", "--packet", "--udp", "--tcp"])?;
     ensure!(sockets.contains(":7947 "), "the metrics port is missing on {node}: {sockets}");
@@ -98,7 +98,7 @@ fn no_layer2_socket(lab: &Lab, node: &str) -> Result<()> {
     Ok(())
 }
 
-/// The password of the example, and one that stands in the stack itself.
+/// The example's password, and one that is written inline in the stack.
 const PASSWORDS: [&str; 2] = ["change-me", "inline-password"];
 
 fn three_daemons(lab: &Lab) -> Result<()> {
@@ -175,7 +175,7 @@ fn passwords_stay_secret(cluster: &Cluster<'_>) -> Result<()> {
         ensure!(text.contains("firewall-1"), "they hold {} bytes", text.len());
         Ok(text)
     })?;
-    // Each place has a word that proves that the right text was read.
+    // Each place has a marker word, which shows that the test read the right text.
     let places = [
         ("ConfigMaps", get("configmaps", "yaml")?, "firewall-1"),
         ("statuses", get("lbs,speakers,bgppeers", "jsonpath={.items[*].status}")?, "firewall-1"),

@@ -20,7 +20,7 @@ use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, p
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("bfd_removes_the_path_of_a_node_without_power", power_cut),
     ("long::graceful_restart_keeps_the_route_of_a_speaker_that_crashes", crash),
-    ("long::routes_return_after_a_mute_peer_and_after_a_cold_start", mute_peer_and_cold_start),
+    ("long::routes_return_after_a_silent_peer_and_after_a_cold_start", silent_peer_and_cold_start),
     ("long::layer2_membership_never_withdraws_a_route", beside_layer2),
 ];
 
@@ -77,7 +77,7 @@ fn crash(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn mute_peer_and_cold_start(lab: &Lab) -> Result<()> {
+fn silent_peer_and_cold_start(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
     let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
     cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({"holdTime": "6s", "connectTime": "1s"}))]}))?;

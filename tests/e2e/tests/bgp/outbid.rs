@@ -1,4 +1,4 @@
-//! `fastFailover.routes`, with BGP alone and routers that have no BFD.
+//! `fastFailover.routes`, with BGP only and routers that have no BFD.
 
 use anyhow::{Context, Result, ensure};
 use e2e::firewall::Firewall;

@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("link_local_peer_installs_routes", link_local_peer),
     ("gateway_multihop_ttl_source_and_device_settings_reach_their_peers", ipv4_peers),
     ("status_names_why_each_session_is_down", errors),
-    ("long::second_peer_for_one_router_names_the_first_and_leaves_its_session_alone", duplicate_peers),
+    ("long::second_peer_for_one_router_names_the_first_and_does_not_reset_its_session", duplicate_peers),
     ("long::speaker_works_beside_a_routing_daemon_on_its_node", daemon_on_the_node),
 ];
 

@@ -114,7 +114,7 @@ fn reboot(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "deployment", "on-a", "-n", SERVED]).map(drop)
 }
 
-/// A closed health port on every node stands for a replacement of kube-proxy, which forwards all the same.
+/// A closed health port on every node simulates a kube-proxy replacement, which still forwards traffic.
 fn without_kube_proxy(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
     let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;

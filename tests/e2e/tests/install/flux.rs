@@ -12,9 +12,9 @@ use crate::cluster;
 use crate::release::{self, shipped};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("an_oci_repository_installs_the_released_manifests", oci_repository),
-    ("long::a_kustomization_installs_the_released_install_yaml", kustomization),
-    ("long::a_kustomization_beside_an_oci_repository_follows_the_stack", |lab| {
+    ("oci_repository_installs_the_released_manifests", oci_repository),
+    ("long::kustomization_installs_the_released_install_yaml", kustomization),
+    ("long::kustomization_beside_an_oci_repository_follows_the_stack", |lab| {
         with_oci_repository(lab, follows_the_stack)
     }),
 ];

@@ -18,10 +18,10 @@ use crate::release::{self, REGISTRY, VERSION};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::upgrades_and_failures_keep_the_crds_and_every_address", lifecycle),
     ("long::pod_security_fails_the_release_and_the_stack_names_the_label", pod_security),
-    ("long::the_wait_covers_the_speakers_and_a_stuck_rollout_is_shown", rollout),
-    ("long::the_only_node_of_the_operator_drains_and_an_ordered_removal_ends_every_claim", drain_and_removal),
+    ("long::helm_wait_covers_the_speakers_and_a_stuck_rollout_is_shown", rollout),
+    ("long::operators_only_node_drains_and_an_ordered_removal_ends_every_claim", drain_and_removal),
     ("long::rendered_templates_apply_the_first_time_and_helm_adopts_them", template),
-    ("long::a_parent_chart_installs_with_its_own_pool_object", parent_chart),
+    ("long::parent_chart_installs_with_its_own_pool_object", parent_chart),
     ("long::every_example_becomes_ready", examples),
 ];
 
@@ -169,12 +169,12 @@ fn on_node_a() -> Value {
     json!({"nodeSelector": {"kubernetes.io/hostname": "a"}})
 }
 
-/// Checks at once, because Helm has waited.
+/// Does not wait, because Helm already has.
 fn all_speakers_run(lab: &Lab, tag: &str) -> Result<()> {
     let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=speaker"])?;
-    let staying =
+    let running =
         pods["items"].as_array().into_iter().flatten().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null());
-    let images: Vec<_> = staying.map(|pod| &pod["spec"]["containers"][0]["image"]).collect();
+    let images: Vec<_> = running.map(|pod| &pod["spec"]["containers"][0]["image"]).collect();
     ensure!(
         images == [&json!(format!("{REGISTRY}/lbstack:{tag}")); 3],
         "Helm has returned, and the speakers run {images:?}"

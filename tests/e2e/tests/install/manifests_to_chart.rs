@@ -14,7 +14,7 @@ use crate::release::shipped;
 use crate::{cluster, helm_release};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::a_helm_release_adopts_the_manifests_and_its_kustomization_follows_the_stack", adopt)];
+    &[("long::helm_release_adopts_the_manifests_and_its_kustomization_follows_the_stack", adopt)];
 
 /// Objects whose deletion would stop the announcements, lose the ledger or revoke the speakers' tokens.
 const KEPT: [[&str; 2]; 6] = [
@@ -44,7 +44,7 @@ fn adopt(lab: &Lab) -> Result<()> {
     flux::patch(lab, &spec)?;
     platform.gitops.flux().reconcile(KUSTOMIZATION, GENEROUS)?;
 
-    values_alone_define_the_stack(&platform, &values)?;
+    only_values_define_the_stack(&platform, &values)?;
     ensure!(uids(lab)? == before, "one of {KEPT:?} was deleted");
     bystander.noticed_nothing()?;
     flux::follows_the_stack(&platform)?;
@@ -67,7 +67,7 @@ fn release_fields(lab: &Lab) -> Result<()> {
 }
 
 /// Renames the pool. If kustomize-controller still owned the old entry, the stack would have both.
-fn values_alone_define_the_stack(platform: &Platform<'_>, values: &str) -> Result<()> {
+fn only_values_define_the_stack(platform: &Platform<'_>, values: &str) -> Result<()> {
     let commit = helm_release::commit(platform, &values.replace("production", "renamed"))?;
     platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
     let pools = platform.stack()?["spec"]["pools"].take();

@@ -1,4 +1,4 @@
-//! Holds the dashboard and the alert rules against what a running operator and speaker export.
+//! Checks the dashboard and the alert rules against the metrics of a running operator and speaker.
 
 use std::collections::BTreeSet;
 

@@ -18,10 +18,10 @@ use crate::release::{self, ARCH, VERSION};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("readme_commands_give_a_client_a_page", readme_commands),
     ("unpacked_command_line_works_outside_the_checkout", unpacked_command_line),
-    ("init_reads_a_crowded_cluster_with_a_read_only_account", crowded_cluster),
+    ("init_reads_a_populated_cluster_with_a_read_only_account", populated_cluster),
 ];
 
-/// The directory that stands for `target/dist`.
+/// The directory that replaces `target/dist`.
 fn dist(lab: &Lab) -> PathBuf {
     lab.site().directory.join("quick-start")
 }
@@ -108,11 +108,11 @@ fn unpacked_command_line(lab: &Lab) -> Result<()> {
     shell(lab, &format!("kubectl kustomize {} | {compare}", home.display())).map(drop)
 }
 
-fn crowded_cluster(lab: &Lab) -> Result<()> {
-    let crowd = workload::manifest(&crowd());
-    let file = lab.site().directory.join("crowd.yaml");
-    site::write(&file, &crowd)?;
-    lab.apply(&crowd)?;
+fn populated_cluster(lab: &Lab) -> Result<()> {
+    let existing_objects = workload::manifest(&existing_objects());
+    let file = lab.site().directory.join("existing.yaml");
+    site::write(&file, &existing_objects)?;
+    lab.apply(&existing_objects)?;
     let mut init = lab.command("lbstack");
     init.arg("init").env("KUBECONFIG", lab.site().identity("reader", "reader", "readers")?);
     let output = until("the account's rights to apply", GENEROUS, || {
@@ -134,7 +134,7 @@ fn crowded_cluster(lab: &Lab) -> Result<()> {
 }
 
 /// MetalLB's DaemonSet without pods, kube-proxy's ConfigMap, a Service that uses an address, and the account `reader`.
-fn crowd() -> [Value; 5] {
+fn existing_objects() -> [Value; 5] {
     let (rbac, labels) = ("rbac.authorization.k8s.io", json!({"app": "metallb"}));
     let metadata = |name| json!({"name": name, "namespace": "kube-system"});
     let speaker = json!({"name": "speaker", "image": "example.com/metallb/speaker"});

@@ -13,7 +13,7 @@ use e2e::wait::{GENEROUS, until};
 use e2e::{command, site};
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("the_image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
 
 pub(crate) const REGISTRY: &str = "127.0.0.1:5000";
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -1,4 +1,4 @@
-//! The lab's instruments on a real wire and a real cluster: each is shown to see what is there, and to find what is wrong.
+//! The lab's observers and tools on a real network and cluster. Each must report what happens and detect violations.
 
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -15,15 +15,15 @@ use e2e::wait::{GENEROUS, until};
 use jiff::Timestamp;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("a_push_is_applied_by_flux_and_a_deletion_is_pruned_and_reverted", a_push_is_applied),
-    ("the_checker_finds_two_answerers_and_an_address_of_nobody", the_checker_finds_what_is_wrong),
-    ("the_checker_finds_an_address_that_changed_unasked", the_checker_finds_a_changed_address),
-    ("arping_and_the_neighbour_table_tell_who_answers", arping_and_the_neighbour_table_tell_who_answers),
-    ("a_probe_sees_an_outage_from_its_first_to_its_last_moment", a_probe_sees_an_outage),
-    ("a_client_of_the_api_can_be_stopped_between_two_writes", a_client_can_be_stopped_between_two_writes),
+    ("flux_applies_a_push_prunes_a_deletion_and_applies_its_revert", flux_delivery),
+    ("checker_detects_two_responders_and_an_unallocated_address", checker_detects_bad_replies),
+    ("checker_detects_an_undeclared_address_change", checker_detects_changed_address),
+    ("arping_and_the_neighbor_table_identify_the_responder", arping_and_neighbor_table),
+    ("probe_measures_an_outage_from_start_to_end", probe_measures_outage),
+    ("fault_proxy_stops_an_api_client_between_two_writes", fault_proxy_stops_writes),
 ];
 
-fn a_push_is_applied(lab: &Lab) -> Result<()> {
+fn flux_delivery(lab: &Lab) -> Result<()> {
     let (gitops, observers) = (lab.gitops()?, lab.observers());
     let mark = observers.begin()?;
     let file = "instruments/settings.yaml";
@@ -47,17 +47,17 @@ fn a_push_is_applied(lab: &Lab) -> Result<()> {
     ensure!(colour().is_err(), "Flux did not prune");
     let revert = gitops.git().revert(&deletion)?;
     gitops.wait_for(&revert, "instruments", GENEROUS)?;
-    ensure!(colour()? == "green", "the revert did not bring it back");
+    ensure!(colour()? == "green", "the revert did not restore the ConfigMap");
     gitops.flux().reconcile("instruments", GENEROUS)?;
     let warnings = gitops.flux().warnings()?;
-    ensure!(warnings.is_empty(), "Flux warned about a delivery without fault: {warnings:?}");
+    ensure!(warnings.is_empty(), "Flux warned about a valid delivery: {warnings:?}");
 
     let unknown = "apiVersion: example.org/v1\nkind: Unknown\nmetadata: {name: x, namespace: default}\n";
     let broken = gitops.git().commit("Add an unknown kind", &[("instruments/unknown.yaml", Some(unknown))])?;
     gitops.flux().reconcile_source(&broken, GENEROUS)?;
     gitops.flux().wait_complaint("instruments", "no matches for kind", GENEROUS)?;
     until("Flux to warn of the unknown kind", GENEROUS, || {
-        ensure!(!gitops.flux().warnings()?.is_empty(), "it says nothing");
+        ensure!(!gitops.flux().warnings()?.is_empty(), "there is no warning");
         Ok(())
     })?;
     lab.kubectl(&["delete", "kustomization", "instruments", "--namespace", "flux-system"])?;
@@ -65,7 +65,7 @@ fn a_push_is_applied(lab: &Lab) -> Result<()> {
     gitops.git().commit("Remove the directory", &[("instruments", None)]).map(drop)
 }
 
-fn the_checker_finds_what_is_wrong(lab: &Lab) -> Result<()> {
+fn checker_detects_bad_replies(lab: &Lab) -> Result<()> {
     let started = Timestamp::now();
     let observers = lab.observers();
     let client = lab.client();
@@ -75,19 +75,19 @@ fn the_checker_finds_what_is_wrong(lab: &Lab) -> Result<()> {
     let mark = observers.begin()?;
     node_answers(lab, "a", "add", address)?;
     client.arping(address.parse()?)?;
-    observers.verdict(mark).context("one answerer for an address that is held")?;
-    until("the lab's own question to be answered", GENEROUS, || {
+    observers.verdict(mark).context("one responder for an allocated address")?;
+    until("a reply to the lab's own ARP request", GENEROUS, || {
         let lab_address = IpAddr::from(network::api_address());
         let sightings = observers.recorder().sightings(started, Timestamp::now());
-        let asked = sightings.iter().any(|sighting| {
+        let answered = sightings.iter().any(|sighting| {
             matches!(sighting.parsed.message, Message::ArpReply(arp)
                 if IpAddr::from(arp.target) == lab_address && arp.sender.to_string() == address)
         });
-        ensure!(asked, "{} frames", sightings.len());
+        ensure!(answered, "{} frames", sightings.len());
         Ok(())
     })?;
 
-    // Node b answers too, for the two or three seconds in which the client asks.
+    // Node b answers too, during the two or three seconds of the client's requests.
     node_answers(lab, "b", "add", address)?;
     for _ in 0..3 {
         let answerers = client.arping(address.parse()?)?;
@@ -107,9 +107,9 @@ fn the_checker_finds_what_is_wrong(lab: &Lab) -> Result<()> {
     ensure!(claimed.to_string() == address, "{found:?}");
     node_answers(lab, "a", "del", address)?;
     let mark = observers.begin()?;
-    ensure!(client.arping(address.parse()?)?.is_empty(), "somebody still answers for {address}");
+    ensure!(client.arping(address.parse()?)?.is_empty(), "a host still answers for {address}");
     observers.verdict(mark)?;
-    // These faults were made on purpose: the verdict over the whole test must not find them again.
+    // Declare these deliberate violations, so that the harness's final check ignores them.
     let whole_test = Span { from: started, to: Timestamp::now() };
     observers.declare(|declared| {
         declared.partitions.push(whole_test);
@@ -118,17 +118,17 @@ fn the_checker_finds_what_is_wrong(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the lab knows whether an address is held: on a busy machine its watch may be late.
+/// Waits until the lab's watch reflects whether an address is held. It can lag on a busy machine.
 fn wait_held(lab: &Lab, address: &str, wanted: bool) -> Result<()> {
     let address: IpAddr = address.parse()?;
-    until("the lab's record of who holds what", GENEROUS, || {
+    until("the lab's watch to record the address", GENEROUS, || {
         let held = lab.observers().holdings().history().held_now();
         ensure!(held.contains(&address) == wanted, "held are {held:?}");
         Ok(())
     })
 }
 
-fn the_checker_finds_a_changed_address(lab: &Lab) -> Result<()> {
+fn checker_detects_changed_address(lab: &Lab) -> Result<()> {
     let observers = lab.observers();
     let service = HeldService::create(lab, "moving", "192.168.33.78")?;
     let history_has = |address: &str| {
@@ -154,22 +154,22 @@ fn the_checker_finds_a_changed_address(lab: &Lab) -> Result<()> {
     service.delete()
 }
 
-fn arping_and_the_neighbour_table_tell_who_answers(lab: &Lab) -> Result<()> {
+fn arping_and_neighbor_table(lab: &Lab) -> Result<()> {
     let client = lab.client();
     let node = lab.node("a")?;
     let address = node.host().ipv4().into();
     let mac = node.host().mac();
     ensure!(client.arping(address)? == [mac.clone()], "{:?}", client.arping(address));
     client.forget_neighbours()?;
-    // Nobody listens there; the kernel has to ask for the neighbour all the same.
+    // Nothing listens on this port, but the kernel still has to resolve the neighbor.
     ensure!(client.curl(&format!("http://{address}:9/")).is_err(), "port 9 answered");
     let known = client.neighbour(address)?.context("the kernel knows no such neighbour")?;
     ensure!(known.mac.as_deref() == Some(mac.as_str()), "{known:?}");
-    ensure!(client.arping("192.168.33.250".parse()?)?.is_empty(), "an address of nobody was answered for");
+    ensure!(client.arping("192.168.33.250".parse()?)?.is_empty(), "an unused address got a reply");
     Ok(())
 }
 
-fn a_probe_sees_an_outage(lab: &Lab) -> Result<()> {
+fn probe_measures_outage(lab: &Lab) -> Result<()> {
     let node = lab.node("b")?;
     let mut podinfo = node.netns()?.command(&lab.site().tools.path("podinfo").display().to_string());
     podinfo.args(["--port=9898", "--port-metrics=0"]).env("PODINFO_UI_MESSAGE", "b");
@@ -191,16 +191,13 @@ fn a_probe_sees_an_outage(lab: &Lab) -> Result<()> {
     let [outage] = outages.as_slice() else { bail!("{report}: {outages:?}") };
     ensure!(outage.ended && outage.length() >= Duration::from_millis(1400), "{report}");
     ensure!(outage.length() < cut + Duration::from_secs(5), "the cut took {cut:?}: {report}");
-    ensure!(
-        outage.failed >= 50 && report.attempts().len() >= 200,
-        "attempts did not go on during the outage: {report}"
-    );
+    ensure!(outage.failed >= 50 && report.attempts().len() >= 200, "attempts stopped during the outage: {report}");
     let answer = report.attempts().iter().find_map(|attempt| attempt.outcome.as_ref().ok());
     ensure!(answer.is_some_and(|answer| answer.message == "b" && !answer.pod.is_empty()), "{answer:?}");
     Ok(())
 }
 
-fn a_client_can_be_stopped_between_two_writes(lab: &Lab) -> Result<()> {
+fn fault_proxy_stops_writes(lab: &Lab) -> Result<()> {
     let address = (network::api_address(), 0).into();
     let proxy = FaultProxy::start(address, &lab.site().authority, &network::api_url())?;
     let server = format!("https://{}", proxy.address());
@@ -216,7 +213,7 @@ fn a_client_can_be_stopped_between_two_writes(lab: &Lab) -> Result<()> {
     let as_writer = ["--server", &server, "--token", token.trim(), "--request-timeout=5s"];
     let write = |name: &str| lab.kubectl(&[&as_writer[..], &["create", "configmap", name]].concat());
 
-    // A watch has no end: it is of use only when it passes as it comes.
+    // A watch never ends, so the proxy must stream it.
     let mut watch = lab.command("kubectl");
     watch.args(&as_writer[..4]).args(["get", "configmaps", "--watch", "--output=name"]);
     let watch = lab.spawn("watch-through-proxy", &mut watch)?;
@@ -234,12 +231,12 @@ fn a_client_can_be_stopped_between_two_writes(lab: &Lab) -> Result<()> {
     write("fourth")?;
     let writes = lab.observers().audit().writes_since(mark, |user| user == "system:serviceaccount:default:writer")?;
     let written: Vec<_> = writes.iter().map(|write| write.object.as_str()).collect();
-    // A write whose answer was lost is tried again by some clients, and then is there already.
+    // Some clients retry a write whose response was lost, and then find that the object exists.
     ensure!(!written.contains(&"default/second") && written.contains(&"default/third"), "{writes:?}");
 
-    until("the watch to tell of the fourth", GENEROUS, || {
-        let told = std::fs::read_to_string(watch.log())?;
-        ensure!(told.contains("configmap/fourth"), "{told}");
+    until("the watch to report the fourth ConfigMap", GENEROUS, || {
+        let output = std::fs::read_to_string(watch.log())?;
+        ensure!(output.contains("configmap/fourth"), "{output}");
         Ok(())
     })?;
     watch.kill()?;
@@ -249,7 +246,7 @@ fn a_client_can_be_stopped_between_two_writes(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "serviceaccount", "writer"]).map(drop)
 }
 
-/// A Service whose status is patched by hand.
+/// A Service whose status the test writes directly.
 struct HeldService<'a> {
     lab: &'a Lab,
     name: &'static str,

@@ -1,4 +1,4 @@
-//! The lab itself: what every other test takes for granted, and the control that a dead node is really dead.
+//! The lab's cluster and network: the assumptions of all other tests, including that a powered-off node is really dead.
 
 #[path = "machinery/enclosure.rs"]
 mod enclosure;
@@ -18,22 +18,19 @@ use workload::{ADDRESSES, Workload};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("every_node_is_ready_in_both_families", every_node_is_ready_in_both_families),
-    ("a_service_answers_the_client_on_every_range_from_pods_of_all_nodes", a_service_answers_from_all_nodes),
-    ("long::a_power_cut_ends_every_answer_and_power_on_brings_them_back", a_power_cut_ends_every_answer),
-    ("a_partition_cuts_the_wire_and_not_the_node", a_partition_cuts_the_wire_and_not_the_node),
-    ("the_api_server_comes_back_with_what_it_knew", the_api_server_comes_back_with_what_it_knew),
-    ("long::a_tainted_node_joins_on_request", a_tainted_node_joins_on_request),
-    ("a_dump_holds_objects_events_and_logs_and_no_secret", a_dump_holds_everything_but_secrets),
-    ("long::a_second_lab_runs_beside_the_first", enclosure::a_second_lab_runs_beside_the_first),
+    ("service_answers_on_every_range_from_pods_on_all_nodes", service_answers_from_all_nodes),
+    ("long::powered_off_node_answers_nothing_until_it_is_powered_on", power_cut),
+    ("partition_blocks_traffic_but_keeps_the_link_up", partition_keeps_link_up),
+    ("api_server_keeps_its_data_across_a_restart", api_server_restart),
+    ("long::tainted_node_joins_on_request", tainted_node_joins_on_request),
+    ("dump_contains_objects_events_and_logs_but_no_secret", dump_omits_secrets),
+    ("long::second_lab_runs_beside_the_first", enclosure::second_lab_runs_beside_the_first),
     (
         "long::nothing_is_left_when_any_process_of_a_lab_is_killed",
         enclosure::nothing_is_left_when_any_process_is_killed,
     ),
-    (
-        "long::a_lab_whose_guard_died_too_is_removed_by_the_next",
-        enclosure::a_lab_whose_guard_died_too_is_removed_by_the_next,
-    ),
-    ("long::an_interrupt_removes_the_lab", enclosure::an_interrupt_removes_the_lab),
+    ("long::next_lab_removes_a_lab_whose_guard_was_killed_too", enclosure::next_lab_removes_orphan),
+    ("long::interrupt_removes_the_lab", enclosure::interrupt_removes_the_lab),
 ];
 
 fn every_node_is_ready_in_both_families(lab: &Lab) -> Result<()> {
@@ -51,8 +48,8 @@ fn every_node_is_ready_in_both_families(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// The addresses are set by hand, and so is who answers for them: allocation and announcement are what lbstack is for.
-fn a_service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
+/// The test sets the addresses and the client's neighbor entries itself, because lbstack is not installed.
+fn service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
     let workload = Workload::deploy(lab)?;
     workload.point_at("a")?;
     for address in ADDRESSES {
@@ -60,14 +57,14 @@ fn a_service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
     }
     enclosure::every_process_is_in_a_cgroup_of(lab, "podinfo")?;
     no_connection_lingers_in_a_pod(lab, &workload)?;
-    a_pod_can_be_stopped_in_its_tracks(lab, &workload)?;
+    stopped_pod_becomes_unready(lab, &workload)?;
     workload.remove()
 }
 
-/// One in TIME_WAIT may be in the way of a later one, and fail a test that allows no outage.
+/// A socket in TIME_WAIT can block a later connection and fail a test that allows no outage.
 fn no_connection_lingers_in_a_pod(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
     let probe = lab.client().probe(&format!("http://{}/", ADDRESSES[0]), HUNDRED_A_SECOND)?;
-    until("pages enough for each pod to have served one", GENEROUS, || {
+    until("enough requests to reach every pod", GENEROUS, || {
         ensure!(probe.answered() >= 50, "{} so far", probe.answered());
         Ok(())
     })?;
@@ -79,7 +76,7 @@ fn no_connection_lingers_in_a_pod(lab: &Lab, workload: &Workload<'_>) -> Result<
     Ok(())
 }
 
-fn a_pod_can_be_stopped_in_its_tracks(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
+fn stopped_pod_becomes_unready(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
     let pod = workload.pod_on("b")?;
     let process = lab.pod_processes("default", &pod, "podinfo")?.remove(0);
     ensure!(process.memory()?.0 > 1 << 20, "podinfo in less than 1 MiB: {process:?}");
@@ -93,14 +90,14 @@ fn a_pod_can_be_stopped_in_its_tracks(lab: &Lab, workload: &Workload<'_>) -> Res
     workload.wait_for_answers_from(ADDRESSES[0], &["a", "b", "c"])
 }
 
-fn a_power_cut_ends_every_answer(lab: &Lab) -> Result<()> {
+fn power_cut(lab: &Lab) -> Result<()> {
     let workload = Workload::deploy(lab)?;
     workload.point_at("a")?;
     workload.wait_for_answers_from(ADDRESSES[0], &["a", "b", "c"])?;
     let node = lab.node("a")?;
     let address = node.host().ipv4().into();
     node.power_off()?;
-    // The control: nothing takes over here, so every single attempt must fail, and not only the first.
+    // Nothing takes over here, so every attempt must fail, not only the first.
     for attempt in 1..=5 {
         ensure!(workload.ask(ADDRESSES[0]).is_err(), "attempt {attempt} was answered after the power cut");
     }
@@ -112,7 +109,7 @@ fn a_power_cut_ends_every_answer(lab: &Lab) -> Result<()> {
     workload.remove()
 }
 
-fn a_partition_cuts_the_wire_and_not_the_node(lab: &Lab) -> Result<()> {
+fn partition_keeps_link_up(lab: &Lab) -> Result<()> {
     let node = lab.node("b")?;
     let answers = || Ok::<_, anyhow::Error>(!lab.client().arping(node.host().ipv4().into())?.is_empty());
     ensure!(answers()?, "node b does not answer before the partition");
@@ -125,7 +122,7 @@ fn a_partition_cuts_the_wire_and_not_the_node(lab: &Lab) -> Result<()> {
     lab.wait_node("b", true, GENEROUS)
 }
 
-fn the_api_server_comes_back_with_what_it_knew(lab: &Lab) -> Result<()> {
+fn api_server_restart(lab: &Lab) -> Result<()> {
     let count = || Ok::<_, anyhow::Error>(lab.kubectl(&["get", "nodes", "-o", "name"])?.lines().count());
     let before = count()?;
     lab.control_plane().api_server().stop()?;
@@ -135,7 +132,7 @@ fn the_api_server_comes_back_with_what_it_knew(lab: &Lab) -> Result<()> {
     lab.all_nodes().iter().filter(|node| node.is_on()).try_for_each(|node| lab.wait_node(node.name(), true, GENEROUS))
 }
 
-fn a_tainted_node_joins_on_request(lab: &Lab) -> Result<()> {
+fn tainted_node_joins_on_request(lab: &Lab) -> Result<()> {
     let node = lab.add_node(&NodeOptions::control_plane("d").label("zone", "north"))?;
     let object = lab.get_json(&["node", "d"])?;
     ensure!(object["metadata"]["labels"]["zone"] == "north", "its label is missing: {object}");
@@ -144,7 +141,7 @@ fn a_tainted_node_joins_on_request(lab: &Lab) -> Result<()> {
     lab.remove_node("d")
 }
 
-fn a_dump_holds_everything_but_secrets(lab: &Lab) -> Result<()> {
+fn dump_omits_secrets(lab: &Lab) -> Result<()> {
     lab.kubectl(&["create", "secret", "generic", "hidden", "--from-literal=word=dumped-by-mistake"])?;
     let directory = lab.site().directory.join("tmp/dump");
     lab.dump(&directory, lab.observers().begin()?)?;
@@ -162,7 +159,7 @@ fn a_dump_holds_everything_but_secrets(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "secret", "hidden"]).map(drop)
 }
 
-/// The texts under `key` in a list of objects.
+/// Returns the strings under `key` in a list of objects.
 fn texts<'value>(list: &'value Value, key: &str) -> Vec<&'value str> {
     list.as_array().into_iter().flatten().filter_map(|item| item[key].as_str()).collect()
 }

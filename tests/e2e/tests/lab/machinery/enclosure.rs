@@ -1,4 +1,4 @@
-//! Labs inside this one, with their processes killed: nothing of them may stay.
+//! Starts nested labs and kills their processes. Nothing of them may remain.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -12,7 +12,7 @@ use e2e::wait::{GENEROUS, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-pub(crate) fn a_second_lab_runs_beside_the_first(lab: &Lab) -> Result<()> {
+pub(crate) fn second_lab_runs_beside_the_first(lab: &Lab) -> Result<()> {
     let second = Second::start(lab)?;
     ensure!(second.id != lab.site().id, "both labs are {}", second.id);
     ensure!(!second.traces().is_empty(), "the search for traces finds none of a running lab");
@@ -22,25 +22,25 @@ pub(crate) fn a_second_lab_runs_beside_the_first(lab: &Lab) -> Result<()> {
 }
 
 pub(crate) fn nothing_is_left_when_any_process_is_killed(lab: &Lab) -> Result<()> {
-    // The starter, its guard, init, and the program inside, each in a lab of its own.
+    // Kills the starter, the guard, init and the inner program, each in a separate lab.
     (0..4)
         .try_for_each(|which| Second::start(lab)?.kill(&[which]).with_context(|| format!("process {which} was killed")))
 }
 
-pub(crate) fn a_lab_whose_guard_died_too_is_removed_by_the_next(lab: &Lab) -> Result<()> {
+pub(crate) fn next_lab_removes_orphan(lab: &Lab) -> Result<()> {
     let mut orphaned = Second::start(lab)?;
     let chain = orphaned.chain()?;
-    // The guard is stopped first, so that it cannot clean in the moment between the two.
+    // Stop the guard first, so that it cannot clean up between the two kills.
     kill(chain[1], Signal::SIGSTOP)?;
     kill(chain[0], Signal::SIGKILL)?;
     kill(chain[1], Signal::SIGKILL)?;
     orphaned.child.wait()?;
-    ensure!(orphaned.directory().exists(), "somebody cleaned, so this test shows nothing");
+    ensure!(orphaned.directory().exists(), "the lab was already cleaned up, so the test is inconclusive");
     Second::start(lab)?.kill(&[0])?;
     orphaned.wait_until_gone()
 }
 
-pub(crate) fn an_interrupt_removes_the_lab(lab: &Lab) -> Result<()> {
+pub(crate) fn interrupt_removes_the_lab(lab: &Lab) -> Result<()> {
     let mut second = Second::start(lab)?;
     kill(second.chain()?[0], Signal::SIGINT)?;
     let status = second.child.wait()?;
@@ -48,7 +48,7 @@ pub(crate) fn an_interrupt_removes_the_lab(lab: &Lab) -> Result<()> {
     second.wait_until_gone()
 }
 
-/// What is in a cgroup of another name would be left behind, as the guard does not know it.
+/// The guard removes only the lab's own cgroups, so a process in any other would be left behind.
 pub(crate) fn every_process_is_in_a_cgroup_of(lab: &Lab, program: &str) -> Result<()> {
     let id = format!("{PREFIX}{}", lab.site().id);
     let mut seen = 0;
@@ -66,7 +66,7 @@ pub(crate) fn every_process_is_in_a_cgroup_of(lab: &Lab, program: &str) -> Resul
     Ok(())
 }
 
-/// A whole lab of one node, started as a user starts one.
+/// A complete lab with one node, started as a user would start it.
 struct Second {
     child: Child,
     id: String,
@@ -81,8 +81,8 @@ impl Second {
         let mut line = String::new();
         BufReader::new(child.stdout.take().context("its output")?).read_line(&mut line)?;
         let Some((_, rest)) = line.split_once(PREFIX) else {
-            let said = child.wait_with_output()?;
-            bail!("the second lab did not start: {}", String::from_utf8_lossy(&said.stderr));
+            let output = child.wait_with_output()?;
+            bail!("the second lab did not start: {}", String::from_utf8_lossy(&output.stderr));
         };
         let id = rest.split('/').next().unwrap_or_default().to_owned();
         Ok(Self { child, id })
@@ -112,7 +112,7 @@ impl Second {
         Path::new("/tmp").join(format!("{PREFIX}{}", self.id))
     }
 
-    /// Whatever of it can be seen: its directory, cgroups, processes.
+    /// Lists the lab's remaining directory, cgroups and processes.
     fn traces(&self) -> Vec<String> {
         let name = format!("{PREFIX}{}", self.id);
         let entries = |path: &str| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
@@ -124,7 +124,7 @@ impl Second {
     }
 
     fn wait_until_gone(&self) -> Result<()> {
-        until("the end of every trace of a lab", GENEROUS, || {
+        until("every trace of the lab to disappear", GENEROUS, || {
             let traces = self.traces();
             ensure!(traces.is_empty(), "there is still {traces:#?}");
             Ok(())

@@ -1,4 +1,4 @@
-//! Three podinfo pods on three nodes behind one Service whose addresses, and whose answering node, are set by hand.
+//! Three podinfo pods on three nodes behind one Service. The test sets its addresses and the receiving node directly.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ impl<'lab> Workload<'lab> {
         Ok(Self { lab })
     }
 
-    /// The client sends what is for the addresses to that node.
+    /// Points the client's neighbor entries for the addresses at this node.
     pub(crate) fn point_at(&self, node: &str) -> Result<()> {
         let mac = self.lab.node(node)?.host().mac();
         for address in ADDRESSES {
@@ -49,7 +49,7 @@ impl<'lab> Workload<'lab> {
         ])
     }
 
-    /// The node whose pod answers now.
+    /// Sends one request and returns the node of the pod that answered.
     pub(crate) fn ask(&self, address: &str) -> Result<String> {
         let host = if address.contains(':') { format!("[{address}]") } else { address.to_owned() };
         let page = self.lab.client().run("curl", &["-s", "-S", "--max-time", "1", &format!("http://{host}/")])?;
@@ -57,7 +57,7 @@ impl<'lab> Workload<'lab> {
         Ok(page["message"].as_str().unwrap_or_default().to_owned())
     }
 
-    /// Asks until every one of these nodes has answered.
+    /// Sends requests until a pod on each of these nodes has answered.
     pub(crate) fn wait_for_answers_from(&self, address: &str, nodes: &[&str]) -> Result<()> {
         let mut seen = BTreeSet::new();
         until(&format!("answers for {address} from {nodes:?}"), GENEROUS, || {
@@ -75,7 +75,7 @@ impl<'lab> Workload<'lab> {
     }
 }
 
-/// The pod's answer holds the node's name as its message.
+/// Each pod's response has the node's name as its message.
 const MANIFESTS: &str = "
 apiVersion: apps/v1
 kind: Deployment
