@@ -1,5 +1,8 @@
-//! `make lab`: brings the lab up, delivers lbstack and a shop by git, and opens a shell in it; leaving the shell removes it all.
-//! With a program to run instead of the shell, the cluster is empty. Inside the shell, it runs the commands of [`console`].
+//! `make lab`: starts the lab, delivers lbstack and a sample shop through git, and opens a shell. Leaving the shell
+//! removes the lab.
+//!
+//! If a program is given, it runs instead of the shell, in an empty cluster. Called from inside the shell, this binary
+//! runs the commands of [`console`].
 
 use std::io::IsTerminal;
 use std::os::fd::AsRawFd;
@@ -43,28 +46,28 @@ fn run() -> Result<ExitCode> {
             command
         }
         None => {
-            furnish(&lab)?;
-            introduce(&lab)?;
+            install_sample(&lab)?;
+            print_help(&lab)?;
             lab.command(&shell)
         }
     };
-    let status = console::serve(&lab, |socket| attended(command.env(console::SOCKET, socket)))?;
+    let status = console::serve(&lab, |socket| run_interactive(command.env(console::SOCKET, socket)))?;
     let status = status.with_context(|| format!("start {}", command.get_program().display()))?;
     Ok(ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)))
 }
 
-/// `lab [--nodes N] [PROGRAM ARGUMENT…]`: the program, and not a shell, is run in the lab.
+/// Parses `lab [--nodes N] [PROGRAM ARGUMENT…]`.
 fn arguments() -> Result<(LabOptions, Vec<String>)> {
     let mut words: Vec<String> = std::env::args().skip(1).collect();
     if words.first().is_none_or(|word| word != "--nodes") {
         return Ok((LabOptions::default(), words));
     }
-    let count = words.get(1).context("--nodes wants a number")?.parse().context("--nodes wants a number")?;
+    let count = words.get(1).context("--nodes needs a number")?.parse().context("--nodes needs a number")?;
     Ok((LabOptions::with_nodes(count), words.split_off(2)))
 }
 
 /// Runs a program on the user's terminal, if there is one.
-fn attended(command: &mut Command) -> std::io::Result<std::process::ExitStatus> {
+fn run_interactive(command: &mut Command) -> std::io::Result<std::process::ExitStatus> {
     let terminal = std::io::stdin();
     if terminal.is_terminal() {
         system::own_terminal(command, terminal.as_raw_fd());
@@ -72,8 +75,8 @@ fn attended(command: &mut Command) -> std::io::Result<std::process::ExitStatus> 
     command.env("PS1", "lab# ").stdin(Stdio::inherit()).status()
 }
 
-/// What the demonstration shows, ready to be played with.
-fn furnish(lab: &Lab) -> Result<()> {
+/// Installs lbstack and the demo's shop.
+fn install_sample(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     let shop = workload::manifest(&[
         workload::namespace("shop"),
@@ -88,7 +91,7 @@ fn furnish(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn introduce(lab: &Lab) -> Result<()> {
+fn print_help(lab: &Lab) -> Result<()> {
     let clone = lab.gitops()?.git().clone_directory().display();
     let (id, directory) = (&lab.site().id, lab.site().directory.display());
     eprintln!(

@@ -1,7 +1,8 @@
-//! `bench addresses`, the second part of `make bench AREA=addresses`: what giving addresses costs in a real cluster.
+//! `bench addresses`, the second part of `make bench AREA=addresses`: the cost of allocation in a real cluster.
 //!
-//! Its figures join those of the allocator alone in `target/bench/addresses.json`; samples are in `addresses.live.samples.json`.
-//! Rule: what is compared with the API server alone is taken in turn with it, in pairs, and the figure is the median of the pairs' ratios.
+//! Its figures are added to the allocator's in `target/bench/addresses.json`. Samples go to
+//! `addresses.live.samples.json`. Comparisons with the bare API server run in alternating pairs, and the figure is the
+//! median ratio of the pairs.
 
 mod create;
 mod leader;
@@ -11,7 +12,7 @@ mod memory;
 use super::Part;
 use super::bars::Bar;
 
-/// In this order: ten thousand Services stay until the lab ends, so they come last.
+/// `memory` runs last, because its 10,000 Services stay until the lab ends.
 pub(crate) const PARTS: &[Part] = &[
     Part {
         name: "create",
@@ -28,14 +29,14 @@ pub(crate) const PARTS: &[Part] = &[
         what: "5,000 Services wait for a paused pool that is unpaused",
         measure: live::five_thousand,
     },
-    Part { name: "leader", what: "the leader is killed, and told to end", measure: leader::ends },
+    Part { name: "leader", what: "the leader gets SIGKILL, and SIGTERM", measure: leader::repetitions },
     Part { name: "memory", what: "memory with 10,000 Services", measure: memory::ten_thousand },
 ];
 
-/// Requests under way at once, ours and the API server's alone: as many as the operator has.
-const AT_ONCE: usize = 32;
+/// Concurrent requests, both with lbstack and in the baseline. Equals the operator's concurrency.
+const CONCURRENCY: usize = 32;
 
-/// Bars: figure, what it must be, MetalLB's.
+/// Each row has a figure, its target and MetalLB's result.
 pub(crate) const BARS: &[(&str, Bar, &str)] = &[
     ("live_1k_vs_bare_patch_ratio", Bar::AtLeast(0.8), ""),
     ("live_5k_vs_bare_patch_ratio", Bar::AtLeast(0.8), ""),

@@ -1,18 +1,18 @@
-//! Figures beside what they must be, and beside MetalLB's.
+//! Prints the figures with their targets and MetalLB's results.
 
 use std::collections::BTreeMap;
 
-/// What a figure must be.
+/// The target for a figure.
 #[derive(Clone, Copy)]
 pub(crate) enum Bar {
-    /// So much or more.
+    /// A lower bound.
     AtLeast(f64),
-    /// So much or less.
+    /// An upper bound.
     AtMost(f64),
 }
 
 impl Bar {
-    fn verdict(self, value: f64) -> &'static str {
+    fn outcome(self, value: f64) -> &'static str {
         let is_met = match self {
             Self::AtLeast(least) => value >= least,
             Self::AtMost(most) => value <= most,
@@ -21,7 +21,7 @@ impl Bar {
     }
 }
 
-/// Prints each bar beside its figure and whether that meets it; a figure that was not measured stays empty.
+/// Prints each target with its figure and whether it is met. Unmeasured figures stay empty.
 pub(crate) fn print(bars: &[(&str, Bar, &str)], figures: &BTreeMap<String, f64>) {
     println!("{:<44} {:>10} {:>10}            MetalLB", "bar", "must be", "measured");
     for (name, bar, metallb) in bars {
@@ -30,8 +30,8 @@ pub(crate) fn print(bars: &[(&str, Bar, &str)], figures: &BTreeMap<String, f64>)
             Bar::AtMost(most) => format!("≤ {most}"),
         };
         let measured = figures.get(*name).map(|value| format!("{value:.3}")).unwrap_or_default();
-        let verdict = figures.get(*name).map(|value| bar.verdict(*value)).unwrap_or_default();
-        println!("{name:<44} {wanted:>10} {measured:>10}   {verdict:<6}   {metallb}");
+        let outcome = figures.get(*name).map(|value| bar.outcome(*value)).unwrap_or_default();
+        println!("{name:<44} {wanted:>10} {measured:>10}   {outcome:<6}   {metallb}");
     }
     println!();
 }

@@ -18,9 +18,9 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::asked::{Effort, Part};
 use crate::bars::Bar::{self, AtMost};
 use crate::layer2::count;
+use crate::options::{Effort, Part};
 use crate::report::Report;
 
 /// The thousands of Services come last, because they stay until the lab ends.

@@ -1,5 +1,5 @@
-//! A thousand Services at once: allocations per second, from the first create to the last address shown, in turn with what the API
-//! server does alone with as many requests at once; and the memory that they cost.
+//! Creates 1,000 Services at once and measures allocations per second, from the first create to the last address, and
+//! the memory used. Runs alternate with a baseline of the API server alone at the same concurrency.
 
 use std::time::{Duration, Instant};
 
@@ -12,23 +12,23 @@ use super::shown::created_and_shown;
 use super::{Effort, POOL, memory};
 
 const SERVICES: u16 = 1_000;
-/// Requests under way at once: what a busy user is to the API server.
-const AT_ONCE: usize = 16;
-/// So long without a write of ours is rest.
-const REST: Duration = Duration::from_secs(4);
+/// Concurrent requests, as from a busy user.
+const CONCURRENCY: usize = 16;
+/// The operator counts as idle after this long without a write.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
-/// Bursts of ours and of the API server alone in turn; either comes first as often as the other.
+/// Measures lbstack and the baseline in pairs, alternating which runs first.
 pub(crate) fn bursts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     for round in 0..effort.bursts {
         platform.lab.say(format_args!("round {} of {}", round + 1, effort.bursts));
-        let (ours, alone) = if round % 2 == 0 {
+        let (ours, baseline) = if round % 2 == 0 {
             let ours = ours(platform, report)?;
-            (ours, alone(platform)?)
+            (ours, baseline(platform)?)
         } else {
-            let alone = alone(platform)?;
-            (ours(platform, report)?, alone)
+            let baseline = baseline(platform)?;
+            (ours(platform, report)?, baseline)
         };
-        keep(ours, alone, report);
+        record(ours, baseline, report);
     }
     for series in report.series().iter().filter(|series| series.starts_with("burst_")) {
         report.quantile(series, series, 0.5);
@@ -36,21 +36,21 @@ pub(crate) fn bursts(platform: &Platform<'_>, effort: Effort, report: &mut Repor
     Ok(())
 }
 
-/// What the API server took alone.
-struct Alone {
+/// The times of the API server without lbstack.
+struct Baseline {
     creates: Duration,
     patches: Duration,
 }
 
-fn keep(ours: Duration, alone: Alone, report: &mut Report) {
+fn record(ours: Duration, baseline: Baseline, report: &mut Report) {
     let per_second = |took: Duration| f64::from(SERVICES) / took.as_secs_f64();
-    let both = alone.creates + alone.patches;
+    let both = baseline.creates + baseline.patches;
     let figures = [
         ("allocations_per_second", per_second(ours)),
-        ("creates_alone_per_second", per_second(alone.creates)),
-        ("status_patches_alone_per_second", per_second(alone.patches)),
+        ("creates_alone_per_second", per_second(baseline.creates)),
+        ("status_patches_alone_per_second", per_second(baseline.patches)),
         ("creates_and_status_patches_alone_per_second", per_second(both)),
-        ("allocations_over_status_patches_alone_ratio", per_second(ours) / per_second(alone.patches)),
+        ("allocations_over_status_patches_alone_ratio", per_second(ours) / per_second(baseline.patches)),
         ("allocations_over_creates_and_status_patches_alone_ratio", per_second(ours) / per_second(both)),
     ];
     for (name, value) in figures {
@@ -58,36 +58,36 @@ fn keep(ours: Duration, alone: Alone, report: &mut Report) {
     }
 }
 
-/// From the first create to the last address shown.
+/// Measures from the first create to the last address in a status.
 fn ours(platform: &Platform<'_>, report: &mut Report) -> Result<Duration> {
     const NAMESPACE: &str = "burst";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(REST)?;
-    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, AT_ONCE), GENEROUS)?.addresses;
+    platform.rest(QUIET_PERIOD)?;
+    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), GENEROUS)?.addresses;
     lab.say(format_args!("{SERVICES} Services created, each with its address after {took:.1?}"));
     memory::sample(platform, &format!("with_{SERVICES}_services"), report)?;
     platform.lab.remove_namespace(NAMESPACE)?;
     Ok(took)
 }
 
-/// The same requests for Services of nobody: all are created, then the status of each is patched.
-fn alone(platform: &Platform<'_>) -> Result<Alone> {
+/// Creates Services that no controller handles, then patches the status of each.
+fn baseline(platform: &Platform<'_>) -> Result<Baseline> {
     const NAMESPACE: &str = "alone";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     let began = Instant::now();
-    lab.block_on(create_bare(lab.kube(), NAMESPACE, SERVICES.into(), AT_ONCE))?;
+    lab.block_on(create_bare(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY))?;
     let creates = began.elapsed();
-    // kube-proxy of every node is still busy with them.
-    platform.rest(REST)?;
+    // Every node's kube-proxy is still processing the new Services.
+    platform.rest(QUIET_PERIOD)?;
     let began = Instant::now();
-    lab.block_on(patch_bare(lab.kube(), NAMESPACE, SERVICES.into(), AT_ONCE))?;
+    lab.block_on(patch_bare(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY))?;
     let patches = began.elapsed();
     lab.say(format_args!(
         "the API server alone: {SERVICES} creates {creates:.1?}, as many status patches {patches:.1?}"
     ));
     platform.lab.remove_namespace(NAMESPACE)?;
-    Ok(Alone { creates, patches })
+    Ok(Baseline { creates, patches })
 }

@@ -6,8 +6,8 @@
 mod pods;
 mod routes;
 
-use crate::asked::Part;
 use crate::bars::Bar::{self, AtMost};
+use crate::options::Part;
 
 pub(crate) const PARTS: &[Part] = &[
     Part { name: "pods", what: "a node with one of three pods loses its power", measure: pods::power_cuts },

@@ -1,6 +1,6 @@
-//! The share of a core that each speaker takes when nothing happens.
+//! The CPU usage of idle speakers.
 //!
-//! Not here: waiting for rest; the caller knows what must have ended.
+//! The caller must wait until the cluster is idle.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -10,14 +10,15 @@ use e2e::platform::{NAMESPACE, Platform};
 
 use super::report::Report;
 
-/// Enough where every second is like the next.
-pub(crate) const BRIEFLY: Duration = Duration::from_secs(30);
-/// Each address is announced again within this time. Thousands that came together are so within the same half minute.
-pub(crate) const A_REFRESH: Duration = Duration::from_secs(330);
-/// Clock ticks a second, which is what Linux counts processes' time in (`proc_pid_stat(5)`) on every machine that the lab runs on.
+/// Long enough when the load is constant.
+pub(crate) const SHORT_WINDOW: Duration = Duration::from_secs(30);
+/// Covers one periodic re-announcement of every address. Addresses that were allocated together are refreshed within
+/// the same 30 s.
+pub(crate) const REFRESH_WINDOW: Duration = Duration::from_secs(330);
+/// Clock ticks per second, the unit of process times (`proc_pid_stat(5)`) on all machines that run the lab.
 const TICKS: f64 = 100.0;
 
-/// Each speaker is a sample, in percent, and the figure of the same name is the busiest's.
+/// Takes one sample per speaker, in percent of a core. The figure is the maximum.
 pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let mut speakers = Vec::new();
@@ -36,7 +37,8 @@ pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration,
     Ok(())
 }
 
-/// The time that a process has had, in ticks: the 14th and 15th field of its `stat`, counted from behind its name.
+/// Returns a process's CPU time in ticks: fields 14 and 15 of its `stat`. Parses after the name, which can contain
+/// spaces.
 fn ticks(pid: i32) -> Result<f64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).context("a speaker has ended")?;
     let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();

@@ -1,4 +1,4 @@
-//! One Service after another: how soon each has its address, and how soon a client gets a page.
+//! Latency of one Service at a time: until it has an address, and until a client gets a response.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -12,28 +12,28 @@ use serde_json::json;
 use super::report::{Report, millis};
 use super::{Effort, POOL};
 
-/// Services without pods.
+/// The namespace for Services without pods.
 const ADDRESSES: &str = "addresses";
-/// Services with pods.
+/// The namespace for Services with pods.
 const PAGES: &str = "pages";
-/// Between two measurements: what follows the address (an event, the speakers' part) must not weigh on the requests alone.
+/// Pause between samples, so that the event and the announcement after an allocation do not slow the baseline.
 const PAUSE: Duration = Duration::from_millis(250);
-/// So many between two lines of progress.
-const TOLD: usize = 20;
+/// Samples between two progress lines.
+const PROGRESS_INTERVAL: usize = 20;
 
-/// Each beside the same two requests without us: a create and a status patch of a Service of nobody.
+/// Pairs each sample with a baseline: a create and a status patch of a Service that no controller handles.
 pub(crate) fn to_address(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     platform.lab.apply(&workload::namespace(ADDRESSES).to_string())?;
     // The first pair opens connections; it is not counted.
     pair(platform, 0)?;
     for number in 1..=effort.pairs {
-        let (ours, alone) = pair(platform, number)?;
+        let (ours, baseline) = pair(platform, number)?;
         report.sample("service_to_address_ms", ours);
-        report.sample("create_and_status_patch_alone_ms", alone);
-        report.sample("service_to_address_over_alone_ratio", ours / alone);
-        if number % TOLD == 0 {
+        report.sample("create_and_status_patch_alone_ms", baseline);
+        report.sample("service_to_address_over_alone_ratio", ours / baseline);
+        if number % PROGRESS_INTERVAL == 0 {
             let total = effort.pairs;
-            platform.lab.say(format_args!("{number} of {total}: {ours:.1} ms, the requests alone {alone:.1} ms"));
+            platform.lab.say(format_args!("{number} of {total}: {ours:.1} ms, the requests alone {baseline:.1} ms"));
         }
     }
     for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
@@ -45,7 +45,7 @@ pub(crate) fn to_address(platform: &Platform<'_>, effort: Effort, report: &mut R
     platform.lab.remove_namespace(ADDRESSES)
 }
 
-/// Milliseconds of ours and of the requests alone; either comes first as often as the other.
+/// Returns the milliseconds with lbstack and for the baseline, alternating which runs first.
 fn pair(platform: &Platform<'_>, number: usize) -> Result<(f64, f64)> {
     let service = plain(json!({}), &[(annotation::ADDRESS_POOL, POOL)]);
     let service = typed(&service, ADDRESSES, &format!("ours-{number}"))?;
@@ -53,18 +53,18 @@ fn pair(platform: &Platform<'_>, number: usize) -> Result<(f64, f64)> {
         sleep(PAUSE);
         platform.service_to_address(&service).map(|(took, _)| millis(took))
     };
-    let alone = || {
+    let baseline = || {
         sleep(PAUSE);
         platform.bare_requests(ADDRESSES, &format!("alone-{number}")).map(millis)
     };
     if number.is_multiple_of(2) {
-        return Ok((ours()?, alone()?));
+        return Ok((ours()?, baseline()?));
     }
-    let alone = alone()?;
-    Ok((ours()?, alone))
+    let baseline = baseline()?;
+    Ok((ours()?, baseline))
 }
 
-/// Each Service stays until the end, so that each has an address that the client has not asked before.
+/// Every Service stays until the end, so each gets an address that is not in the client's neighbor cache.
 pub(crate) fn to_first_page(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(PAGES), workload::deployment(PAGES, "web", 3)]))?;

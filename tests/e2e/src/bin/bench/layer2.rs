@@ -1,9 +1,11 @@
-//! `bench layer2`: what a client sees of layer 2 when nodes and speakers go, and how quickly addresses are answered for.
+//! `bench layer2`: outages that a client sees when nodes and speakers fail, and ARP and NDP reply latency.
 //!
-//! Its figures join those of the simulation in `target/bench/layer2.json`; samples are in `layer2.live.samples.json`.
-//! Beside us, in the same lab and in turn with us: keepalived (Debian's) where a node dies, the kernel's own answer where somebody asks.
-//! Rule: times are a client's that opens a new connection every 10 ms, or those of frames as the kernel stamps them.
-//! Invariant: what was not measured is absent, never 0.
+//! Its figures are added to the simulation's in `target/bench/layer2.json`. Samples go to `layer2.live.samples.json`.
+//! The baselines alternate with lbstack in the same lab: Debian's keepalived for node failures, and the kernel for
+//! replies.
+//!
+//! Times come from a client that opens a new connection every 10 ms, or from kernel timestamps of frames. An unmeasured
+//! figure is absent, never 0.
 
 mod answers;
 mod cut_off;
@@ -20,38 +22,34 @@ pub(crate) use planned::count;
 use super::Part;
 use super::bars::Bar::{self, AtMost};
 
-/// In this order: what breaks least comes first.
+/// Ordered from least to most disruptive.
 pub(crate) const PARTS: &[Part] = &[
-    Part { name: "rest", what: "speakers at rest", measure: planned::at_rest },
+    Part { name: "rest", what: "idle speakers", measure: planned::when_idle },
     Part {
         name: "answers",
-        what: "answers beside other traffic, in turn with the kernel's",
+        what: "reply latency under other traffic, paired with the kernel's",
         measure: answers::beside_other_traffic,
     },
     Part { name: "rollouts", what: "speakers rolled out in place", measure: planned::rollouts },
-    Part { name: "drains", what: "the node that answers is drained", measure: planned::drains },
-    Part { name: "moves", what: "drains back and forth while a client asks", measure: moves::back_and_forth },
+    Part { name: "drains", what: "the owner is drained", measure: planned::drains },
+    Part { name: "moves", what: "repeated drains while a client requests the address", measure: moves::back_and_forth },
     Part {
         name: "faults",
-        what: "what befalls the node that answers while it lives: cable, switch, datagrams, a speaker that stops",
-        measure: faults::of_living_nodes,
+        what: "faults on a running owner: link down, partition, one-way loss, stopped speaker",
+        measure: faults::on_running_nodes,
     },
     Part {
         name: "cut-off",
-        what: "a node that alone cannot reach the API server, and Services that are new meanwhile",
+        what: "one node cannot reach the API server while Services are created",
         measure: cut_off::one_of_three,
     },
-    Part { name: "crashes", what: "the speaker that answers is killed, its node lives", measure: planned::crashes },
-    Part {
-        name: "power-cuts",
-        what: "the node that answers loses its power, in turn with keepalived",
-        measure: power::cuts,
-    },
+    Part { name: "crashes", what: "the owner's speaker is killed while its node runs", measure: planned::crashes },
+    Part { name: "power-cuts", what: "the owner loses power, paired with keepalived", measure: power::cuts },
     Part { name: "two-deaths", what: "two of three nodes lose their power at once", measure: power::two_at_once },
     Part { name: "load", what: "many users, and nodes that die one by one", measure: load::while_nodes_die },
 ];
 
-/// Bars: figure, what it must be, MetalLB's.
+/// Each row has a figure, its target and MetalLB's result.
 pub(crate) const BARS: &[(&str, Bar, &str)] = &[
     ("failover_node_ms_median", AtMost(450.0), "5,600"),
     ("failover_node_ms_max", AtMost(1_000.0), "7,100"),

@@ -1,9 +1,11 @@
-//! `make bench AREA=lab`, `AREA=layer2`, `AREA=bgp`, `AREA=failover` and the second part of `AREA=addresses`, measured in one lab from the image that we ship.
+//! The lab benchmarks of `make bench`. They run in one lab with the release image.
 //!
-//! `bench lab` (or nothing): what users wait for; leaves `target/bench/lab.json` and its samples (see `report.rs`). `bench addresses`:
-//! see `addresses.rs`; `bench layer2`: see `layer2.rs`; `bench bgp`: see `bgp.rs`; `bench failover`: see `fast_failover.rs`; `bench many`: see `many.rs`. Beside our figures stand those of the API server alone, taken in turn with them. What can
-//! be asked for is in `asked.rs`. The wire is recorded and judged as in the lab's tests.
-//! Rule: the first measurement that fails ends the bench, and it ends in failure; figures taken before it are written all the same.
+//! `bench lab`, the default, measures the latencies that users notice and compares them with the API server alone. It
+//! writes `target/bench/lab.json` and its samples (see `report.rs`). The other areas are in `addresses.rs`,
+//! `layer2.rs`, `many.rs`, `bgp.rs` and `fast_failover.rs`, and `options.rs` parses the command line.
+//!
+//! Frames are recorded and checked as in the lab tests. The first failed measurement ends the run with an error, and
+//! the figures measured until then are still written.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -19,7 +21,6 @@ use e2e::tools::repository;
 use serde_json::{Value, json};
 
 mod addresses;
-mod asked;
 mod bars;
 mod bgp;
 mod burst;
@@ -30,26 +31,27 @@ mod latency;
 mod layer2;
 mod many;
 mod memory;
+mod options;
 #[path = "../../../../benches/report.rs"]
 mod report;
 mod shown;
 mod table;
 
-use asked::{Area, Asked, Effort, Part};
+use options::{Area, Effort, Options, Part};
 use report::Report;
 
-/// A pool that only Services which name it draw from, large enough for all that are made here.
+/// A pool without automatic assignment, large enough for every benchmark.
 const POOL: &str = "bench";
-/// Its addresses.
+/// The addresses of [`POOL`].
 const RANGE: &str = "172.30.0.0/16";
 
-/// In this order: at rest means before anything else; power cuts come last, for they trouble everything.
+/// Idle memory is measured first. Power cuts come last, because they disturb everything else.
 const PARTS: &[Part] = &[
-    Part { name: "memory", what: "memory at rest", measure: memory::at_rest },
+    Part { name: "memory", what: "idle memory", measure: memory::when_idle },
     Part { name: "address", what: "Service created → address in its status", measure: latency::to_address },
     Part { name: "page", what: "Service created → first page at a client", measure: latency::to_first_page },
     Part { name: "burst", what: "a burst of Services", measure: burst::bursts },
-    Part { name: "power-cuts", what: "power cuts of the node that answers", measure: failover::power_cuts },
+    Part { name: "power-cuts", what: "power cuts of the owner", measure: failover::power_cuts },
 ];
 
 fn main() -> ExitCode {
@@ -65,11 +67,11 @@ fn main() -> ExitCode {
 fn run() -> Result<()> {
     enclosure::be_node_if_asked();
     if std::env::args().skip(1).any(|argument| ["--help", "-h"].contains(&argument.as_str())) {
-        print!("{}", asked::help());
+        print!("{}", options::help());
         return Ok(());
     }
-    let asked = Asked::read(std::env::args().skip(1))?;
-    let file = match asked.area {
+    let options = Options::read(std::env::args().skip(1))?;
+    let file = match options.area {
         Area::Lab => "lab",
         Area::Addresses => "addresses.live",
         Area::Layer2 => "layer2.live",
@@ -77,27 +79,28 @@ fn run() -> Result<()> {
         Area::Bgp => "bgp.live",
         Area::Failover => "failover.live",
     };
-    let has_routers = matches!(asked.area, Area::Bgp | Area::Failover);
+    let has_routers = matches!(options.area, Area::Bgp | Area::Failover);
     let enclosure = enclosure::enter(if has_routers { e2e::router::TOOLS } else { &[] })?;
     let mut report = Report::begin(file);
-    let mut options = LabOptions::default();
-    // Thousands of Services, and no page that anybody waits for.
-    options.proxy_pause = match asked.area {
-        Area::Lab | Area::Layer2 => options.proxy_pause,
-        // As Kubernetes has it.
+    let mut lab_options = LabOptions::default();
+    // Some areas create thousands of Services and send no requests, so kube-proxy may sync less often.
+    lab_options.proxy_pause = match options.area {
+        Area::Lab | Area::Layer2 => lab_options.proxy_pause,
+        // Kubernetes' default.
         Area::Addresses | Area::Bgp | Area::Failover => Duration::from_secs(1),
-        // They have endpoints: three kube-proxies that put 5,000 into the kernel every second leave no processor time to anybody else.
+        // These Services have endpoints. Three kube-proxies that program 5,000 of them every second would use all CPU
+        // time.
         Area::Many => Duration::from_secs(20),
     };
-    if asked.area == Area::Failover {
+    if options.area == Area::Failover {
         // Kubernetes' default. It decides how long a dead node's pods stay endpoints without the switch.
-        options.grace = Grace(Duration::from_secs(50));
+        lab_options.grace = Grace(Duration::from_secs(50));
     }
-    let lab = Lab::start(enclosure, &options)?;
+    let lab = Lab::start(enclosure, &lab_options)?;
     let versions = [("kubernetes", kubernetes(&lab)?), ("kernel", kernel()?)];
-    let measured = measure(&lab, &asked, &versions, &mut report);
+    let measured = measure(&lab, &options, &versions, &mut report);
     if !report.figures.is_empty() {
-        match asked.area {
+        match options.area {
             Area::Lab => table::print(&report.figures),
             Area::Addresses => bars::print(addresses::BARS, &report.figures),
             Area::Layer2 => bars::print(layer2::BARS, &report.figures),
@@ -110,14 +113,14 @@ fn run() -> Result<()> {
     measured
 }
 
-fn measure(lab: &Lab, asked: &Asked, versions: &[(&str, String)], report: &mut Report) -> Result<()> {
+fn measure(lab: &Lab, options: &Options, versions: &[(&str, String)], report: &mut Report) -> Result<()> {
     let platform = installed(lab)?;
     let stack = format!("{STACK}    - name: {POOL}\n      addresses: [{RANGE}]\n      autoAssign: false\n");
     platform.change_stack("Add a pool for the bench", &stack)?;
-    asked.parts.iter().try_for_each(|part| {
+    options.parts.iter().try_for_each(|part| {
         lab.say(format_args!("— {}", part.what));
-        observed(lab, || (part.measure)(&platform, asked.effort, report)).context(part.what)?;
-        report.save(versions).context("keeping what was measured so far")
+        observed(lab, || (part.measure)(&platform, options.effort, report)).context(part.what)?;
+        report.save(versions).context("saving the figures measured so far")
     })
 }
 
@@ -126,21 +129,21 @@ fn usual_spec() -> Value {
     json!({"pools": [usual_pool(), {"name": POOL, "addresses": [RANGE], "autoAssign": false}]})
 }
 
-/// Measures while the wire is recorded. What fails leaves what was seen.
+/// Runs a measurement while frames are recorded, and writes a dump if it fails.
 fn observed(lab: &Lab, work: impl FnOnce() -> Result<()>) -> Result<()> {
     let mark = lab.observers().begin()?;
     let outcome = work().and_then(|()| lab.verdict(mark));
     if outcome.is_err() {
         let directory = repository().join("target/lab/bench");
         lab.dump(&directory, mark).context("writing the dump")?;
-        eprintln!("bench: what was seen is in {}", directory.display());
+        eprintln!("bench: the logs and the packet capture are in {}", directory.display());
     }
     outcome
 }
 
 fn kubernetes(lab: &Lab) -> Result<String> {
     let version: serde_json::Value = serde_json::from_str(&lab.kubectl(&["get", "--raw", "/version"])?)?;
-    version["gitVersion"].as_str().map(str::to_owned).context("the API server does not tell its version")
+    version["gitVersion"].as_str().map(str::to_owned).context("the API server reports no version")
 }
 
 fn kernel() -> Result<String> {

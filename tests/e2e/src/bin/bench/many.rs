@@ -1,9 +1,9 @@
-//! `bench many`: five thousand addresses on three nodes, one of which loses its power; and what a speaker needs in a large cluster
-//! (`relists`). Its figures join `target/bench/layer2.json`.
+//! `bench many`: failover with 5,000 addresses on three nodes, and a speaker's resource use in a large cluster
+//! (`relists`). Its figures are added to `target/bench/layer2.json`.
 //!
-//! Rules: one figure is the time from the cut to the last first announcement, by another node, of an address that was the dead node's; the
-//! other the time until each address of a sample was answered for by another node to a client that asks for it all the time.
-//! Not here: fewer addresses (`layer2.rs`); the lab's kube-proxies leave more to others here.
+//! One figure is the time from the power cut until other nodes have announced every address of the dead node. The other
+//! is the time until a client that continuously requests a sample of them has a reply for each. Unlike in `layer2.rs`,
+//! kube-proxy syncs rarely here, to leave CPU time for the speakers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -21,15 +21,15 @@ use ipnet::IpNet;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::asked::Part;
 use crate::bars::Bar::{self, AtMost};
+use crate::options::Part;
 use crate::report::Report;
 use crate::shown::created_and_shown;
 use crate::{Effort, POOL, RANGE};
 
 mod relists;
 
-/// In this order: ten thousand Services stay until the lab ends.
+/// `relists` runs last, because its 10,000 Services stay until the lab ends.
 pub(crate) const PARTS: &[Part] = &[
     Part { name: "lost", what: "5,000 addresses, a node loses its power", measure: five_thousand },
     Part {
@@ -39,7 +39,7 @@ pub(crate) const PARTS: &[Part] = &[
     },
 ];
 
-/// Bars: figure, what it must be, MetalLB's.
+/// Each row has a figure, its target and MetalLB's result.
 pub(crate) const BARS: &[(&str, Bar, &str)] = &[
     ("failover_5000_addresses_ms", AtMost(500.0), ""),
     ("failover_5000_sample_answered_ms", AtMost(1_000.0), ""),
@@ -50,28 +50,28 @@ pub(crate) const BARS: &[(&str, Bar, &str)] = &[
 
 const SERVICES: u16 = 5_000;
 const NAMESPACE: &str = "many";
-/// Requests under way at once.
-const AT_ONCE: usize = 32;
-/// So long without a write of ours is rest: announcements must stand for 10 s before they are written.
-const REST: Duration = Duration::from_secs(11);
-/// Longer than any of this takes. Kubernetes 1.36 counts the cluster addresses of all Services anew for each one that it creates
-/// (`Used` in pkg/registry/core/service/ipallocator): ten thousand take it a quarter of an hour on two processors, whoever listens.
-const BOUND: Duration = Duration::from_secs(1_800);
-/// How many of the dead node's addresses somebody asks for, some at a time: each about twenty times a second.
+/// Concurrent requests.
+const CONCURRENCY: usize = 32;
+/// The operator counts as idle after this long without a write. Announcements are debounced for 10 s.
+const QUIET_PERIOD: Duration = Duration::from_secs(11);
+/// Timeout for each step. Kubernetes 1.36 recounts all cluster IPs for each new Service (`Used` in
+/// pkg/registry/core/service/ipallocator), so creating 10,000 takes 15 minutes on two CPUs even without lbstack.
+const TIMEOUT: Duration = Duration::from_secs(1_800);
+/// How many of the dead node's addresses the client requests, in batches. Each is requested about 20 times a second.
 const SAMPLE: usize = 200;
-const ASK_SOME_EVERY: Duration = Duration::from_millis(4);
+const BATCH_INTERVAL: Duration = Duration::from_millis(4);
 
 fn five_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let since = Timestamp::now();
     create(platform, NAMESPACE, SERVICES)?;
-    let largest = resident_mebibytes("speaker")?.into_iter().max().context("no process is a speaker")?;
+    let largest = resident_mebibytes("speaker")?.into_iter().max().context("found no speaker process")?;
     report.figures.insert("speaker_rss_5k_with_endpoints_mib".to_owned(), f64::from(u32::try_from(largest)?));
 
     let (dead, lost) = busiest(platform, since)?;
     let sample: BTreeSet<IpAddr> = lost.iter().step_by(lost.len().div_ceil(SAMPLE)).copied().collect();
     let asked = sample.clone();
-    let asking = Asking::start_every(ASK_SOME_EVERY, network::BRIDGE, move || asked.clone())?;
+    let asking = Asking::start_every(BATCH_INTERVAL, network::BRIDGE, move || asked.clone())?;
     let cut = Timestamp::now();
     lab.node(&dead)?.power_off()?;
     let taken = until(&format!("others to announce the {} addresses of {dead}", lost.len()), GENEROUS, || {
@@ -84,12 +84,12 @@ fn five_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Res
     lab.node(&dead)?.power_on()?;
     lab.wait_node(&dead, true, GENEROUS)?;
     let after_cut = |times: BTreeMap<IpAddr, Timestamp>| {
-        let last = times.into_values().max().context("it had none")?;
+        let last = times.into_values().max().context("the dead node had no address")?;
         anyhow::Ok(last.duration_since(cut).as_secs_f64() * 1_000.0)
     };
     let (announced, answered) = (after_cut(taken)?, after_cut(answered)?);
     lab.say(format_args!(
-        "{} of {SERVICES} addresses were {dead}'s; the last was announced after {announced:.0} ms, the last of {} that a client asked for answered after {answered:.0} ms",
+        "{dead} owned {} of {SERVICES} addresses; all were announced after {announced:.0} ms, and the sample of {} was answered after {answered:.0} ms",
         lost.len(),
         sample.len()
     ));
@@ -98,7 +98,7 @@ fn five_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Res
     platform.lab.remove_namespace(NAMESPACE)
 }
 
-/// The node that answers for most addresses, and which these are.
+/// Returns the node that owns the most addresses, and those addresses.
 fn busiest(platform: &Platform<'_>, since: Timestamp) -> Result<(String, BTreeSet<IpAddr>)> {
     let owners: BTreeMap<_, _> =
         claims(platform, since)?.into_iter().map(|(_, claim, node)| (claim.address, node)).collect();
@@ -106,44 +106,44 @@ fn busiest(platform: &Platform<'_>, since: Timestamp) -> Result<(String, BTreeSe
     for (address, node) in owners {
         by_node.entry(node).or_default().insert(address);
     }
-    by_node.into_iter().max_by_key(|(_, addresses)| addresses.len()).context("nobody announced")
+    by_node.into_iter().max_by_key(|(_, addresses)| addresses.len()).context("no node announced an address")
 }
 
-/// When another node than the dead one first claimed each of these addresses in this manner since the cut.
+/// Returns, for each wanted address, the time of the first matching claim by a surviving node after the cut.
 ///
 /// # Errors
-/// Some are nobody's yet.
+/// Fails if an address has no such claim yet.
 fn first_of(
     platform: &Platform<'_>,
     (cut, dead): (Timestamp, &str),
     wanted: &BTreeSet<IpAddr>,
-    manner: impl Fn(&Claim) -> bool,
+    matches: impl Fn(&Claim) -> bool,
 ) -> Result<BTreeMap<IpAddr, Timestamp>> {
     let mut first = BTreeMap::new();
     for (at, claim, node) in claims(platform, cut)? {
-        if node != dead && wanted.contains(&claim.address) && manner(&claim) {
+        if node != dead && wanted.contains(&claim.address) && matches(&claim) {
             first.entry(claim.address).or_insert(at);
         }
     }
-    ensure!(first.len() == wanted.len(), "{} are nobody's", wanted.len() - first.len());
+    ensure!(first.len() == wanted.len(), "{} addresses are unclaimed", wanted.len() - first.len());
     Ok(first)
 }
 
-/// Services with the same three endpoints; returns when all have addresses and all is quiet.
+/// Creates Services with the same three endpoints, and waits until all have addresses and the cluster is idle.
 fn create(platform: &Platform<'_>, namespace: &'static str, services: u16) -> Result<()> {
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(namespace), workload::deployment(namespace, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", namespace, "deployment/web", "--timeout=300s"])?;
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
-    created_and_shown(lab, (namespace, service), (services, AT_ONCE), BOUND)?;
+    created_and_shown(lab, (namespace, service), (services, CONCURRENCY), TIMEOUT)?;
     lab.say(format_args!("{services} Services have their addresses; waiting until all is quiet"));
-    platform.rest_within(REST, BOUND)?;
+    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
     lab.say("all is quiet");
     Ok(())
 }
 
-/// Every claim of a Service's address by a node since then, in order. Nodes and clients claim addresses of their own as well.
+/// Returns the nodes' claims of Service addresses since `since`, in order. Ignores claims of the hosts' own addresses.
 fn claims(platform: &Platform<'_>, since: Timestamp) -> Result<Vec<(Timestamp, Claim, String)>> {
     let range: IpNet = RANGE.parse()?;
     let sightings = platform.lab.observers().recorder().sightings(since, Timestamp::now());

@@ -1,6 +1,6 @@
 //! Resident memory of operator and speakers.
 //!
-//! Rule: each process is a sample, and the figure is the largest of its kind.
+//! Each process is one sample, and the figure is the largest per component.
 
 use std::time::Duration;
 
@@ -10,20 +10,20 @@ use e2e::platform::{Platform, resident_mebibytes};
 use super::Effort;
 use super::report::Report;
 
-/// So long without a write is rest: announcements must stand for 10 s before they are written.
-const REST: Duration = Duration::from_secs(11);
+/// The cluster counts as idle after this long without a write. Announcements are debounced for 10 s.
+const QUIET_PERIOD: Duration = Duration::from_secs(11);
 
-/// With no Service in the cluster that is ours to serve.
-pub(crate) fn at_rest(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
+/// Measures without any `LoadBalancer` Service in the cluster.
+pub(crate) fn when_idle(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     sample(platform, "at_rest", report)
 }
 
-/// Waits for rest, then takes every process' memory; figures are called by `when`.
+/// Waits until the cluster is idle, then samples each process's memory. `when` is part of the figures' names.
 pub(crate) fn sample(platform: &Platform<'_>, when: &str, report: &mut Report) -> Result<()> {
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     for component in ["operator", "speaker"] {
         let sizes = resident_mebibytes(component)?;
-        ensure!(!sizes.is_empty(), "no process is a {component}");
+        ensure!(!sizes.is_empty(), "found no {component} process");
         platform.lab.say(format_args!("{component} {}: {sizes:?} MiB resident", when.replace('_', " ")));
         let series = format!("{component}_resident_{when}_mib");
         for size in sizes {

@@ -1,4 +1,4 @@
-//! When Services show their addresses, by a watch of one namespace.
+//! Watches a namespace to time when addresses appear in the status of its Services.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -13,30 +13,30 @@ use kube::api::{ListParams, WatchEvent, WatchParams};
 use serde_json::Value;
 use tokio::time::timeout;
 
-/// When the first and when the last of them showed its address.
+/// When the first and the last address appeared.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shown {
     pub(crate) first: Instant,
     pub(crate) last: Instant,
 }
 
-/// How long it took from the first create on.
+/// Durations since the first create.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Took {
-    /// Until the last create was answered.
+    /// Until the last create returned.
     pub(crate) creates: Duration,
-    /// Until the last address was shown.
+    /// Until the last address appeared.
     pub(crate) addresses: Duration,
 }
 
-/// Creates so many Services like this one, `at_once` at a time, and waits until all show an address, for so long at most.
+/// Creates `count` copies of a Service, `concurrency` at a time, and waits up to `bound` until all have an address.
 pub(crate) fn created_and_shown(
     lab: &Lab,
     service: (&'static str, Value),
-    (count, at_once): (u16, usize),
+    (count, concurrency): (u16, usize),
     bound: Duration,
 ) -> Result<Took> {
-    let shown = create_and_watch(lab.kube(), service, count.into(), at_once);
+    let shown = create_and_watch(lab.kube(), service, count.into(), concurrency);
     lab.block_on(async { timeout(bound, shown).await.context("not every Service has an address")? })
 }
 
@@ -44,13 +44,14 @@ async fn create_and_watch(
     client: kube::Client,
     (namespace, service): (&'static str, Value),
     count: usize,
-    at_once: usize,
+    concurrency: usize,
 ) -> Result<Took> {
     let api: Api<Service> = Api::namespaced(client.clone(), namespace);
     let version = api.list_metadata(&ListParams::default()).await?.metadata.resource_version.unwrap_or_default();
     let began = Instant::now();
-    // A task of its own: the watch must not wait for the requests, nor they for it.
-    let creating = tokio::spawn(async move { create_numbered(client, (namespace, &service), count, at_once).await });
+    // A separate task, so that the watch and the requests do not block each other.
+    let creating =
+        tokio::spawn(async move { create_numbered(client, (namespace, &service), count, concurrency).await });
     let created = async {
         creating.await.context("the task that creates Services")??;
         anyhow::Ok(began.elapsed())
@@ -59,8 +60,7 @@ async fn create_and_watch(
     Ok(Took { creates, addresses: shown.last.duration_since(began) })
 }
 
-/// Waits until so many Services show an address, from a version on. The API server ends a watch that does not keep up: then another
-/// goes on where it was.
+/// Watches from `version` until `count` Services have an address. Resumes if the API server closes a slow watch.
 pub(crate) async fn all_shown(api: &Api<Service>, mut version: String, count: usize) -> Result<Shown> {
     let (mut served, mut first) = (BTreeSet::new(), None);
     loop {

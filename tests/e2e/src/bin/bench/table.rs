@@ -1,8 +1,8 @@
-//! Our figures beside those of the API server alone.
+//! Prints lbstack's figures next to the baseline of the API server alone.
 
 use std::collections::BTreeMap;
 
-/// What is compared, our figure, the API server's, and the median of the ratios of both, by their names.
+/// Each row has a label and the names of three figures: lbstack's, the baseline's, and their median ratio.
 const ROWS: &[[&str; 4]] = &[
     [
         "Service created → address in its status, p50, ms",
@@ -28,9 +28,9 @@ const ROWS: &[[&str; 4]] = &[
 /// Prints the table; a cell that was not measured stays empty.
 pub(crate) fn print(figures: &BTreeMap<String, f64>) {
     println!("{:<64} {:>10} {:>10} {:>8}", "", "lbstack", "API alone", "ratio");
-    for [what, ours, alone, ratio] in ROWS {
+    for [what, ours, baseline, ratio] in ROWS {
         let cell = |name: &str| figures.get(name).map(|value| format!("{value:.2}")).unwrap_or_default();
-        println!("{what:<64} {:>10} {:>10} {:>8}", cell(ours), cell(alone), cell(ratio));
+        println!("{what:<64} {:>10} {:>10} {:>8}", cell(ours), cell(baseline), cell(ratio));
     }
     println!();
 }

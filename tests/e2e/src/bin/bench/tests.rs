@@ -1,22 +1,22 @@
-//! What the command line means, and what a report makes of samples.
+//! Tests of the command line and of the report's statistics.
 
-use super::asked::{Area, Asked, Effort};
+use super::options::{Area, Effort, Options};
 use super::report::Report;
 
 /// Area, parts and effort.
 fn of(arguments: &[&str]) -> anyhow::Result<(Area, Vec<&'static str>, Effort)> {
-    let asked = Asked::read(arguments.iter().map(|argument| (*argument).to_owned()))?;
-    Ok((asked.area, asked.parts.iter().map(|part| part.name).collect(), asked.effort))
+    let options = Options::read(arguments.iter().map(|argument| (*argument).to_owned()))?;
+    Ok((options.area, options.parts.iter().map(|part| part.name).collect(), options.effort))
 }
 
 #[test]
-fn without_arguments_everything_of_the_lab_is_repeated_in_full() {
+fn no_arguments_select_every_lab_part_at_full_effort() {
     let parts = vec!["memory", "address", "page", "burst", "power-cuts"];
     assert_eq!(of(&[]).unwrap(), (Area::Lab, parts, Effort::FULL));
 }
 
 #[test]
-fn an_area_is_named_and_quick_repeats_less() {
+fn first_argument_selects_the_area_and_quick_reduces_the_effort() {
     assert_eq!(of(&["--quick"]).unwrap().2, Effort::QUICK);
     let parts = vec!["create", "live-1k", "live-5k", "leader", "memory"];
     assert_eq!(of(&["addresses"]).unwrap(), (Area::Addresses, parts.clone(), Effort::FULL));
@@ -25,13 +25,13 @@ fn an_area_is_named_and_quick_repeats_less() {
 }
 
 #[test]
-fn parts_that_are_named_are_measured_alone_in_the_order_of_the_table() {
-    let asked = of(&["addresses", "memory", "live-5k", "--rounds", "2"]).unwrap();
-    assert_eq!(asked, (Area::Addresses, vec!["live-5k", "memory"], Effort::rounds(2)));
+fn named_parts_run_in_table_order() {
+    let options = of(&["addresses", "memory", "live-5k", "--rounds", "2"]).unwrap();
+    assert_eq!(options, (Area::Addresses, vec!["live-5k", "memory"], Effort::rounds(2)));
 }
 
 #[test]
-fn any_other_argument_is_refused_by_its_name() {
+fn unknown_or_conflicting_arguments_are_rejected() {
     assert!(of(&["--fast"]).unwrap_err().to_string().contains("--fast"));
     assert!(of(&["--quick", "more"]).is_err());
     assert!(of(&["lab", "addresses"]).is_err());
@@ -41,32 +41,32 @@ fn any_other_argument_is_refused_by_its_name() {
 }
 
 #[test]
-fn the_median_is_the_middle_sample_or_between_the_two() {
+fn median_is_the_middle_sample_or_the_mean_of_the_middle_two() {
     assert_eq!(quantile(&[3.0, 1.0, 2.0], 0.5), Some(2.0));
     assert_eq!(quantile(&[4.0, 1.0, 2.0, 3.0], 0.5), Some(2.5));
 }
 
 #[test]
-fn the_last_quantile_is_the_largest_sample_and_the_first_the_smallest() {
+fn quantile_1_is_the_maximum_and_quantile_0_the_minimum() {
     assert_eq!(quantile(&[7.0, 9.0, 8.0], 1.0), Some(9.0));
     assert_eq!(quantile(&[7.0, 9.0, 8.0], 0.0), Some(7.0));
     assert_eq!(quantile(&[7.0], 0.99), Some(7.0));
 }
 
 #[test]
-fn the_99th_percentile_lies_between_the_two_largest_of_a_hundred() {
+fn p99_of_100_samples_lies_between_the_two_largest() {
     let values: Vec<f64> = (1..=100).map(f64::from).collect();
     let p99 = quantile(&values, 0.99).unwrap();
     assert!((99.0..100.0).contains(&p99), "{p99}");
 }
 
 #[test]
-fn a_series_without_samples_makes_no_figure() {
+fn empty_series_produces_no_figure() {
     assert_eq!(quantile(&[], 0.5), None);
 }
 
 #[test]
-fn the_raw_file_has_every_sample_how_many_there_are_and_the_versions() {
+fn raw_report_has_samples_counts_and_versions() {
     let mut report = Report::begin("test");
     report.sample("taken_ms", 4.0);
     report.sample("taken_ms", 2.0);

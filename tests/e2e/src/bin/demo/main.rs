@@ -63,7 +63,7 @@ fn chapters(lab: &Lab, mark: Mark) -> Result<()> {
     let mut narrator = Narrator::new(lab);
     waiting_service(&platform, &mut narrator)?;
     one_commit(&platform, &mut narrator)?;
-    let address = an_address(&platform, &mut narrator)?;
+    let address = show_address(&platform, &mut narrator)?;
     pages_from_all_pods(&platform, &mut narrator, &address)?;
     explain::status_and_why(&mut narrator, &address)?;
     another_service(&platform, &mut narrator)?;
@@ -135,7 +135,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
     Ok(())
 }
 
-fn an_address(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<String> {
+fn show_address(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<String> {
     narrator.title("The Service has its address");
     let address = platform.wait_address(SHOP, "web", GENEROUS)?;
     let shown = narrator.run(&format!("kubectl get svc -n {SHOP}"))?;

@@ -1,6 +1,8 @@
-//! A thousand Services created at full speed: from the first create to the last address, beside the creates alone of Services that
-//! are nobody's, and beside creates that are each followed by a bare patch of the status: what no load balancer can save. And what the
-//! operator wrote meanwhile, and what it writes when it restarts over all of them.
+//! Creates 1,000 Services at full speed and measures the time from the first create to the last address.
+//!
+//! There are two baselines: creating Services that no controller handles, and following each create with one status
+//! patch, which is the minimum for any load balancer. Also counts the operator's writes during the run and after a
+//! restart.
 
 use std::time::{Duration, Instant};
 
@@ -8,33 +10,33 @@ use anyhow::{Context, Result, ensure};
 use e2e::platform::plain::{create_assigned, create_bare, of_pool};
 use e2e::platform::{NAMESPACE as SYSTEM, Platform, workload};
 
-use super::AT_ONCE;
+use super::CONCURRENCY;
 use crate::report::{Report, millis};
 use crate::shown::{Took, created_and_shown};
 use crate::{Effort, POOL};
 
 const SERVICES: u16 = 1_000;
-/// So long without a write of ours is rest.
-const REST: Duration = Duration::from_secs(4);
-/// The same after Services have got addresses: announcements must stand for 10 s before they are written.
-const REST_OF_SPEAKERS: Duration = Duration::from_secs(11);
-/// Longer than any of this takes.
-const BOUND: Duration = Duration::from_secs(300);
+/// The operator counts as idle after this long without a write.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
+/// The same after an allocation, since announcements are debounced for 10 s before they are written.
+const QUIET_PERIOD_AFTER_ALLOCATION: Duration = Duration::from_secs(11);
+/// Timeout for each step.
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) fn at_full_speed(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     for round in 0..effort.address_pairs {
         let is_last = round + 1 == effort.address_pairs;
         let (took, floor, patched);
         if round % 2 == 0 {
-            took = ours(platform, is_last, report)?;
-            floor = alone(platform, false)?;
-            patched = alone(platform, true)?;
+            took = with_lbstack(platform, is_last, report)?;
+            floor = baseline(platform, false)?;
+            patched = baseline(platform, true)?;
         } else {
-            patched = alone(platform, true)?;
-            floor = alone(platform, false)?;
-            took = ours(platform, is_last, report)?;
+            patched = baseline(platform, true)?;
+            floor = baseline(platform, false)?;
+            took = with_lbstack(platform, is_last, report)?;
         }
-        let beside = |other: Duration| took.addresses.as_secs_f64() / other.as_secs_f64();
+        let ratio_to = |other: Duration| took.addresses.as_secs_f64() / other.as_secs_f64();
         let after_creates = took.addresses.saturating_sub(took.creates);
         platform.lab.say(format_args!(
             "{} of {}: last address after {:.2?}, {after_creates:.0?} after the last create; creates alone {floor:.2?}, ratio {:.2}; \
@@ -42,16 +44,16 @@ pub(crate) fn at_full_speed(platform: &Platform<'_>, effort: Effort, report: &mu
             round + 1,
             effort.address_pairs,
             took.addresses,
-            beside(floor),
-            beside(patched)
+            ratio_to(floor),
+            ratio_to(patched)
         ));
         for (figure, value) in [
             ("create_1k_last_address_ms", millis(took.addresses)),
             ("create_1k_last_address_after_last_create_ms", millis(after_creates)),
             ("create_1k_floor_ms", millis(floor)),
-            ("create_1k_vs_floor_ratio", beside(floor)),
+            ("create_1k_vs_floor_ratio", ratio_to(floor)),
             ("create_and_patch_1k_ms", millis(patched)),
-            ("create_1k_vs_create_and_patch_ratio", beside(patched)),
+            ("create_1k_vs_create_and_patch_ratio", ratio_to(patched)),
         ] {
             report.sample(figure, value);
         }
@@ -64,15 +66,15 @@ pub(crate) fn at_full_speed(platform: &Platform<'_>, effort: Effort, report: &mu
     Ok(())
 }
 
-/// From the first create to the last address shown; and, if asked for, a restart over all of them.
-fn ours(platform: &Platform<'_>, restarts: bool, report: &mut Report) -> Result<Took> {
+/// Measures from the first create to the last address in a status. With `restarts`, also restarts the operator.
+fn with_lbstack(platform: &Platform<'_>, restarts: bool, report: &mut Report) -> Result<Took> {
     const NAMESPACE: &str = "create";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     let mark = lab.observers().audit().mark()?;
-    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, AT_ONCE), BOUND)?;
-    platform.rest_within(REST_OF_SPEAKERS, BOUND)?;
+    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), TIMEOUT)?;
+    platform.rest_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
     let writes = platform.status_writes(mark, NAMESPACE)?.len();
     report.sample("writes_per_service", f64::from(u32::try_from(writes)?) / f64::from(SERVICES));
     let all = platform.operator_writes(mark)?.len();
@@ -84,19 +86,19 @@ fn ours(platform: &Platform<'_>, restarts: bool, report: &mut Report) -> Result<
     Ok(took)
 }
 
-/// The creates alone, or each with a status patch.
-fn alone(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
+/// Measures the creates without lbstack, optionally with one status patch each.
+fn baseline(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
     const NAMESPACE: &str = "create-floor";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     let began = Instant::now();
-    // As with ours: a task of its own.
+    // Runs in its own task, like the measurement with lbstack.
     let creating = if patched {
-        // The operator's requests are beside the creates.
-        lab.runtime().spawn(create_assigned(lab.kube(), NAMESPACE, SERVICES.into(), AT_ONCE * 2))
+        // Doubled, because the operator's requests also run in parallel with the creates.
+        lab.runtime().spawn(create_assigned(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY * 2))
     } else {
-        lab.runtime().spawn(create_bare(lab.kube(), NAMESPACE, SERVICES.into(), AT_ONCE))
+        lab.runtime().spawn(create_bare(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY))
     };
     lab.block_on(creating).context("the task that creates Services")??;
     let took = began.elapsed();
@@ -104,18 +106,18 @@ fn alone(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
     Ok(took)
 }
 
-/// Writes of the operator when it restarts and nothing has changed, the Lease's aside.
+/// Counts the operator's writes, except to its Lease, after a restart without any change.
 fn restart(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
-    platform.rest_within(REST_OF_SPEAKERS, BOUND)?;
+    platform.rest_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
     let mark = platform.lab.observers().audit().mark()?;
     platform.restart_operator()?;
     platform.wait_leader()?;
-    platform.rest(REST_OF_SPEAKERS)?;
+    platform.rest(QUIET_PERIOD_AFTER_ALLOCATION)?;
     let account = format!("system:serviceaccount:{SYSTEM}:lbstack-operator");
     let audit = platform.lab.observers().audit();
-    let looked = |verb: &str| ["list", "watch"].contains(&verb);
-    let asked = audit.since(mark)?.iter().filter(|entry| entry.user == account && looked(&entry.verb)).count();
-    ensure!(asked > 0, "the operator looked at nothing: did it restart?");
+    let is_read = |verb: &str| ["list", "watch"].contains(&verb);
+    let reads = audit.since(mark)?.iter().filter(|entry| entry.user == account && is_read(&entry.verb)).count();
+    ensure!(reads > 0, "the operator sent no list or watch request: did it restart?");
     let writes = audit.writes_since(mark, |user| user == account)?;
     let writes: Vec<_> = writes.into_iter().filter(|entry| !entry.is_lease()).collect();
     for write in writes.iter().take(5) {

@@ -1,6 +1,6 @@
-//! The leader is killed, or told to end: how soon the next Service has its address.
+//! Time to the next allocation after the leader gets SIGKILL or SIGTERM.
 //!
-//! Rule: from the signal to the address of a Service that is created after it; the figure is the worst.
+//! Measures from the signal to the address of a Service created after it. The figure is the worst sample.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::report::Report;
 use crate::{Effort, POOL};
 
 const NAMESPACE: &str = "leader";
-/// So long without a write of ours is rest; a follower has looked at the Lease by then.
-const REST: Duration = Duration::from_secs(4);
+/// The operator counts as idle after this long without a write. The standby has read the Lease by then.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
-pub(crate) fn ends(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn repetitions(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     platform.lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     for (signal, name) in [(Signal::SIGKILL, "kill"), (Signal::SIGTERM, "sigterm")] {
         let series = format!("next_allocation_after_leader_{name}_s");
@@ -37,9 +37,9 @@ pub(crate) fn ends(platform: &Platform<'_>, effort: Effort, report: &mut Report)
 fn next_allocation(platform: &Platform<'_>, signal: Signal, service: &str) -> Result<Duration> {
     platform.wait_operators()?;
     platform.wait_leader()?;
-    platform.rest(REST)?;
+    platform.rest(QUIET_PERIOD)?;
     let service = typed(&plain(json!({}), &[(annotation::ADDRESS_POOL, POOL)]), NAMESPACE, service)?;
     let ended = platform.end_leader(signal)?;
-    platform.service_to_address(&service).context("after the leader's end")?;
+    platform.service_to_address(&service).context("after the leader exited")?;
     Ok(Timestamp::now().duration_since(ended.at).unsigned_abs())
 }

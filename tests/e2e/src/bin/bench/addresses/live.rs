@@ -1,9 +1,9 @@
-//! Services wait for a paused pool that is then unpaused: how soon all have addresses, beside bare status patches of the same shape,
-//! as many at once, of Services that are nobody's.
+//! Unpauses a pool that many Services wait for, and measures the time until all have addresses. The baseline sends
+//! equivalent status patches, with the same concurrency, to Services that no controller handles.
 //!
-//! Rule: both are measured by the same watch, until the last address is shown. Ours begins with the request that unpauses the pool, so
-//! that the stack's own walk is in it; the rate from the first address on stands beside it. The patches begin with the first patch, on
-//! versions that were listed before.
+//! The same watch times both until the last address appears. lbstack's time starts with the request that unpauses the
+//! pool, so it includes the stack's reconcile. The rate from the first address on is reported too. The baseline starts
+//! with the first patch and uses resource versions listed in advance.
 
 use std::time::{Duration, Instant};
 
@@ -17,19 +17,19 @@ use kube::Api;
 use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
-use super::AT_ONCE;
+use super::CONCURRENCY;
 use crate::report::{Report, millis};
 use crate::shown::{Shown, all_shown};
 use crate::{Effort, POOL, RANGE, usual_spec};
 
 /// The pool that is paused.
 const PAUSED: &str = "paused";
-/// Ours and nobody's.
+/// The namespaces for lbstack and for the baseline.
 const NAMESPACES: [&str; 2] = ["live", "live-bare"];
-/// So long without a write of ours is rest.
-const REST: Duration = Duration::from_secs(4);
-/// Longer than any of this takes.
-const BOUND: Duration = Duration::from_secs(600);
+/// The operator counts as idle after this long without a write.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
+/// Timeout for each step.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) fn one_thousand(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     pairs(platform, effort.address_pairs, ("live_1k", 1_000), report)
@@ -59,12 +59,12 @@ fn pairs(platform: &Platform<'_>, count: usize, what: (&str, u16), report: &mut 
             ours.all,
             bare.all
         ));
-        keep(what.0, &ours, &bare, report);
+        record(what.0, &ours, &bare, report);
         NAMESPACES.iter().try_for_each(|namespace| platform.lab.remove_namespace(namespace))?;
     }
     let own: Vec<String> = report.series().into_iter().filter(|series| series.starts_with(what.0)).collect();
     for series in own {
-        // One leader lost is one too many.
+        // Report the maximum, because even one lost Lease misses the target.
         let quantile = if series.ends_with("leaders_lost") { 1.0 } else { 0.5 };
         report.quantile(&series, &series, quantile);
     }
@@ -74,9 +74,9 @@ fn pairs(platform: &Platform<'_>, count: usize, what: (&str, u16), report: &mut 
 /// Services per second.
 struct Rates {
     took: Duration,
-    /// From the request on.
+    /// Measured from the request.
     all: f64,
-    /// From the first address on.
+    /// Measured from the first address.
     from_first: f64,
 }
 
@@ -89,7 +89,7 @@ impl Rates {
     }
 }
 
-fn keep(name: &str, ours: &Rates, bare: &Rates, report: &mut Report) {
+fn record(name: &str, ours: &Rates, bare: &Rates, report: &mut Report) {
     let figures = [
         ("ms", millis(ours.took)),
         ("bare_patch_ms", millis(bare.took)),
@@ -103,20 +103,20 @@ fn keep(name: &str, ours: &Rates, bare: &Rates, report: &mut Report) {
     }
 }
 
-/// Services that wait for the paused pool, and as many with a condition of somebody else's that says so too.
+/// Creates Services that wait for the paused pool, and as many baseline Services with an equivalent condition.
 fn prepare(platform: &Platform<'_>, services: u16) -> Result<()> {
     let lab = platform.lab;
     platform.replace_spec_and_wait(&json!({"pools": pools(true)}))?;
     for namespace in NAMESPACES {
         lab.apply(&workload::namespace(namespace).to_string())?;
     }
-    lab.block_on(create_many(lab.kube(), (NAMESPACES[0], PAUSED), services.into(), AT_ONCE))?;
-    lab.block_on(create_bare(lab.kube(), NAMESPACES[1], services.into(), AT_ONCE))?;
-    lab.block_on(patch_bare(lab.kube(), NAMESPACES[1], services.into(), AT_ONCE))?;
-    platform.rest_within(REST, BOUND)
+    lab.block_on(create_many(lab.kube(), (NAMESPACES[0], PAUSED), services.into(), CONCURRENCY))?;
+    lab.block_on(create_bare(lab.kube(), NAMESPACES[1], services.into(), CONCURRENCY))?;
+    lab.block_on(patch_bare(lab.kube(), NAMESPACES[1], services.into(), CONCURRENCY))?;
+    platform.rest_within(QUIET_PERIOD, TIMEOUT)
 }
 
-/// Ours. A leader that loses its Lease to the load that it makes is a figure of its own.
+/// Measures lbstack, and records whether the leader lost its Lease under its own load.
 fn unpaused(platform: &Platform<'_>, (name, services): (&str, u16), report: &mut Report) -> Result<(Instant, Shown)> {
     let leader = platform.leader()?;
     let stacks: Api<LoadBalancerStack> = Api::namespaced(platform.lab.kube(), SYSTEM);
@@ -131,10 +131,10 @@ fn unpaused(platform: &Platform<'_>, (name, services): (&str, u16), report: &mut
 fn patched(platform: &Platform<'_>, services: u16) -> Result<(Instant, Shown)> {
     let (client, namespace) = (platform.lab.kube(), NAMESPACES[1]);
     let assignments = platform.lab.block_on(bare_assignments(client.clone(), namespace))?;
-    measured(platform, namespace, services, assign(client, namespace, assignments, AT_ONCE))
+    measured(platform, namespace, services, assign(client, namespace, assignments, CONCURRENCY))
 }
 
-/// Begins the work, and waits until each Service of the namespace shows an address; then until the operator rests.
+/// Starts `work` and waits until every Service in the namespace has an address, then until the operator is idle.
 fn measured(
     platform: &Platform<'_>,
     namespace: &'static str,
@@ -145,14 +145,14 @@ fn measured(
     let shown = platform.lab.block_on(async {
         let version = api.list_metadata(&ListParams::default()).await?.metadata.resource_version.unwrap_or_default();
         let began = Instant::now();
-        // A task of its own: the watch must not wait for the requests, nor they for it.
+        // A separate task, so that the watch and the requests do not block each other.
         let working = tokio::spawn(work);
         let done = async { working.await.context("the task that sends requests")? };
         let both = async { tokio::try_join!(done, all_shown(&api, version, services.into())) };
-        let ((), shown) = tokio::time::timeout(BOUND, both).await.context("not every Service shows an address")??;
+        let ((), shown) = tokio::time::timeout(TIMEOUT, both).await.context("not every Service shows an address")??;
         anyhow::Ok((began, shown))
     })?;
-    platform.rest_within(REST, BOUND)?;
+    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
     Ok(shown)
 }
 

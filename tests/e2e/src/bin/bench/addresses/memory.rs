@@ -1,6 +1,6 @@
-//! Resident memory of operator and speakers with ten thousand Services, each with its address.
+//! Resident memory of the operator and the speakers with 10,000 allocated Services.
 //!
-//! Rule: each process is a sample, and the figure is the largest of its kind.
+//! Each process is one sample, and the figure is the largest per component.
 
 use std::time::Duration;
 
@@ -8,31 +8,31 @@ use anyhow::{Context, Result, ensure};
 use e2e::platform::plain::of_pool;
 use e2e::platform::{Platform, resident_mebibytes, workload};
 
-use super::AT_ONCE;
+use super::CONCURRENCY;
 use crate::report::Report;
 use crate::shown::created_and_shown;
 use crate::{Effort, POOL};
 
 const SERVICES: u16 = 10_000;
 const NAMESPACE: &str = "memory";
-/// So long without a write of ours is rest: announcements must stand for 10 s before they are written.
-const REST: Duration = Duration::from_secs(11);
-/// Longer than any of this takes.
-const BOUND: Duration = Duration::from_secs(900);
+/// The operator counts as idle after this long without a write. Announcements are debounced for 10 s.
+const QUIET_PERIOD: Duration = Duration::from_secs(11);
+/// Timeout for each step.
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 pub(crate) fn ten_thousand(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     if effort.large_pairs == 0 {
-        platform.lab.say("left out: it takes minutes");
+        platform.lab.say("skipped: it takes minutes");
         return Ok(());
     }
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(REST)?;
-    created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, AT_ONCE), BOUND)?;
-    platform.rest_within(REST, BOUND)?;
+    platform.rest(QUIET_PERIOD)?;
+    created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), TIMEOUT)?;
+    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
     for component in ["operator", "speaker"] {
         let sizes = resident_mebibytes(component)?;
-        ensure!(!sizes.is_empty(), "no process is a {component}");
+        ensure!(!sizes.is_empty(), "found no {component} process");
         lab.say(format_args!("{component} with {SERVICES} Services: {sizes:?} MiB resident"));
         let series = format!("{component}_rss_10k_mib");
         for size in sizes {

@@ -23,7 +23,7 @@ use kube::api::PostParams;
 use serde_json::{Value, json};
 
 use super::PAUSE;
-use crate::asked::Effort;
+use crate::options::Effort;
 use crate::report::Report;
 
 const NAMESPACE: &str = "scale";

@@ -13,7 +13,7 @@ use kube::Api;
 use kube::api::{ListParams, WatchEvent, WatchParams};
 use serde_json::json;
 
-use crate::asked::Effort;
+use crate::options::Effort;
 use crate::report::{Report, millis};
 
 /// How long the client connects before the cut. The operator's and the nodes' watches settle in that time.

@@ -9,8 +9,8 @@ use e2e::router::{Frr, Router};
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::asked::Effort;
 use crate::bgp::{NODES, VICTIM, deploy_web, time_to_route};
+use crate::options::Effort;
 use crate::report::Report;
 
 /// No BFD and no timers, so the speakers' default hold time of 90 s applies.

@@ -1,8 +1,8 @@
-//! How long the answer to an ARP request or a neighbour solicitation takes while the node has other traffic: the speaker's for a Service's
-//! address, and the same node's kernel's for its own, asked by the same client in turn.
+//! Latency of ARP and NDP replies while the node receives other traffic. One client alternates between a Service
+//! address, which the speaker answers for, and the same node's own address, which its kernel answers for.
 //!
-//! Rule: both times are the kernel's stamps at the client's interface, so that nobody's waiting for a processor counts but the answerer's. One
-//! question at a time: of several that are sent together each waits until the others have reached all nodes.
+//! Times are kernel timestamps at the client's interface, so they include only the responder's scheduling delay.
+//! Requests are sent one at a time, because in a batch each would wait until the others have reached all nodes.
 
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -24,11 +24,12 @@ use jiff::Timestamp;
 use super::super::Effort;
 use super::super::report::Report;
 
-/// How often each is asked.
+/// Interval between requests for each address.
 const EVERY: Duration = Duration::from_millis(10);
-/// Between two other packets to the node, on average: 100,000 a second.
+/// Average interval between background packets: 100,000 per second.
 const SPACING: Duration = Duration::from_micros(10);
-/// How often those are sent that are due. Longer bursts would queue up before the questions and be measured with them.
+/// Interval between bursts of background packets. Longer bursts would queue ahead of the requests and inflate the
+/// times.
 const PAUSE: Duration = Duration::from_micros(50);
 
 pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
@@ -46,7 +47,7 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
         let next = move || asked[turn.fetch_add(1, Ordering::Relaxed) % asked.len()].1;
         Ok((recorder, Asking::start_every(EVERY / 4, "eth0", move || [next()].into())?))
     })?;
-    sleep(EVERY * effort.questions);
+    sleep(EVERY * effort.requests);
     drop(asking);
     sleep(Duration::from_secs(1));
     let packets = traffic.stop()?;
@@ -54,14 +55,14 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
     report.quantile("other_traffic_kpps", "other_traffic_kpps", 0.5);
     let sightings = recorder.sightings(since, Timestamp::now());
     ensure!(recorder.lost() == 0, "{} frames were not recorded", recorder.lost());
-    for (whose, target) in asked {
+    for (series, target) in asked {
         let (answers, lost) = answers(&sightings, (platform.lab.client_host(), target));
-        ensure!(!answers.is_empty(), "nobody answered for {target}");
-        answers.iter().for_each(|took| report.sample(format!("{whose}_us"), took.as_secs_f64() * 1e6));
-        report.sample(format!("{whose}_lost"), lost as f64);
-        report.quantile(&format!("{whose}_lost"), &format!("{whose}_lost"), 1.0);
+        ensure!(!answers.is_empty(), "no reply for {target}");
+        answers.iter().for_each(|took| report.sample(format!("{series}_us"), took.as_secs_f64() * 1e6));
+        report.sample(format!("{series}_lost"), lost as f64);
+        report.quantile(&format!("{series}_lost"), &format!("{series}_lost"), 1.0);
         for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
-            report.quantile(&format!("{whose}_{figure}_us"), &format!("{whose}_us"), quantile);
+            report.quantile(&format!("{series}_{figure}_us"), &format!("{series}_us"), quantile);
         }
     }
     for protocol in ["arp", "ndp"] {
@@ -72,35 +73,35 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
     Ok(())
 }
 
-/// How long each question of one asker for an address waited for its answer, and how many were never answered. Others ask as well, and
-/// their answers go to them alone. Answers come in the order of the questions, also when one is late.
-fn answers(sightings: &[Sighting], (asker, target): (&Host, IpAddr)) -> (Vec<Duration>, usize) {
+/// Returns the latency of each request from one host for `target`, and the number without a reply. Ignores other hosts'
+/// requests and replies. Replies arrive in the order of the requests, even when late.
+fn answers(sightings: &[Sighting], (sender, target): (&Host, IpAddr)) -> (Vec<Duration>, usize) {
     let (mut took, mut asked) = (Vec::new(), VecDeque::new());
     for sighting in sightings {
-        let (is_question, is_answer) = match sighting.parsed.message {
-            Message::ArpRequest(arp) => (arp.sender == asker.ipv4() && target == arp.target, false),
-            Message::ArpReply(arp) => (false, arp.target == asker.ipv4() && target == arp.sender),
+        let (is_request, is_reply) = match sighting.parsed.message {
+            Message::ArpRequest(arp) => (arp.sender == sender.ipv4() && target == arp.target, false),
+            Message::ArpReply(arp) => (false, arp.target == sender.ipv4() && target == arp.sender),
             Message::NeighborSolicitation { source, target: wanted } => {
-                (source == asker.ipv6() && target == wanted, false)
+                (source == sender.ipv6() && target == wanted, false)
             }
-            Message::NeighborAdvertisement { target: told, solicited, .. } => {
-                let to_asker = sighting.parsed.destination.to_string() == asker.mac();
-                (false, solicited && to_asker && target == told)
+            Message::NeighborAdvertisement { target: advertised, solicited, .. } => {
+                let to_sender = sighting.parsed.destination.to_string() == sender.mac();
+                (false, solicited && to_sender && target == advertised)
             }
         };
-        if is_question {
+        if is_request {
             asked.push_back(sighting.at);
         }
-        if is_answer {
+        if is_reply {
             took.extend(asked.pop_front().map(|at| sighting.at.duration_since(at).unsigned_abs()));
         }
     }
     (took, asked.len())
 }
 
-/// Packets that a node must look at and nobody wants.
+/// Background packets that a node must process and discard.
 struct Traffic {
-    enough: Arc<AtomicBool>,
+    stopping: Arc<AtomicBool>,
     sent: Arc<AtomicU64>,
     began: Instant,
     thread: JoinHandle<Result<()>>,
@@ -108,16 +109,16 @@ struct Traffic {
 
 impl Traffic {
     fn start(client: &Netns, to: SocketAddr) -> Result<Self> {
-        let (enough, sent) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let (stopping, sent) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let thread = client.thread({
-            let (enough, sent) = (Arc::clone(&enough), Arc::clone(&sent));
+            let (stopping, sent) = (Arc::clone(&stopping), Arc::clone(&sent));
             move || {
                 let socket = UdpSocket::bind("0.0.0.0:0").context("a socket")?;
                 let began = Instant::now();
-                while !enough.load(Ordering::Relaxed) {
+                while !stopping.load(Ordering::Relaxed) {
                     let due = u64::try_from(began.elapsed().as_nanos() / SPACING.as_nanos()).unwrap_or(u64::MAX);
-                    while sent.load(Ordering::Relaxed) < due && !enough.load(Ordering::Relaxed) {
-                        // Refused, since nobody listens there; that is what it is for.
+                    while sent.load(Ordering::Relaxed) < due && !stopping.load(Ordering::Relaxed) {
+                        // Errors are expected, because nothing listens on the port.
                         let _ = socket.send_to(&[0; 18], to);
                         sent.fetch_add(1, Ordering::Relaxed);
                     }
@@ -126,13 +127,13 @@ impl Traffic {
                 Ok(())
             }
         })?;
-        Ok(Self { enough, sent, began: Instant::now(), thread })
+        Ok(Self { stopping, sent, began: Instant::now(), thread })
     }
 
-    /// Packets a second.
+    /// Stops sending and returns the packets per second.
     fn stop(self) -> Result<f64> {
         let rate = self.sent.load(Ordering::Relaxed) as f64 / self.began.elapsed().as_secs_f64();
-        self.enough.store(true, Ordering::Relaxed);
+        self.stopping.store(true, Ordering::Relaxed);
         self.thread.join().map_err(|_| anyhow!("the thread that sends packets panicked"))??;
         Ok(rate)
     }
@@ -153,38 +154,38 @@ mod tests {
         Sighting { at, parsed: Parsed { source: MAC, destination, message } }
     }
 
-    /// One answer is late, and one question stays without.
+    /// One reply is late, and one request gets none.
     const TIMES: [(i64, bool); 7] =
         [(0, true), (40, false), (1_000, true), (2_000, true), (2_050, false), (2_060, false), (3_000, true)];
 
-    fn judge(target: IpAddr, frame: impl Fn(&Host, bool) -> Message) {
+    fn check(target: IpAddr, frame: impl Fn(&Host, bool) -> Message) {
         let client = Host::client("client", 0);
-        // 02:33:00:00:00:64, as the lab's plan has it.
+        // The client's MAC in the lab's address plan.
         let to_client = Mac([2, 0x33, 0, 0, 0, 0x64]);
-        let sightings = TIMES.map(|(at, is_question)| seen(at, to_client, frame(&client, is_question)));
+        let sightings = TIMES.map(|(at, is_request)| seen(at, to_client, frame(&client, is_request)));
         let (took, lost) = answers(&sightings, (&client, target));
         assert_eq!(took, [40, 1_050, 60].map(Duration::from_micros));
         assert_eq!(lost, 1);
     }
 
     #[test]
-    fn answers_belong_to_questions_in_their_order_and_what_stays_unanswered_is_lost() {
-        judge(SERVICE.into(), |client, is_question| match is_question {
+    fn replies_match_requests_in_order_and_unanswered_requests_count_as_lost() {
+        check(SERVICE.into(), |client, is_request| match is_request {
             true => Message::ArpRequest(Arp { sender_mac: MAC, sender: client.ipv4(), target: SERVICE }),
             false => Message::ArpReply(Arp { sender_mac: MAC, sender: SERVICE, target: client.ipv4() }),
         });
-        judge(SERVICE_6.into(), |client, is_question| match is_question {
+        check(SERVICE_6.into(), |client, is_request| match is_request {
             true => Message::NeighborSolicitation { source: client.ipv6(), target: SERVICE_6 },
             false => Message::NeighborAdvertisement { target: SERVICE_6, target_mac: Some(MAC), solicited: true },
         });
     }
 
     #[test]
-    fn an_advertisement_to_another_asker_is_no_answer() {
+    fn advertisement_to_another_host_is_not_counted_as_a_reply() {
         let client = Host::client("client", 0);
-        let question = Message::NeighborSolicitation { source: client.ipv6(), target: SERVICE_6 };
-        let told = Message::NeighborAdvertisement { target: SERVICE_6, target_mac: Some(MAC), solicited: true };
-        let (took, lost) = answers(&[seen(0, MAC, question), seen(40, MAC, told)], (&client, SERVICE_6.into()));
+        let request = Message::NeighborSolicitation { source: client.ipv6(), target: SERVICE_6 };
+        let advertised = Message::NeighborAdvertisement { target: SERVICE_6, target_mac: Some(MAC), solicited: true };
+        let (took, lost) = answers(&[seen(0, MAC, request), seen(40, MAC, advertised)], (&client, SERVICE_6.into()));
         assert_eq!((took.len(), lost), (0, 1));
     }
 }

@@ -1,7 +1,7 @@
-//! A node that alone cannot reach the API server: the election gives it its share of the Services that are new meanwhile, and it has never
-//! heard of them.
+//! One node cannot reach the API server. The election still assigns it a share of new Services, which it never learns
+//! of.
 //!
-//! The figure: how long after the last of them was created each is answered for.
+//! The figure is the time from the last create until all of the new addresses are answered.
 
 use std::time::{Duration, Instant};
 
@@ -17,18 +17,18 @@ use super::super::report::Report;
 use super::super::shown::created_and_shown;
 use super::super::{Effort, POOL};
 
-/// So many that each of three nodes is given some.
+/// Enough for each of three nodes to be elected for some.
 const SERVICES: u16 = 12;
-/// A node notices late that a connection has died without a word, and then waits for the others.
-const BOUND: Duration = Duration::from_secs(600);
+/// A node takes long to detect a silently dropped connection, and then waits for the other speakers.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) fn one_of_three(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let served = Served::of_both_families(platform)?;
     let node = served.wait_owner()?;
-    let lasting = Fault::CutOff.strike(platform, &node)?;
+    let guard = Fault::CutOff.strike(platform, &node)?;
     let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
-    created_and_shown(lab, (NAMESPACE, service), (SERVICES, 1), BOUND)?;
+    created_and_shown(lab, (NAMESPACE, service), (SERVICES, 1), TIMEOUT)?;
     let created = Instant::now();
     let address = |number| {
         let addresses = platform.addresses(NAMESPACE, &format!("web-{number}"))?;
@@ -38,16 +38,16 @@ pub(crate) fn one_of_three(platform: &Platform<'_>, _: Effort, report: &mut Repo
     let silent = addresses.iter().filter(|address| platform.owner(address).is_err()).count();
     ensure!(silent > 0, "the election gave {node} none of {addresses:?}");
     for address in &addresses {
-        let owner = platform.wait_owner(address, BOUND)?;
-        ensure!(owner != node, "{node} has never heard of {address}");
+        let owner = platform.wait_owner(address, TIMEOUT)?;
+        ensure!(owner != node, "{node} answers for {address}, which it cannot know");
     }
     let took = created.elapsed();
     let successor = served.wait_other_owner(&node)?;
-    lab.say(format_args!("{node} was cut off: {silent} of {SERVICES} new addresses were silent, all answered after {took:?}; {successor} has what was its own"));
+    lab.say(format_args!("{node} was cut off: {silent} of {SERVICES} new addresses were silent, all answered after {took:?}; {successor} took over its other addresses"));
     report.sample("cut_off_new_addresses_answered_s", took.as_secs_f64());
     report.quantile("cut_off_new_addresses_answered_s", "cut_off_new_addresses_answered_s", 1.0);
-    drop(lasting);
-    served.wait_owner_is(&node, BOUND)?;
+    drop(guard);
+    served.wait_owner_is(&node, TIMEOUT)?;
     lab.say(format_args!("{node} has its own addresses back"));
     (0..SERVICES)
         .try_for_each(|number| lab.kubectl(&["delete", "service", "-n", NAMESPACE, &format!("web-{number}")]).map(drop))

@@ -1,7 +1,8 @@
-//! What befalls the node that answers while it lives on.
+//! Faults on an owner whose node keeps running.
 //!
-//! Rule: the figure is the longer of two: for how long nobody answered who was asked every 20 ms, and for how long a client with a known
-//! neighbour got no page. A node whose speaker is out goes on forwarding, so that there only the first says anything.
+//! The figure is the longer of two times: the gap in replies to address requests sent every 20 ms, and the outage of a
+//! client with a cached neighbor entry. A node with a stopped speaker keeps forwarding, so only the first applies
+//! there.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -23,26 +24,26 @@ const FAULTS: [(&str, Fault); 4] = [
     ("speaker_stopped_ms", Fault::Asleep),
 ];
 
-/// Longer than an address is new: who takes over a new one asks for it first, which is no failover of every day.
+/// Longer than an address counts as new. A takeover of a new address probes first, which a typical failover does not.
 const SETTLED: Duration = Duration::from_secs(11);
-/// Longer than it takes until a node that others held for dead is welcomed.
+/// Longer than a node that was declared dead needs to rejoin.
 const RETURN: Duration = Duration::from_secs(1);
 
-pub(crate) fn of_living_nodes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn on_running_nodes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     Served::of_both_families(platform)?.answers()?;
     sleep(SETTLED);
     for (series, fault) in FAULTS {
-        for _ in 0..effort.ends {
+        for _ in 0..effort.repetitions {
             platform.end_hold_downs()?;
             let served = Served::of_both_families(platform)?;
             let (probe, _asking, owner) = (served.probe()?, served.ask()?, served.wait_owner()?);
             sleep(AFTERWARDS);
             let since = served.mark()?;
-            let lasting = fault.strike(platform, &owner)?;
+            let guard = fault.strike(platform, &owner)?;
             let succession = served.succeeded(&[&owner], since)?;
             sleep(AFTERWARDS);
-            drop(lasting);
-            // It begins to hold down once the others have welcomed it; then that can be ended.
+            drop(guard);
+            // The hold-down starts when the node has rejoined. Only then can the next round end it.
             sleep(RETURN);
             let seen = probe.stop()?;
             let took = succession.silence.max(seen.longest_outage());

@@ -1,7 +1,8 @@
-//! keepalived on every node, for one address: the yardstick for a failover.
+//! keepalived on every node, as the baseline for failover.
 //!
-//! One VRRP instance, version 3, adverts every 100 ms, nobody takes back what another has. kube-proxy knows the address as an external
-//! one of a Service, so that the same pods answer there. It is one that the lab's plan has for a client: the checker does not judge it.
+//! It runs one VRRPv3 instance for one address, with 100 ms advertisements and no preemption. The address is a
+//! Service's external IP, so the same pods answer. It belongs to a client in the lab's address plan, so the checker
+//! ignores it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +15,7 @@ use e2e::platform::workload;
 use e2e::process::Process;
 use serde_json::json;
 
-/// Where Debian has it; it is in no user's path.
+/// Debian's location, which is not in a user's `PATH`.
 const PROGRAM: &str = "/usr/sbin/keepalived";
 /// The number of a client that this lab does not have.
 const UNUSED_CLIENT: u8 = 3;
@@ -27,7 +28,7 @@ pub(super) struct Keepalived<'lab> {
 }
 
 impl<'lab> Keepalived<'lab> {
-    /// Starts it on every node, and gives the pods of the target a Service at its address.
+    /// Starts keepalived on every node, and creates a Service at its address for the target's pods.
     pub(super) fn start(lab: &'lab Lab) -> Result<Self> {
         let address = Host::client("reference", UNUSED_CLIENT).ipv4().into();
         let mut service = workload::service(NAMESPACE, "web");
@@ -60,7 +61,7 @@ impl<'lab> Keepalived<'lab> {
         Ok(())
     }
 
-    /// The node is about to lose its power.
+    /// Call this before powering the node off, so that the exit of its keepalived is not an error.
     pub(super) fn expect_end(&self, node: &str) {
         if let Some(process) = self.running.get(node) {
             process.expect_end();

@@ -1,8 +1,8 @@
-//! As many users as the machine carries, while nodes die one by one: how a data centre tried its load balancers.
+//! A load test with as many users as the machine sustains, while nodes fail one by one.
 //!
-//! Rules: a user opens a new connection once a second. Users are doubled for as long as all get their pages and nineteen of twenty within
-//! [`SLOW`]; the last number that did stays. All pods are on the node that is left at the end, so that only the address has to move.
-//! The figure is what fails although it began later than [`FAILOVER`] after a cut.
+//! Each user opens one connection per second. The number of users doubles as long as every request succeeds and 95%
+//! finish within [`SLOW`]. All pods run on the last surviving node, so only the address has to move. The figure counts
+//! failed requests that started more than [`FAILOVER`] after a cut.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -18,14 +18,14 @@ use super::super::Effort;
 use super::super::report::Report;
 use super::target::{AFTERWARDS, Target};
 
-/// A probe asks a hundred times a second.
+/// A probe opens 100 connections per second.
 const USERS_PER_PROBE: u32 = 100;
-/// Probes to begin with, and at most: each is a thread.
+/// The initial and the maximum number of probes. Each is a thread.
 const PROBES: (u32, u32) = (2, 64);
 const SLOW: Duration = Duration::from_millis(100);
-/// For so long each number of users is tried.
+/// Duration of the trial for each number of users.
 const TRIAL: Duration = Duration::from_secs(5);
-/// What a dead node may cost.
+/// The allowed outage per dead node.
 const FAILOVER: Duration = Duration::from_secs(1);
 
 pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
@@ -35,7 +35,7 @@ pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut R
     let nodes = lab.all_nodes();
     let survivor = nodes.iter().map(|node| node.name()).find(|name| *name != first).context("another node")?;
     target.keep_on(survivor)?;
-    let probes = carried(platform, &target)?;
+    let probes = sustained(platform, &target)?;
     let users = f64::from(probes * USERS_PER_PROBE);
 
     let load = load(&target, probes)?;
@@ -58,17 +58,18 @@ pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut R
     platform.wait_speakers()?;
 
     let attempts = || seen.iter().flat_map(Seen::attempts);
-    let is_late = |attempt: &&Attempt| attempt.outcome.is_err() && !cuts.iter().any(|cut| is_about(attempt, *cut));
-    let (asked, failed, late) =
+    let is_late =
+        |attempt: &&Attempt| attempt.outcome.is_err() && !cuts.iter().any(|cut| overlaps_failover(attempt, *cut));
+    let (requests, failed, late) =
         (attempts().count(), seen.iter().map(Seen::failed).sum::<usize>(), attempts().filter(is_late).count());
-    lab.say(format_args!("{users} users, {asked} pages asked for while two nodes died: {failed} failed, {late} of them after the failover time"));
+    lab.say(format_args!("{users} users, {requests} requests while two nodes died: {failed} failed, {late} of them after the failover time"));
     report.figures.insert("load_users".to_owned(), users);
     report.figures.insert("load_failed_after_failover".to_owned(), f64::from(u32::try_from(late)?));
     Ok(())
 }
 
-/// Whether an attempt was under way at the cut, or began before another node had to answer.
-fn is_about(attempt: &Attempt, cut: Timestamp) -> bool {
+/// Whether an attempt was in flight at the cut or started within [`FAILOVER`] after it.
+fn overlaps_failover(attempt: &Attempt, cut: Timestamp) -> bool {
     let ended = attempt.at.checked_add(attempt.latency).unwrap_or(attempt.at);
     ended >= cut && attempt.at.duration_since(cut).as_secs_f64() <= FAILOVER.as_secs_f64()
 }
@@ -78,9 +79,9 @@ fn load(target: &Target<'_>, probes: u32) -> Result<Vec<Probe>> {
     (0..probes).map(|_| target.client().probe(&url, HUNDRED_A_SECOND)).collect()
 }
 
-/// How many probes get all their pages in time.
-fn carried(platform: &Platform<'_>, target: &Target<'_>) -> Result<u32> {
-    let mut carried = None;
+/// Returns the largest number of probes whose requests all succeed in time.
+fn sustained(platform: &Platform<'_>, target: &Target<'_>) -> Result<u32> {
+    let mut sustained = None;
     let mut probes = PROBES.0;
     while probes <= PROBES.1 {
         let load = load(target, probes)?;
@@ -90,15 +91,14 @@ fn carried(platform: &Platform<'_>, target: &Target<'_>) -> Result<u32> {
         latencies.sort_unstable();
         let slow = latencies.get(latencies.len() * 19 / 20).copied().unwrap_or_default();
         let failed: usize = seen.iter().map(Seen::failed).sum();
-        platform.lab.say(format_args!(
-            "{} users: {failed} pages failed, one in twenty took over {slow:?}",
-            probes * USERS_PER_PROBE
-        ));
+        platform
+            .lab
+            .say(format_args!("{} users: {failed} requests failed, p95 latency {slow:?}", probes * USERS_PER_PROBE));
         if failed > 0 || slow > SLOW {
             break;
         }
-        carried = Some(probes);
+        sustained = Some(probes);
         probes *= 2;
     }
-    carried.context("the machine does not even carry the first users")
+    sustained.context("the machine cannot sustain the initial number of users")
 }

@@ -1,7 +1,8 @@
-//! Addresses that go back and forth by drains, hundreds of times, while a client asks for them without a pause: what is rare in a hand-over.
+//! Moves addresses hundreds of times with drains while a client requests them continuously, to find rare handover
+//! errors.
 //!
-//! Rule: the client's kernel is the judge. Its table is to change once for each move; any further change resets connections again.
-//! Not here: a drain in a cluster at rest (`planned`).
+//! The client's neighbor table must change exactly once per move, since each extra change resets connections again.
+//! `planned` measures single drains in an idle cluster.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -16,9 +17,9 @@ use super::super::Effort;
 use super::super::report::Report;
 use super::planned::{count, cut_in_flight};
 
-/// So that a question often waits at the node that an address leaves.
-const ASK_EVERY: Duration = Duration::from_millis(2);
-/// Drains, each with its way back, for each round that is asked for.
+/// Short enough that a request is often pending at the node that is giving up the address.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(2);
+/// Drains per repetition. Each causes two moves.
 const DRAINS: usize = 15;
 
 pub(crate) fn back_and_forth(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
@@ -26,16 +27,16 @@ pub(crate) fn back_and_forth(platform: &Platform<'_>, effort: Effort, report: &m
     let (owner, client) = (served.wait_owner()?, platform.lab.client().netns().clone());
     let table = platform.lab.spawn("neighbours", client.command("ip").args(["monitor", "neigh"]))?;
     let asked = served.addresses().to_vec();
-    let ask = move || Asking::start_every(ASK_EVERY, "eth0", move || asked.iter().copied().collect());
+    let ask = move || Asking::start_every(REQUEST_INTERVAL, "eth0", move || asked.iter().copied().collect());
     let _asking = client.within(ask)?;
-    let moves = 2 * DRAINS * effort.ends;
+    let moves = 2 * DRAINS * effort.repetitions;
     for number in 0..moves {
         move_once(platform, (&served, &owner), number % 2 == 0, report)?;
         if (number + 1) % (2 * DRAINS) == 0 {
             platform.lab.say(format_args!("{} of {moves} moves", number + 1));
         }
     }
-    let changes = std::fs::read_to_string(table.log()).context("what became of the client's table")?;
+    let changes = std::fs::read_to_string(table.log()).context("reading the changes of the client's neighbor table")?;
     for address in served.addresses() {
         let more = changes_of(&changes, *address).checked_sub(moves).context("the client's table missed a move")?;
         report.sample("moves_client_led_back", count(more / 2));
@@ -49,7 +50,7 @@ pub(crate) fn back_and_forth(platform: &Platform<'_>, effort: Effort, report: &m
     Ok(())
 }
 
-/// Away from the node that they belong to, or back to it.
+/// Moves the addresses away from `owner`, or back to it.
 fn move_once(
     platform: &Platform<'_>,
     (served, owner): (&Served<'_>, &str),
@@ -57,8 +58,8 @@ fn move_once(
     report: &mut Report,
 ) -> Result<()> {
     let probe = served.probe()?;
-    let sign = if away { format!("{DRAIN}=true") } else { format!("{DRAIN}-") };
-    platform.lab.kubectl(&["annotate", "node", owner, &sign])?;
+    let change = if away { format!("{DRAIN}=true") } else { format!("{DRAIN}-") };
+    platform.lab.kubectl(&["annotate", "node", owner, &change])?;
     if away {
         served.wait_other_owner(owner).map(drop)?
     } else {
@@ -77,8 +78,8 @@ fn move_once(
     Ok(())
 }
 
-/// How often an address came to be at another hardware address than the one that it was seen at last, by lines of `ip monitor neigh`:
-/// `192.0.2.7 dev eth0 lladdr 02:00:00:00:00:01 STALE`. The first one counts unless it is also the last, where it was before.
+/// Counts an address's MAC changes in `ip monitor neigh` output such as `192.0.2.7 dev eth0 lladdr 02:00:00:00:00:01
+/// STALE`. The first MAC counts as a change unless it equals the last one, which is the MAC from before the moves.
 fn changes_of(changes: &str, address: IpAddr) -> usize {
     let begin = format!("{address} dev eth0 lladdr ");
     let mut macs: Vec<_> = changes.lines().filter_map(|line| line.strip_prefix(&begin)?.split(' ').next()).collect();
@@ -91,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_another_hardware_address_is_a_change_whether_or_not_the_first_line_is_from_before_the_first_move() {
+    fn only_mac_changes_count_with_or_without_a_line_from_before_the_first_move() {
         let line = |(address, mac)| format!("192.0.2.{address} dev eth0 lladdr 02:00:00:00:00:0{mac} STALE \n");
         let there_and_back = [(7, 2), (70, 3), (7, 2), (7, 1)].map(line).concat();
         for changes in [there_and_back.clone(), line((7, 1)) + &there_and_back] {

@@ -1,4 +1,4 @@
-//! What happens to speakers while their nodes live: rest, rollouts, drains, crashes.
+//! Speakers on running nodes: idle load, rollouts, drains and crashes.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,20 +18,20 @@ use super::super::report::{Report, millis};
 use super::super::{Effort, idle};
 use super::target::AFTERWARDS;
 
-/// So long without a write is rest: announcements must stand for 10 s before they are written.
-const REST: Duration = Duration::from_secs(11);
-/// A page that takes longer counts as none.
+/// The cluster counts as idle after this long without a write. Announcements are debounced for 10 s.
+const QUIET_PERIOD: Duration = Duration::from_secs(11);
+/// A slower response counts as a failure.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// The share of a core that the busiest speaker takes when nothing happens.
-pub(crate) fn at_rest(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
+/// Measures the CPU usage of the busiest idle speaker.
+pub(crate) fn when_idle(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     let _served = Served::of_both_families(platform)?;
-    platform.rest(REST)?;
-    idle::speakers(platform, "speaker_idle_cpu_percent", idle::BRIEFLY, report)
+    platform.rest(QUIET_PERIOD)?;
+    idle::speakers(platform, "speaker_idle_cpu_percent", idle::SHORT_WINDOW, report)
 }
 
 pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    for _ in 0..effort.ends {
+    for _ in 0..effort.repetitions {
         let served = Served::of_both_families(platform)?;
         let probe = served.probe()?;
         platform.roll_out_speakers()?;
@@ -45,7 +45,7 @@ pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Rep
 }
 
 pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    for _ in 0..effort.ends {
+    for _ in 0..effort.repetitions {
         let served = Served::of_both_families(platform)?;
         let owner = served.wait_owner()?;
         let probe = served.probe()?;
@@ -56,11 +56,11 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         let claims = served.claims(seen.started())?;
         platform.lab.say(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
         let reset = cut_in_flight(&claims, &seen);
-        // The bar is for each address that moves.
+        // The target applies to each address that moves.
         reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
         report.sample("drain_refused_connections", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
         platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain-"])?;
-        platform.rest(REST)?;
+        platform.rest(QUIET_PERIOD)?;
     }
     for figure in ["drain_reset_inflight", "drain_refused_connections"] {
         report.quantile(figure, figure, 1.0);
@@ -68,7 +68,7 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
     Ok(())
 }
 
-/// For each address, how many connections were cut that were under way when it passed from one node to the next.
+/// Counts, per address, the connections that were in flight during a move and were cut.
 pub(super) fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>, seen: &Reports) -> Vec<usize> {
     let cut = seen.iter().map(|(address, seen)| {
         let moves = || claims.get(&address).into_iter().flatten().map(|(at, _)| *at);
@@ -82,16 +82,16 @@ pub(super) fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>,
     cut.collect()
 }
 
-/// How many pages came, but later than a user waits.
+/// Counts the responses that took longer than [`SLOW`].
 fn slow(seen: &Reports) -> usize {
     let attempts = seen.iter().flat_map(|(_, seen)| seen.attempts());
     attempts.filter(|attempt| attempt.outcome.is_ok() && attempt.latency > SLOW).count()
 }
 
-/// SIGKILL, and how long nobody answers who is asked every 20 ms.
+/// Kills the owner's speaker and measures the gap in replies to requests sent every 20 ms.
 pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
-    for _ in 0..effort.ends {
+    for _ in 0..effort.repetitions {
         let served = Served::of_both_families(platform)?;
         let owner = served.wait_owner()?;
         let pod = platform.speaker_pod(&owner)?;
@@ -100,7 +100,7 @@ pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Repo
         sleep(AFTERWARDS);
         speaker.iter().try_for_each(|process| process.signal(Signal::SIGKILL))?;
         until("the speaker to be dead", GENEROUS, || {
-            ensure!(speaker.iter().all(|process| !process.is_alive()), "it lives");
+            ensure!(speaker.iter().all(|process| !process.is_alive()), "it is still running");
             Ok(())
         })?;
         served.wait_owner()?;
@@ -108,12 +108,12 @@ pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Repo
         let silences = served.silences(since)?;
         let silence = silences.iter().map(|silence| silence.between_owners.max(silence.pause)).max();
         let silence = silence.context("no address")?;
-        lab.say(format_args!("speaker of {owner} killed: nobody answered for {silence:?}, {silences:?}"));
+        lab.say(format_args!("speaker of {owner} killed: no reply for {silence:?}, {silences:?}"));
         report.sample("crash_silence_ms", millis(silence));
-        // The kubelet's patience with what crashes is over the sooner the sooner there is a new pod.
+        // A new pod avoids the kubelet's crash loop backoff.
         lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
         platform.wait_speakers()?;
-        platform.rest(REST)?;
+        platform.rest(QUIET_PERIOD)?;
     }
     for (figure, quantile) in [("median", 0.5), ("max", 1.0)] {
         report.quantile(&format!("crash_silence_ms_{figure}"), "crash_silence_ms", quantile);

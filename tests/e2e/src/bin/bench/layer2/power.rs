@@ -1,7 +1,7 @@
-//! Power cuts of the node that answers, endpoints on survivors: an address of ours of each family and one of keepalived's, in turn; and of
-//! two of three nodes at once.
+//! Power cuts of the owner while the endpoints are on surviving nodes. Cuts for lbstack's dual-stack addresses
+//! alternate with cuts for keepalived's address. A second part cuts two of three nodes at once.
 //!
-//! Rule: the figure is the longest outage, from its first attempt that failed to the end of the next that was answered.
+//! The figure is the longest outage, from its first failed attempt to the end of the next successful one.
 
 use std::net::IpAddr;
 use std::thread::sleep;
@@ -16,31 +16,35 @@ use super::super::report::{Report, millis};
 use super::keepalived::Keepalived;
 use super::target::{AFTERWARDS, Target};
 
-/// Whose address it is.
+/// The program that announces the address.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Whose {
-    Ours,
+enum Announcer {
+    Lbstack,
     Keepalived,
 }
 
-/// Figures of ours, address by address, and keepalived's.
-const OURS: [&str; 2] = ["failover_node_ms", "failover_node_ipv6_ms"];
+/// lbstack's series, one per address family.
+const LBSTACK: [&str; 2] = ["failover_node_ms", "failover_node_ipv6_ms"];
 const KEEPALIVED: &str = "failover_keepalived_ms";
 
 pub(crate) fn cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     let target = Target::deploy(platform)?;
     let mut keepalived = Keepalived::start(platform.lab)?;
     let outcome = (1..=effort.cut_pairs).try_for_each(|pair| {
-        let order = if pair % 2 == 1 { [Whose::Ours, Whose::Keepalived] } else { [Whose::Keepalived, Whose::Ours] };
-        for whose in order {
-            for (series, took) in cut(platform, (&target, &mut keepalived), whose)? {
+        let order = if pair % 2 == 1 {
+            [Announcer::Lbstack, Announcer::Keepalived]
+        } else {
+            [Announcer::Keepalived, Announcer::Lbstack]
+        };
+        for announcer in order {
+            for (series, took) in cut(platform, (&target, &mut keepalived), announcer)? {
                 platform.lab.say(format_args!("{pair} of {}: {series} {took:.0}", effort.cut_pairs));
                 report.sample(series, took);
             }
         }
         Ok(())
     });
-    for series in [OURS[0], OURS[1], KEEPALIVED] {
+    for series in [LBSTACK[0], LBSTACK[1], KEEPALIVED] {
         median_and_max(report, series);
     }
     let medians = ["failover_node_ms_median", "failover_keepalived_ms_median"].map(|name| report.figures.get(name));
@@ -57,18 +61,19 @@ pub(super) fn median_and_max(report: &mut Report, series: &str) {
     }
 }
 
-/// One power cut, and the node's return; how long the client was without pages of each address, in milliseconds.
+/// Powers the owner off and on again. Returns the client's outage per address, in milliseconds.
 fn cut(
     platform: &Platform<'_>,
     (target, keepalived): (&Target<'_>, &mut Keepalived<'_>),
-    whose: Whose,
+    announcer: Announcer,
 ) -> Result<Vec<(&'static str, f64)>> {
     let lab = platform.lab;
-    let (series, addresses): (&[&str], &[IpAddr]) = match whose {
-        Whose::Ours => (&OURS, target.served.addresses()),
-        Whose::Keepalived => (&[KEEPALIVED], &[keepalived.address]),
+    let (series, addresses): (&[&str], &[IpAddr]) = match announcer {
+        Announcer::Lbstack => (&LBSTACK, target.served.addresses()),
+        Announcer::Keepalived => (&[KEEPALIVED], &[keepalived.address]),
     };
-    // Who was cut before takes its addresses back one by one: the client would see nothing of this cut.
+    // Wait until the previous victim has taken its addresses back, or this cut could hit a node that no longer owns
+    // them.
     platform.end_hold_downs()?;
     let address = addresses.first().context("no address")?.to_string();
     let dead = platform.wait_owner(&address, GENEROUS)?;
@@ -92,18 +97,19 @@ fn outages(seen: &Reports) -> Result<Vec<f64>> {
     let longest = seen.iter().map(|(address, seen)| {
         let longest = seen.outages().into_iter().max_by_key(Outage::length);
         let longest = longest.with_context(|| format!("the client saw no outage of {address}: was the node off?"))?;
-        ensure!(longest.ended, "it is not over: {seen}");
+        ensure!(longest.ended, "the outage has not ended: {seen}");
         Ok(millis(longest.length()))
     });
     longest.collect()
 }
 
-/// The third node has all pods and is left.
+/// Powers off two nodes at once. The third runs all pods.
 pub(crate) fn two_at_once(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     const SERIES: &str = "failover_two_of_three_ms";
     let (lab, target) = (platform.lab, Target::deploy(platform)?);
-    for _ in 0..effort.ends {
-        // Those that returned take their addresses back one by one: the owner of one could be another's.
+    for _ in 0..effort.repetitions {
+        // Returning nodes take their addresses back one at a time, so the two addresses could still have different
+        // owners.
         platform.end_hold_downs()?;
         let owner = target.served.wait_owner()?;
         let nodes = lab.all_nodes();

@@ -1,4 +1,5 @@
-//! The Service that a client asks while nodes go: its pods stay away from the node that is about to, so that only its addresses move.
+//! The Service that a client probes during node failures. Its pods avoid the node that will fail, so only its addresses
+//! move.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,12 +12,12 @@ use e2e::platform::{GENEROUS, Platform};
 use e2e::wait::until;
 use serde_json::json;
 
-/// How long a probe goes on after the end of what it is there for.
+/// How long a probe continues after the event that it measures.
 pub(super) const AFTERWARDS: Duration = Duration::from_secs(2);
-/// How many pages the client has had before anything is done.
+/// Successful requests before a measurement starts.
 const PAGES_BEFORE: usize = 100;
 
-/// Two pods behind a Service of two families.
+/// Two pods behind a dual-stack Service.
 pub(super) struct Target<'p> {
     platform: &'p Platform<'p>,
     pub(super) served: Served<'p>,
@@ -50,7 +51,7 @@ impl<'p> Target<'p> {
         let lab = self.platform.lab;
         lab.kubectl(&["patch", "deployment", "-n", NAMESPACE, "web", "--type=merge", "--patch", &patch])?;
         lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
-        until("every endpoint to be where it is to be", GENEROUS, || {
+        until("every endpoint to be on an allowed node", GENEROUS, || {
             let of_service = ["endpointslices", "-n", NAMESPACE, "-l", "kubernetes.io/service-name=web"];
             let slices = lab.get_json(&of_service)?;
             let endpoints = slices["items"].as_array().into_iter().flatten();
@@ -60,7 +61,7 @@ impl<'p> Target<'p> {
         })
     }
 
-    /// The client's probes of addresses at which these pods answer, begun and well.
+    /// Starts probes for these addresses and waits until they get responses.
     pub(super) fn probe(&self, addresses: &[IpAddr]) -> Result<Probes> {
         for address in addresses {
             let url = url(*address);

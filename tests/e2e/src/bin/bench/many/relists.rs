@@ -1,7 +1,7 @@
-//! What a speaker needs in a large cluster: ten thousand Services with three endpoints each, a hundred nodes, and an API server that went
-//! away three times, so that all was listed anew. Memory now and at its highest, and processor time when nothing happens.
+//! A speaker's resource use in a large cluster: 10,000 Services with three endpoints each, 100 nodes, and three API
+//! server restarts that force a relist. Measures current and peak memory, and idle CPU time.
 //!
-//! Not here: speakers on all these nodes; only the lab's own run one, the others are Node objects as large as a kubelet makes them.
+//! Only the lab's real nodes run a speaker. The others are Node objects of a realistic size.
 
 use anyhow::{Context, Result, ensure};
 use e2e::platform::{NAMESPACE as SYSTEM, Platform, workload};
@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::{BOUND, REST, create};
+use super::{QUIET_PERIOD, TIMEOUT, create};
 use crate::report::Report;
 use crate::{Effort, idle};
 
@@ -18,9 +18,9 @@ const NAMESPACE: &str = "relists";
 const SERVICES: u16 = 10_000;
 const NODES: usize = 100;
 const RELISTS: usize = 3;
-/// What kubelets tell of each node: images by two names each, as many as they do at most.
+/// The maximum number of images that a kubelet reports. Each has two names.
 const IMAGES: usize = 50;
-/// What a speaker says of itself.
+/// The speaker's own memory metrics.
 const RESIDENT: &str = "process_resident_memory_bytes";
 const PEAK: &str = "process_resident_memory_peak_bytes";
 
@@ -28,49 +28,49 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _: Effort, report: &mut Repo
     let lab = platform.lab;
     let missing = NODES.saturating_sub(lab.all_nodes().len());
     lab.apply(&workload::manifest(&(0..missing).map(node).collect::<Vec<_>>()))?;
-    // Nobody asks for a page, and three of them with all these rules leave no processor time to anybody else.
+    // No client connects here, and three kube-proxies with this many rules would use all CPU time.
     lab.signal_on_nodes("kube-proxy", Signal::SIGSTOP)?;
     create(platform, NAMESPACE, SERVICES)?;
     for time in 1..=RELISTS {
         relist(platform)?;
-        lab.say(format_args!("{time} of {RELISTS}: the speakers have listed everything anew"));
+        lab.say(format_args!("{time} of {RELISTS}: the speakers have relisted everything"));
     }
-    // The lab asks for 64 addresses a second, and with so many each question reaches every speaker.
-    idle::speakers(platform, "speaker_asked_10k_cpu_percent", idle::BRIEFLY, report)?;
+    // The lab's observer requests 64 addresses a second. With this many addresses, each request reaches every speaker.
+    idle::speakers(platform, "speaker_asked_10k_cpu_percent", idle::SHORT_WINDOW, report)?;
     lab.observers()
-        .without_questions(|| idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::A_REFRESH, report))?;
+        .without_questions(|| idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::REFRESH_WINDOW, report))?;
     for (figure, metric) in [("speaker_rss_10k_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
-        for octets in all(platform, metric)? {
-            report.sample(figure, octets / f64::from(1 << 20));
+        for bytes in all(platform, metric)? {
+            report.sample(figure, bytes / f64::from(1 << 20));
         }
         report.quantile(figure, figure, 1.0);
     }
     Ok(())
 }
 
-/// The API server ends and is back: what it has is listed anew, as all versions are too old for it.
+/// Restarts the API server. That expires every resource version and forces a relist.
 fn relist(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
     let mark = lab.observers().audit().mark()?;
     lab.control_plane().api_server().stop()?;
     lab.control_plane().api_server().start_again(lab.site())?;
-    platform.rest_within(REST, BOUND)?;
+    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
     let account = format!("system:serviceaccount:{SYSTEM}:lbstack-speaker");
-    // A list of so many goes on for long after the last write, and what it needed is given back some seconds later.
-    until("the speakers to have listed everything", BOUND, || {
+    // Listing takes long after the last write, and the speakers release its memory a few seconds later.
+    until("the speakers to have listed everything", TIMEOUT, || {
         let entries = lab.observers().audit().since(mark)?;
         let lists = entries.iter().filter(|entry| entry.user == account && entry.verb == "list");
         let last = lists.map(|entry| entry.at).max().context("they have listed nothing")?;
         let quiet = Timestamp::now().duration_since(last);
-        ensure!(quiet.unsigned_abs() > REST * 2, "the last page was asked for {quiet:#} ago");
+        ensure!(quiet.unsigned_abs() > QUIET_PERIOD * 2, "the last page was requested {quiet:#} ago");
         Ok(())
     })
 }
 
-/// What each speaker says of a metric.
+/// Returns each speaker's value of a metric.
 fn all(platform: &Platform<'_>, metric: &str) -> Result<Vec<f64>> {
     let nodes = platform.lab.all_nodes();
-    nodes.iter().map(|node| platform.speaker_metric(node.name(), metric)?.context("it does not say")).collect()
+    nodes.iter().map(|node| platform.speaker_metric(node.name(), metric)?.context("the metric is missing")).collect()
 }
 
 fn node(number: usize) -> Value {

@@ -1,7 +1,6 @@
-//! What is to be measured, and how often: `bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]`.
+//! The command line: `bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]`.
 //!
-//! Rule: nothing named means everything; parts run in the order of their table, whatever the order in which they were named.
-//! Not here: the parts themselves.
+//! Without a part, all parts of the area run. Parts always run in the order of their table.
 
 use anyhow::{Context, Result, bail, ensure};
 use e2e::platform::Platform;
@@ -9,43 +8,43 @@ use e2e::platform::Platform;
 use crate::report::Report;
 use crate::{PARTS, addresses, bgp, fast_failover, layer2, many};
 
-/// One thing that is measured.
+/// One measurement.
 #[derive(Debug)]
 pub(crate) struct Part {
-    /// What the command line calls it.
+    /// The name on the command line.
     pub(crate) name: &'static str,
-    /// What it is.
+    /// The description for `--help` and the progress output.
     pub(crate) what: &'static str,
     pub(crate) measure: fn(&Platform<'_>, Effort, &mut Report) -> Result<()>,
 }
 
-/// How often each thing is done.
+/// The number of samples of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Effort {
-    /// Services one after another, each beside the same requests alone.
+    /// Services created one at a time, each paired with a baseline.
     pub(crate) pairs: usize,
-    /// Services that a client waits for; with BGP, endpoints that go and come back.
+    /// Services that a client waits for. With BGP, endpoint changes.
     pub(crate) pages: usize,
-    /// Bursts, each beside the same requests alone; with BGP, rollouts and drains.
+    /// Bursts, each paired with a baseline. With BGP, rollouts and drains.
     pub(crate) bursts: usize,
     /// Power cuts.
     pub(crate) cuts: usize,
-    /// Thousands of Services with us, each beside the same without us; with BGP, transfers beside BIRD's.
+    /// Runs with 1,000 Services, each paired with a baseline. With BGP, transfers paired with BIRD's.
     pub(crate) address_pairs: usize,
-    /// The same with several thousands; without any, nothing of that size is measured.
+    /// Runs with several thousand Services. Zero skips all measurements of that size.
     pub(crate) large_pairs: usize,
-    /// Ends of the leader of each kind.
+    /// Leader terminations per signal.
     pub(crate) leaders: usize,
-    /// Power cuts of the node that answers, each beside one of the node that answers for keepalived.
+    /// Power cuts of the owner, each paired with one of keepalived's master.
     pub(crate) cut_pairs: usize,
-    /// Ends of speakers of each kind.
-    pub(crate) ends: usize,
-    /// Questions for an address, each beside one that the kernel answers.
-    pub(crate) questions: u32,
+    /// Repetitions of each speaker fault, rollout or drain.
+    pub(crate) repetitions: usize,
+    /// ARP requests or neighbor solicitations per address, each paired with one that the kernel answers.
+    pub(crate) requests: u32,
 }
 
 impl Effort {
-    /// As often as a figure needs that is to be quoted.
+    /// Enough samples for figures that are published.
     pub(crate) const FULL: Self = Self {
         pairs: 100,
         pages: 20,
@@ -55,10 +54,10 @@ impl Effort {
         large_pairs: 5,
         leaders: 5,
         cut_pairs: 20,
-        ends: 10,
-        questions: QUESTIONS,
+        repetitions: 10,
+        requests: REQUESTS,
     };
-    /// As often as shows that it works.
+    /// Enough samples to show that the benchmark works.
     pub(crate) const QUICK: Self = Self {
         pairs: 20,
         pages: 5,
@@ -68,11 +67,11 @@ impl Effort {
         large_pairs: 0,
         leaders: 1,
         cut_pairs: 2,
-        ends: 1,
-        questions: 500,
+        repetitions: 1,
+        requests: 500,
     };
 
-    /// Everything so often; questions, of which a figure needs many, as often as ever.
+    /// `count` samples of everything except address requests, whose percentiles always need many.
     pub(crate) const fn rounds(count: usize) -> Self {
         Self {
             pairs: count,
@@ -83,34 +82,34 @@ impl Effort {
             large_pairs: count,
             leaders: count,
             cut_pairs: count,
-            ends: count,
-            questions: QUESTIONS,
+            repetitions: count,
+            requests: REQUESTS,
         }
     }
 }
 
-/// A minute and more of them.
-const QUESTIONS: u32 = 6_000;
+/// About a minute of requests.
+const REQUESTS: u32 = 6_000;
 
-/// Which file the figures go to.
+/// A group of parts that share a result file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Area {
-    /// What users wait for.
+    /// Latencies that users notice.
     Lab,
-    /// What giving addresses costs.
+    /// The cost of allocation.
     Addresses,
-    /// What happens when nodes and speakers go.
+    /// Layer 2 during node and speaker failures.
     Layer2,
-    /// The same with thousands of addresses.
+    /// Layer 2 with thousands of addresses.
     Many,
     /// Routes at real routers.
     Bgp,
-    /// What a dead node costs its clients, with and without `fastFailover`.
+    /// The effect of a dead node on clients, with and without `fastFailover`.
     Failover,
 }
 
 impl Area {
-    /// As the command line calls them.
+    /// The names on the command line.
     const NAMED: [(&str, Self); 6] = [
         ("lab", Self::Lab),
         ("addresses", Self::Addresses),
@@ -132,29 +131,29 @@ impl Area {
     }
 }
 
-/// What the command line asks for.
+/// The parsed command line.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct Options {
     pub(crate) area: Area,
     pub(crate) parts: Vec<&'static Part>,
     pub(crate) effort: Effort,
 }
 
-impl Asked {
-    /// Reads the arguments, the program's name left out.
+impl Options {
+    /// Parses the arguments after the program's name.
     ///
     /// # Errors
-    /// One of them means nothing; the error names it and what there is.
+    /// Fails on an unknown argument, and names it and the valid ones.
     pub(crate) fn read(arguments: impl Iterator<Item = String>) -> Result<Self> {
         let mut arguments = arguments.peekable();
         let is_named = |first: &String| Area::NAMED.iter().find(|(name, _)| name == first);
         let named = arguments.peek().and_then(is_named);
-        // What is no area's name may be a part of the first.
+        // Without an area, the arguments name parts of `lab`.
         let area = named.map_or(Area::Lab, |(_, area)| *area);
         arguments.next_if(|_| named.is_some());
         let (mut named, mut effort) = (Vec::new(), None);
         while let Some(argument) = arguments.next() {
-            let asked = match argument.as_str() {
+            let requested = match argument.as_str() {
                 "--quick" => Effort::QUICK,
                 "--rounds" => rounds(arguments.next())?,
                 part if area.parts().iter().any(|known| known.name == part) => {
@@ -163,7 +162,7 @@ impl Asked {
                 }
                 other => bail!("{}, not {other}", usage(area)),
             };
-            ensure!(effort.replace(asked).is_none(), "how often is said twice: {argument}");
+            ensure!(effort.replace(requested).is_none(), "the number of rounds is given twice: {argument}");
         }
         let parts = area.parts().iter().filter(|part| named.is_empty() || named.iter().any(|name| name == part.name));
         Ok(Self { area, parts: parts.collect(), effort: effort.unwrap_or(Effort::FULL) })
@@ -185,7 +184,7 @@ fn usage(area: Area) -> String {
 
 /// All areas and their parts, for `--help`.
 pub(crate) fn help() -> String {
-    let mut help = format!("{USAGE}\nMeasures in a lab of its own; needs root, and `make tools image` before.\n");
+    let mut help = format!("{USAGE}\nStarts its own lab. Needs root; run `make tools image` first.\n");
     for (name, area) in Area::NAMED {
         help += &format!("\n{name}\n");
         for part in area.parts() {
