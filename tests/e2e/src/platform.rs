@@ -1,7 +1,6 @@
-//! lbstack in the lab, delivered as a user delivers it: by commits that Flux applies.
+//! Installs lbstack in the lab as a user does, through commits that Flux applies, and gives tests access to it.
 //!
-//! Invariant: nothing of lbstack comes into the cluster but through git; operator and speakers run with the accounts that the
-//! manifests ship. What it does not do: assert anything beyond "it became so". Tests do.
+//! The operator and the speakers run with the service accounts from the shipped manifests.
 
 pub mod bystander;
 pub mod dead_pods;
@@ -39,7 +38,7 @@ use crate::wait::until;
 
 pub use crate::wait::GENEROUS;
 
-/// A silence that a busy machine alone can make. An address that is withdrawn is silent for longer, or for good.
+/// The longest outage that an overloaded machine can cause by itself. A withdrawn address is unreachable for longer.
 pub const TOLERATED: Duration = Duration::from_secs(3);
 /// The namespace of operator, speakers and stack.
 pub const NAMESPACE: &str = "lbstack-system";
@@ -48,7 +47,7 @@ pub const KUSTOMIZATION: &str = "lb";
 /// Its directory in git.
 pub const DIRECTORY: &str = "infra/lb";
 
-/// The user's `kustomization.yaml`: lbstack as the repository mirrors it, and the stack.
+/// The user's `kustomization.yaml`, which lists the mirrored lbstack manifests and the stack.
 pub const KUSTOMIZATION_FILE: &str = "apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -56,7 +55,7 @@ resources:
   - stack.yaml
 ";
 
-/// A stack of one pool on the segment: the smallest that does the whole job.
+/// The smallest working stack: one pool on the segment.
 pub const STACK: &str = "apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
@@ -68,7 +67,7 @@ spec:
       addresses: [192.168.33.200-192.168.33.239]
 ";
 
-/// The lab with everything that a platform team has.
+/// The lab with a git repository and Flux, through which tests install and configure lbstack.
 pub struct Platform<'lab> {
     /// The lab.
     pub lab: &'lab Lab,
@@ -77,10 +76,10 @@ pub struct Platform<'lab> {
 }
 
 impl<'lab> Platform<'lab> {
-    /// A repository with a mirror of our manifests, and Flux. lbstack is not installed yet.
+    /// Starts Flux and commits a mirror of lbstack's manifests, without installing them.
     ///
     /// # Errors
-    /// The image was not built, or something does not start.
+    /// The image is missing, or a component does not start.
     pub fn new(lab: &'lab Lab) -> Result<Self> {
         ensure!(image::lbstack()?.is_some(), "lbstack's image is missing: run `make debug-image` first");
         let platform = Self { lab, gitops: lab.gitops()? };
@@ -90,7 +89,7 @@ impl<'lab> Platform<'lab> {
         Ok(platform)
     }
 
-    /// Commits `kustomize/` of this tree as `mirrors/lbstack/`: what a remote resource would bring.
+    /// Commits this checkout's `kustomize/` as `mirrors/lbstack/`, in place of a remote resource.
     fn mirror(&self) -> Result<()> {
         self.commit_directory("Mirror lbstack", &repository().join("kustomize"), "mirrors/lbstack").map(drop)
     }
@@ -107,7 +106,7 @@ impl<'lab> Platform<'lab> {
         self.gitops.git().commit(message, &files)
     }
 
-    /// The main job's first half: one commit with two files, one Kustomization; returns when Flux calls it Ready.
+    /// Installs lbstack with one commit of two files and one Kustomization, and waits until Flux reports it Ready.
     ///
     /// # Errors
     /// It does not become Ready; the error has the last conditions.
@@ -118,7 +117,7 @@ impl<'lab> Platform<'lab> {
         self.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), GENEROUS)
     }
 
-    /// Commits another stack; returns the commit without waiting for anything but Flux's look at it.
+    /// Commits a new stack and returns the commit once Flux has fetched it.
     ///
     /// # Errors
     /// The push is refused, or Flux does not fetch it.
@@ -128,7 +127,7 @@ impl<'lab> Platform<'lab> {
         Ok(commit)
     }
 
-    /// Commits another stack and waits until Flux has applied it and it is Ready. Flux itself says so up to five seconds later.
+    /// Commits a new stack and waits until it is applied and Ready. Flux itself reports that up to five seconds later.
     ///
     /// # Errors
     /// As [`Platform::commit_stack`], or it does not become Ready.
@@ -143,26 +142,26 @@ impl<'lab> Platform<'lab> {
         self.wait_settled(GENEROUS).map(drop)
     }
 
-    /// The stack as it stands.
+    /// Reads the stack.
     ///
     /// # Errors
-    /// There is none.
+    /// The stack does not exist.
     pub fn stack(&self) -> Result<Value> {
         self.lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"])
     }
 
-    /// A condition of the stack: status, reason, message; empty strings if it is absent.
+    /// Returns the status, reason and message of a stack condition, or empty strings if it is absent.
     ///
     /// # Errors
-    /// There is no stack.
+    /// The stack does not exist.
     pub fn condition(&self, type_: &str) -> Result<(String, String, String)> {
         Ok(condition(&self.stack()?, type_))
     }
 
-    /// Waits until the stack has that condition with that status and reason (any, if `reason` is empty); returns its message.
+    /// Waits for a stack condition and returns its message. An empty `reason` matches any reason.
     ///
     /// # Errors
-    /// It has not within `bound`.
+    /// `bound` expires.
     pub fn wait_condition(&self, (type_, status, reason): (&str, &str, &str), bound: Duration) -> Result<String> {
         until(&format!("{type_}={status} {reason}"), bound, || {
             let stack = self.stack()?;
@@ -186,50 +185,50 @@ impl<'lab> Platform<'lab> {
     /// Waits until a Service has an address; returns the first.
     ///
     /// # Errors
-    /// It has none within `bound`.
+    /// `bound` expires.
     pub fn wait_address(&self, namespace: &str, service: &str, bound: Duration) -> Result<String> {
         until(&format!("an address of Service {namespace}/{service}"), bound, || {
             self.addresses(namespace, service)?.into_iter().next().context("it has none")
         })
     }
 
-    /// The node whose MAC the client hears for an address when it asks all; exactly one must answer.
+    /// Resolves an address from the client and returns the one node that replies.
     ///
     /// # Errors
-    /// None or several answer, or it is no node's MAC.
+    /// There is not exactly one reply, or the MAC belongs to no node.
     pub fn owner(&self, address: &str) -> Result<String> {
         let address: IpAddr = address.parse().context("an address")?;
         let macs = self.lab.client().answerers(address)?;
         let [mac] = macs.as_slice() else { bail!("{} MACs answer for {address}: {macs:?}", macs.len()) };
         let nodes = self.lab.all_nodes();
         let owner = nodes.iter().find(|node| node.host().mac().eq_ignore_ascii_case(mac));
-        owner.map(|node| node.name().to_owned()).with_context(|| format!("{mac} is no node's"))
+        owner.map(|node| node.name().to_owned()).with_context(|| format!("{mac} belongs to no node"))
     }
 
     /// Waits until exactly one node answers for an address.
     ///
     /// # Errors
-    /// None does within `bound`.
+    /// `bound` expires.
     pub fn wait_owner(&self, address: &str, bound: Duration) -> Result<String> {
         until(&format!("a node that answers for {address}"), bound, || self.owner(address))
     }
 
-    /// Waits until exactly one node answers for an address, and it is not this one; who does.
+    /// Waits until exactly one node other than `than` answers for an address, and returns its name.
     ///
     /// # Errors
-    /// None does within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_other_owner(&self, address: &str, than: &str) -> Result<String> {
-        until(&format!("another node than {than} to answer for {address}"), GENEROUS, || {
+        until(&format!("a node other than {than} to answer for {address}"), GENEROUS, || {
             let owner = self.owner(address)?;
             ensure!(owner != than, "{owner} still does");
             Ok(owner)
         })
     }
 
-    /// Creates a Service and returns, by a watch, how long it took until its status had an address.
+    /// Creates a Service and watches it. Returns the time until its status had an address, and that address.
     ///
     /// # Errors
-    /// The Service cannot be made, or has no address within [`GENEROUS`].
+    /// The Service cannot be created, or has no address within [`GENEROUS`].
     pub fn service_to_address(&self, service: &Service) -> Result<(Duration, String)> {
         let namespace = service.metadata.namespace.clone().unwrap_or_else(|| "default".to_owned());
         let api: Api<Service> = Api::namespaced(self.lab.kube(), &namespace);
@@ -239,10 +238,10 @@ impl<'lab> Platform<'lab> {
         })
     }
 
-    /// Deletes a Service and waits until it is gone.
+    /// Deletes a Service.
     ///
     /// # Errors
-    /// It stays.
+    /// The request fails.
     pub fn delete_service(&self, namespace: &str, name: &str) -> Result<()> {
         let api: Api<Service> = Api::namespaced(self.lab.kube(), namespace);
         self.lab.block_on(api.delete(name, &DeleteParams::default())).map(drop).context("deleting the Service")
@@ -255,7 +254,7 @@ async fn create_and_watch(api: &Api<Service>, service: &Service) -> Result<(Dura
     let version = list.metadata.resource_version.unwrap_or_default();
     let params = WatchParams::default().fields(&format!("metadata.name={name}"));
     let mut events = api.watch(&params, &version).await?.boxed();
-    // The watch has taken the connection; the handshake of another would be counted as ours.
+    // The watch occupies the first connection. Open a second one now, so that its handshake is not measured.
     api.get_opt(&name).await?;
     let began = Instant::now();
     api.create(&PostParams::default(), service).await.context("creating the Service")?;
@@ -269,7 +268,7 @@ async fn create_and_watch(api: &Api<Service>, service: &Service) -> Result<(Dura
     bail!("the watch ended")
 }
 
-/// A condition of an object: status, reason, message; empty strings if it is absent.
+/// Returns the status, reason and message of an object's condition, or empty strings if it is absent.
 #[must_use]
 pub fn condition(object: &Value, type_: &str) -> (String, String, String) {
     let conditions = object["status"]["conditions"].as_array().cloned().unwrap_or_default();
@@ -291,7 +290,7 @@ fn read_tree(root: &Path, under: &Path, files: &mut BTreeMap<String, String>) ->
     Ok(())
 }
 
-/// Resident memory, in MiB, of every process of ours that runs as `lbstack <component>` in this lab.
+/// Returns the resident memory, in MiB, of each `lbstack <component>` process in this lab.
 ///
 /// # Errors
 /// The processes cannot be listed.

@@ -1,8 +1,7 @@
-//! A Service with a client at it that must notice nothing, whatever is done to configuration beside it.
+//! A probed Service that must stay undisturbed while a test changes unrelated configuration.
 //!
-//! Rule: the same address, the same node that answers for it all the time, and no outage. Who answered is read from the frames: an
-//! address that moves away and back may cost the client less than a busy machine does.
-//! What it does not do: judge frames for other addresses; the checker does.
+//! It must keep its address and its owner, and have no outage. The owner is checked against the recorded frames,
+//! because an address that moves away and back can cause a shorter outage than an overloaded machine does.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,25 +14,25 @@ use super::{GENEROUS, Platform, TOLERATED, workload};
 use crate::probe::Probe;
 use crate::wait::until;
 
-/// How often the client asks: often enough for any gap of the wire, seldom enough for a machine that is busy with tests.
-const EVERY: Duration = Duration::from_millis(50);
+/// The probe interval: short enough to catch any outage, and long enough to add little load.
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A Service, its client, and what it had at the beginning.
+/// A Service with its probe, and its initial address and owner.
 pub struct Bystander<'p> {
     platform: &'p Platform<'p>,
     namespace: String,
     address: String,
     owner: String,
-    /// From then on nobody else may claim the address.
+    /// No other node may claim the address after this time.
     since: Timestamp,
     probe: Probe,
 }
 
 impl<'p> Bystander<'p> {
-    /// A Service `web` with two pods in a namespace of its own, which answers when this returns.
+    /// Creates the Service `web` with two pods in its own namespace, and waits until it responds.
     ///
     /// # Errors
-    /// It has no address, or does not answer.
+    /// The Service gets no address or does not respond.
     pub fn start(platform: &'p Platform<'p>, namespace: &str) -> Result<Self> {
         Self::start_with(platform, namespace, workload::deployment(namespace, "web", 2))
     }
@@ -56,17 +55,17 @@ impl<'p> Bystander<'p> {
         platform.lab.kubectl(&deployment)?;
         let owner = platform.wait_owner(&address, GENEROUS)?;
         let since = Timestamp::now();
-        let probe = client.probe(&url, EVERY)?;
+        let probe = client.probe(&url, PROBE_INTERVAL)?;
         Ok(Self { platform, namespace: namespace.to_owned(), address, owner, since, probe })
     }
 
-    /// The address that it got.
+    /// The Service's address.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// Ends the probe, judges, and removes the namespace.
+    /// Stops the probe, checks that the Service was undisturbed, and deletes the namespace.
     ///
     /// # Errors
     /// The Service has another address, another node answers or has claimed the address, or the client saw an outage.
@@ -75,7 +74,7 @@ impl<'p> Bystander<'p> {
         ensure!(addresses == [self.address.clone()], "it had {} and has {addresses:?}", self.address);
         let owner = self.platform.wait_owner(&self.address, GENEROUS)?;
         ensure!(owner == self.owner, "{} answered for {} and now {owner} does", self.owner, self.address);
-        self.never_moved()?;
+        self.ensure_never_moved()?;
         let report = self.probe.stop().context("the bystander's probe")?;
         let outage = report.longest_outage();
         ensure!(outage < TOLERATED, "an outage of {outage:?}: {:?}", report.failures());
@@ -85,14 +84,14 @@ impl<'p> Bystander<'p> {
         self.platform.lab.remove_namespace(&self.namespace)
     }
 
-    /// No other node has claimed the address.
-    fn never_moved(&self) -> Result<()> {
+    /// Checks that no other node has claimed the address.
+    fn ensure_never_moved(&self) -> Result<()> {
         let address: IpAddr = self.address.parse().context("an address")?;
         let sightings = self.platform.lab.observers().recorder().sightings(self.since, Timestamp::now());
         let claims = sightings.iter().filter_map(|sighting| Some((sighting.at, sighting.parsed.claim()?)));
         for (at, claim) in claims.filter(|(_, claim)| claim.address == address) {
             let node = self.platform.node_of(&claim.mac.to_string());
-            let node = node.with_context(|| format!("somebody claimed {address} at {at}"))?;
+            let node = node.with_context(|| format!("a foreign host claimed {address} at {at}"))?;
             ensure!(node == self.owner, "{} answered for {address}, and {node} claimed it at {at}", self.owner);
         }
         Ok(())

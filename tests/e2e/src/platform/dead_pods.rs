@@ -1,4 +1,4 @@
-//! `fastFailover.pods` in the lab: its permission, and which pods the operator has marked.
+//! Helpers for `fastFailover.pods`: grant its permission, and find the pods that the operator has marked.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -25,10 +25,10 @@ impl Platform<'_> {
         self.lab.kubectl(&[verb, &["-k", component.to_str().context("the component's path")?]].concat()).map(drop)
     }
 
-    /// Waits until the stack is Ready and could mark pods, and every speaker hears all others.
+    /// Waits until the stack is Ready and able to mark pods, and every speaker sees all others as alive.
     ///
     /// # Errors
-    /// That does not happen within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_marking_possible(&self) -> Result<()> {
         let nodes = self.lab.all_nodes();
         let others = f64::from(u32::try_from(nodes.len())? - 1);
@@ -37,7 +37,7 @@ impl Platform<'_> {
             ensure!(status.is_empty(), "{message}");
             nodes.iter().try_for_each(|node| {
                 let alive = self.speaker_metric(node.name(), "lbstack_membership_members{liveness=\"Alive\"}")?;
-                ensure!(alive == Some(others), "{} hears {alive:?} members", node.name());
+                ensure!(alive == Some(others), "{} sees {alive:?} live members", node.name());
                 // Speakers remember a deleted Node for ten minutes, and the operator ignores it.
                 let dead = self.dead_nodes(node.name())?;
                 let exists = |name: &String| nodes.iter().any(|node| node.name() == name);
@@ -59,7 +59,7 @@ impl Platform<'_> {
     /// The name of the pod of `app` on a node.
     ///
     /// # Errors
-    /// There is none.
+    /// The node has no such pod.
     pub fn pod_on(&self, (namespace, app): (&str, &str), node: &str) -> Result<String> {
         let (label, field) = (format!("app={app}"), format!("--field-selector=spec.nodeName={node}"));
         let pods = self.lab.get_json(&["pods", "-n", namespace, "-l", &label, &field])?;
@@ -70,7 +70,7 @@ impl Platform<'_> {
     /// Waits until a pod's condition `Ready` is True or is not; returns its reason.
     ///
     /// # Errors
-    /// That does not happen within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_pod_ready(&self, namespace: &str, pod: &str, is_ready: bool) -> Result<String> {
         until(&format!("Ready={is_ready} on pod {pod}"), GENEROUS, || {
             let (status, reason, _) = condition(&self.lab.get_json(&["pod", "-n", namespace, pod])?, "Ready");

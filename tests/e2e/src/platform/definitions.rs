@@ -1,10 +1,10 @@
-//! CustomResourceDefinitions that are to go, and that do.
+//! Deletes CustomResourceDefinitions and waits until they are gone.
 //!
-//! Why more than `kubectl delete --wait`: an API server that is to delete a definition lists its objects first, and where nobody
-//! has asked for that kind since the definition was made or changed, it finds its own store "(re)initializing", says so in the
-//! condition Terminating, and may not look again before its next resync, five minutes later (operator-framework/operator-controller
-//! issue 1437). Any change of the definition makes it look again, which is what a user would do, too (docs/troubleshooting.md).
-//! What it does not do: remove finalizers, which would leave objects behind.
+//! `kubectl delete --wait` is not enough. The API server lists a CRD's objects before deleting it. If that kind was not
+//! requested since the CRD last changed, the list fails with "storage is (re)initializing", and the next attempt may be
+//! five minutes later (operator-framework/operator-controller issue 1437). Any update of the CRD triggers a retry,
+//! which is also the fix for users (docs/troubleshooting.md). Finalizers are never removed, because that would leave
+//! objects behind.
 
 use std::time::{Duration, Instant};
 
@@ -15,25 +15,25 @@ use super::GENEROUS;
 use crate::lab::Lab;
 use crate::wait::until;
 
-/// What its name ends in.
-const OURS: &str = ".lbstack.dev";
-/// The API server's own repetitions come within milliseconds.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The suffix of lbstack's CRD names.
+const GROUP_SUFFIX: &str = ".lbstack.dev";
+/// The API server's own retries come within milliseconds.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Deletes a definition and waits until it is gone; another of its name may have come since.
+/// Deletes a CRD and waits until it is gone. A new CRD of the same name may have replaced it by then.
 ///
 /// # Errors
-/// It stays.
+/// The CRD is not deleted in time.
 pub fn delete(lab: &Lab, name: &str) -> Result<()> {
     let uid = lab.get_json(&["crd", name])?["metadata"]["uid"].take();
     lab.kubectl(&["delete", "crd", name, "--wait=false", "--ignore-not-found"])?;
     wait_gone(lab, &format!("{name} to be gone"), |left| left["metadata"]["uid"] == uid)
 }
 
-/// Deletes our definitions that `which` names, all at once, and waits until they are gone.
+/// Deletes the lbstack CRDs that `which` selects, and waits until they are gone.
 ///
 /// # Errors
-/// One stays.
+/// A CRD is not deleted in time.
 pub fn delete_ours(lab: &Lab, which: impl Fn(&str) -> bool) -> Result<()> {
     let definitions = lab.get_json(&["crd"])?;
     let which = |definition: &Value| is_ours(definition) && name(definition).is_some_and(&which);
@@ -41,26 +41,28 @@ pub fn delete_ours(lab: &Lab, which: impl Fn(&str) -> bool) -> Result<()> {
         let name = name(definition).unwrap_or_default();
         lab.kubectl(&["delete", "crd", name, "--wait=false", "--ignore-not-found"])?;
     }
-    wait_gone(lab, "our definitions to be gone", which)
+    wait_gone(lab, "lbstack's CRDs to be deleted", which)
 }
 
-/// Waits until all our definitions, which something else deletes, are gone.
+/// Waits until something else has deleted all lbstack CRDs.
 ///
 /// # Errors
-/// One stays.
+/// A CRD is not deleted in time.
 pub fn wait_ours_gone(lab: &Lab) -> Result<()> {
-    wait_gone(lab, "our definitions to be gone", is_ours)
+    wait_gone(lab, "lbstack's CRDs to be deleted", is_ours)
 }
 
 fn wait_gone(lab: &Lab, what: &str, which: impl Fn(&Value) -> bool) -> Result<()> {
-    let mut looked_at = Instant::now();
+    let mut last_retry = Instant::now();
     until(what, GENEROUS, || {
         let definitions = lab.get_json(&["crd"])?;
         let all = definitions["items"].as_array().into_iter().flatten();
         let left: Vec<_> = all.filter(|definition| which(definition)).collect();
-        if looked_at.elapsed() >= PATIENCE {
-            looked_at = Instant::now();
-            left.iter().filter(|definition| is_forgotten(definition)).try_for_each(|one| look_again(lab, one))?;
+        if last_retry.elapsed() >= RETRY_INTERVAL {
+            last_retry = Instant::now();
+            left.iter()
+                .filter(|definition| is_deletion_stuck(definition))
+                .try_for_each(|one| trigger_retry(lab, one))?;
         }
         let left: Vec<_> = left.into_iter().filter_map(name).collect();
         ensure!(left.is_empty(), "still there: {left:?}");
@@ -69,15 +71,15 @@ fn wait_gone(lab: &Lab, what: &str, which: impl Fn(&Value) -> bool) -> Result<()
 }
 
 fn is_ours(definition: &Value) -> bool {
-    name(definition).is_some_and(|name| name.ends_with(OURS))
+    name(definition).is_some_and(|name| name.ends_with(GROUP_SUFFIX))
 }
 
 fn name(definition: &Value) -> Option<&str> {
     definition["metadata"]["name"].as_str()
 }
 
-/// Whether the API server gave up deleting it because its own store was not ready.
-fn is_forgotten(definition: &Value) -> bool {
+/// Whether the API server gave up the deletion because its storage was not ready.
+fn is_deletion_stuck(definition: &Value) -> bool {
     let conditions = definition["status"]["conditions"].as_array().into_iter().flatten();
     let mut terminating = conditions.filter(|condition| condition["type"] == "Terminating");
     let initializing = |condition: &Value| {
@@ -87,11 +89,11 @@ fn is_forgotten(definition: &Value) -> bool {
     definition["metadata"]["deletionTimestamp"].is_string() && terminating.any(initializing)
 }
 
-fn look_again(lab: &Lab, definition: &Value) -> Result<()> {
+fn trigger_retry(lab: &Lab, definition: &Value) -> Result<()> {
     let Some(name) = name(definition) else { return Ok(()) };
-    lab.say(format_args!("the API server gave up deleting {name}; it is told to look again"));
+    lab.say(format_args!("the API server gave up deleting {name}; triggering a retry"));
     let version = definition["metadata"]["resourceVersion"].as_str().unwrap_or_default();
     let again = format!("look-again={version}");
-    // It may have gone meanwhile: then this fails, and the next look finds it gone.
+    // This fails if the CRD has just been deleted, and the next poll then succeeds.
     lab.kubectl(&["annotate", "crd", name, &again, "--overwrite"]).map(drop)
 }

@@ -1,4 +1,5 @@
-//! What must hold of the commit that brings lbstack into a cluster, whatever the order of its files: one reconcile, and nobody warns.
+//! Checks that the commit that installs lbstack needs one reconcile and causes no warning, in any order of its
+//! manifests.
 
 use std::time::Duration;
 
@@ -9,14 +10,13 @@ use crate::flux::Delivery;
 use crate::gitops::Push;
 use crate::lab::Lab;
 
-/// Somewhat less than the time for which the operator holds back what every cluster passes through when it gets its first stack.
-const A_START: Duration = Duration::from_secs(12);
-/// What that is.
-const STARTING: [&str; 3] = ["NoConfiguration", "NoSpeaker", "SpeakerNotAlive"];
+/// Slightly less than the time for which the operator suppresses the normal warnings of a first installation.
+const STARTUP_GRACE: Duration = Duration::from_secs(12);
+/// The reasons of those warnings.
+const STARTUP_REASONS: [&str; 3] = ["NoConfiguration", "NoSpeaker", "SpeakerNotAlive"];
 
 impl Platform<'_> {
-    /// The least helpful order: a file for [`DIRECTORY`] that needs no kustomization.yaml, with the stack at its beginning and its CRD at
-    /// its end.
+    /// Builds a single manifest for [`DIRECTORY`] in the worst order: the stack first and its CRD last.
     ///
     /// # Errors
     /// The mirror does not build.
@@ -28,8 +28,8 @@ impl Platform<'_> {
         Ok(format!("{STACK}---\n{}\n", documents.join("\n---\n")))
     }
 
-    /// Installs lbstack by that one file; returns when Flux calls it Ready. Then the repository has the usual two files, which Flux
-    /// fetches with the next commit.
+    /// Installs lbstack from that single file and waits until Flux reports it Ready. It then commits the usual two
+    /// files, which Flux fetches with the next commit.
     ///
     /// # Errors
     /// As [`Platform::install`].
@@ -44,30 +44,30 @@ impl Platform<'_> {
         Ok(push)
     }
 
-    /// The push that installed lbstack took one reconcile, and no Warning was said of Flux's objects or ours.
+    /// Checks that the installation took one reconcile and caused no Warning about Flux's or lbstack's objects.
     ///
     /// # Errors
-    /// It took more, or there is one; the error has it.
+    /// It took more reconciles, or there is a Warning.
     pub fn was_quiet(&self, push: &Push) -> Result<()> {
         let flux = self.gitops.flux();
         let kustomization = serde_json::to_value(flux.get("Kustomization", KUSTOMIZATION)?)?;
         let history = &kustomization["status"]["history"];
         ensure!(history[0]["totalReconciliations"] == 1, "it took more than one reconcile: {history}");
         let mut warnings = flux.warnings()?;
-        // What it said of a control that is meant to fail may come late.
+        // The control Kustomization is meant to fail, and its warnings may arrive late.
         warnings.retain(|warning| warning.object != "Kustomization/control");
         ensure!(warnings.is_empty(), "Flux warned: {warnings:?}");
         let mut ours = our_warnings(self.lab)?;
-        // What only a start explains is held back for a while; a machine that needs longer is told.
-        if push.ready.duration_since(push.pushed).unsigned_abs() > A_START {
-            ours.retain(|warning| !STARTING.iter().any(|reason| warning.contains(reason)));
+        // Startup warnings are suppressed only for a while, so a slow machine may see them.
+        if push.ready.duration_since(push.pushed).unsigned_abs() > STARTUP_GRACE {
+            ours.retain(|warning| !STARTUP_REASONS.iter().any(|reason| warning.contains(reason)));
         }
-        ensure!(ours.is_empty(), "we warned: {ours:?}");
+        ensure!(ours.is_empty(), "lbstack warned: {ours:?}");
         Ok(())
     }
 }
 
-/// Warning events about objects of our kinds, and by us about others'.
+/// Returns the Warning events about lbstack's objects, and those that the operator emitted.
 fn our_warnings(lab: &Lab) -> Result<Vec<String>> {
     let events = lab.get_json(&["events", "-A", "--field-selector=type=Warning"])?;
     let ours = events["items"].as_array().context("a list")?.iter().filter(|event| {

@@ -1,4 +1,4 @@
-//! The state that tests find and leave: lbstack installed, the usual stack Ready, and nothing of a test that failed before.
+//! The baseline that each test starts from and restores: lbstack is installed, and the usual stack is Ready.
 
 use anyhow::{Context, Result};
 use crds::names::{annotation, label};
@@ -8,8 +8,8 @@ use crate::flux;
 use crate::lab::Lab;
 use crate::wait::until;
 
-/// Namespaces that are there before any test, and the one that tests share; every other is some test's.
-const STAYING: &[&str] =
+/// The namespaces that exist before any test or that tests share. All others belong to a single test.
+const PERMANENT_NAMESPACES: &[&str] =
     &["default", "kube-node-lease", "kube-public", "kube-system", flux::NAMESPACE, NAMESPACE, served::NAMESPACE];
 
 /// The kinds that operator and manifests install.
@@ -24,7 +24,7 @@ const OUR_KINDS: &[&str] = &[
     "speakers",
 ];
 
-/// The lab with lbstack installed and Ready; installs it where no test has yet.
+/// Returns the lab with lbstack Ready, and installs lbstack on first use.
 ///
 /// # Errors
 /// It does not become Ready.
@@ -43,7 +43,7 @@ pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
     Ok(platform)
 }
 
-/// Takes away what a failed test left in the cluster, so that it fails no other.
+/// Removes the objects that a failed test left behind, so that later tests are not affected.
 fn clean(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
     let delivered = lab.kubectl(&["get", "kustomization", "-n", flux::NAMESPACE, "-o", "name"])?;
@@ -51,7 +51,7 @@ fn clean(platform: &Platform<'_>) -> Result<()> {
         lab.kubectl(&["delete", "-n", flux::NAMESPACE, left, "--timeout=300s"])?;
     }
     let namespaces = lab.kubectl(&["get", "namespaces", "-o", "jsonpath={.items[*].metadata.name}"])?;
-    for left in namespaces.split_whitespace().filter(|name| !STAYING.contains(name)) {
+    for left in namespaces.split_whitespace().filter(|name| !PERMANENT_NAMESPACES.contains(name)) {
         lab.kubectl(&["delete", "namespace", left, "--timeout=300s"])?;
     }
     let marks =
@@ -67,9 +67,9 @@ fn clean(platform: &Platform<'_>) -> Result<()> {
         }
         return Ok(());
     }
-    // The test may have deleted one, which the operator makes again.
+    // The test may have deleted a CRD, which the operator recreates.
     until("our kinds to be served", GENEROUS, || lab.kubectl(&["get", &OUR_KINDS.join(","), "-n", NAMESPACE]))?;
-    // Directly written objects: what the stack made carries its name.
+    // Delete the objects that a test created directly. Those that the stack generates have its label.
     let direct = "ipaddresspools,l2advertisements,bgpadvertisements,bgppeers,bfdprofiles,communities";
     let (selector, system) = (format!("!{}", label::STACK), ["-n", NAMESPACE]);
     lab.kubectl(&[&["delete", direct, "-l", &selector, "--ignore-not-found"], &system[..]].concat()).map(drop)

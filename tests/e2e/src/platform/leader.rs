@@ -1,8 +1,7 @@
-//! Which of the operator's pods leads, and the end of that one, sudden or orderly.
+//! Finds the operator's leader, and stops it gracefully or abruptly.
 //!
-//! Rule: a leader that is ended loses its pod too. The kubelet would start its container again, later after each such end, and
-//! tests that follow would have one operator only for minutes.
-//! Not here: how soon another one must lead.
+//! A stopped leader's pod is deleted too. Otherwise the kubelet would restart its container with a growing backoff, and
+//! later tests would have only one operator for minutes.
 
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
@@ -12,7 +11,7 @@ use super::{GENEROUS, NAMESPACE, Platform};
 use crate::audit::{Entry, Mark};
 use crate::wait::until;
 
-/// Who writes the status of Services.
+/// The operator's service account.
 const ACCOUNT: &str = "system:serviceaccount:lbstack-system:lbstack-operator";
 
 /// The holder of the operator's Lease.
@@ -20,38 +19,38 @@ const ACCOUNT: &str = "system:serviceaccount:lbstack-system:lbstack-operator";
 pub struct Leader {
     /// Its pod.
     pub pod: String,
-    /// What the Lease calls it: its pod, and which of its lives it is.
+    /// Its identity in the Lease: the pod's name and an incarnation.
     pub identity: String,
 }
 
-/// A leader that was ended.
+/// A leader that a test has stopped.
 #[derive(Clone, Debug)]
 pub struct Ended {
-    /// Who it was.
+    /// The stopped leader.
     pub leader: Leader,
-    /// Just before its process got the signal.
+    /// The time just before the signal was sent.
     pub at: Timestamp,
-    /// The place in the audit log, just before.
+    /// The position in the audit log just before the signal.
     pub mark: Mark,
 }
 
 impl Platform<'_> {
-    /// Who holds the Lease, whether it still lives or not.
+    /// Returns the holder of the Lease, which may be dead.
     ///
     /// # Errors
-    /// Nobody does.
+    /// The Lease has no holder.
     pub fn leader(&self) -> Result<Leader> {
         let lease = self.lab.get_json(&["lease", "-n", NAMESPACE, "lbstack-operator"])?;
         let identity = lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned();
-        // The pod's name and, behind a mark that no name has, which of its lives it is.
+        // An underscore, which no pod name contains, separates the name from the incarnation.
         let pod = identity.split('_').next().filter(|pod| !pod.is_empty()).map(str::to_owned);
-        Ok(Leader { pod: pod.context("nobody holds the Lease")?, identity })
+        Ok(Leader { pod: pod.context("the Lease has no holder")?, identity })
     }
 
     /// Waits until the holder of the Lease is a pod that exists.
     ///
     /// # Errors
-    /// There is none within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_leader(&self) -> Result<Leader> {
         until("a leader", GENEROUS, || {
             let leader = self.leader()?;
@@ -60,10 +59,10 @@ impl Platform<'_> {
         })
     }
 
-    /// Waits until somebody else leads.
+    /// Waits until the Lease has a different holder.
     ///
     /// # Errors
-    /// Nobody else does within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_successor(&self, of: &Leader) -> Result<Leader> {
         until("another leader", GENEROUS, || {
             let now = self.leader()?;
@@ -72,35 +71,35 @@ impl Platform<'_> {
         })
     }
 
-    /// Ends the leader's process by a signal, and then its pod. SIGTERM comes with the end of the pod, as from any kubelet: another one
-    /// beside it would end the process at once.
+    /// Sends a signal to the leader and deletes its pod. For SIGTERM it only deletes the pod: the kubelet sends that
+    /// signal, and a second one would make the process exit immediately.
     ///
     /// # Errors
-    /// Nobody leads, or whoever holds the Lease does not live any more.
+    /// The Lease has no holder, or its holder is dead.
     pub fn end_leader(&self, signal: Signal) -> Result<Ended> {
         let leader = self.leader()?;
         let processes = self.lab.pod_processes(NAMESPACE, &leader.pod, "lbstack")?;
         let mark = self.lab.observers().audit().mark()?;
         let at = Timestamp::now();
-        let at_once: &[&str] = if signal == Signal::SIGTERM { &[] } else { &["--grace-period=0", "--force"] };
+        let force: &[&str] = if signal == Signal::SIGTERM { &[] } else { &["--grace-period=0", "--force"] };
         if signal != Signal::SIGTERM {
             processes.iter().try_for_each(|process| process.signal(signal))?;
         }
         let delete = ["delete", "pod", "-n", NAMESPACE, &leader.pod, "--wait=false"];
-        self.lab.kubectl(&[&delete, at_once].concat())?;
+        self.lab.kubectl(&[&delete, force].concat())?;
         Ok(Ended { leader, at, mark })
     }
 
-    /// Waits until both operators are there again.
+    /// Waits until both operator replicas are available.
     ///
     /// # Errors
-    /// They are not within [`GENEROUS`].
+    /// The rollout does not finish within five minutes.
     pub fn wait_operators(&self) -> Result<()> {
         let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"];
         self.lab.kubectl(&deployment).map(drop)
     }
 
-    /// Everything that operators have written since a mark, the Lease's aside: statuses, events, what they remember.
+    /// Returns the operator's successful writes since a mark: statuses, events and stored state.
     ///
     /// # Errors
     /// The audit log cannot be read.
@@ -109,7 +108,7 @@ impl Platform<'_> {
         Ok(written.into_iter().filter(|entry| entry.resource != "leases" && entry.code < 300).collect())
     }
 
-    /// The statuses of Services in a namespace that operators have written since a mark, in the order of the answers.
+    /// Returns the operator's successful writes to Service statuses in a namespace since a mark, in order.
     ///
     /// # Errors
     /// The audit log cannot be read.

@@ -1,8 +1,10 @@
-//! What must be true of addresses at rest, told plainly: walks over all Services and all addresses, as nobody would do in a decision.
+//! Checks the allocator's steady-state invariants by brute force over all Services and addresses.
 //!
-//! Rules: no address has two holders unless they may share it; a holder's address is of a pool that it asks for, or drains; nobody
-//! waits, or keeps an old address, while what it asks for could be had.
-//! Invariant: no code and no type of the allocator's. Not here: who gets which address; one of several is as good as another.
+//! - An address has two holders only if they may share it.
+//! - A Service's address belongs to a pool that it requests, or is draining.
+//! - No Service waits, or keeps an old address, while an address that it requests is available.
+//!
+//! The check shares no code or types with the allocator, and accepts any valid choice of address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -13,11 +15,11 @@ use serde_json::Value;
 use super::service::ALLOCATED;
 use super::{NAMESPACE as SYSTEM, Platform, condition};
 
-/// Pools and Services as the API server has them.
+/// A snapshot of the pools and Services in the API server.
 #[derive(Debug)]
 pub struct World {
     pools: BTreeMap<String, Pool>,
-    services: Vec<Asker>,
+    services: Vec<Service>,
 }
 
 #[derive(Debug)]
@@ -26,9 +28,9 @@ struct Pool {
     auto_assign: bool,
 }
 
-/// A Service of one family.
+/// A single-stack IPv4 Service.
 #[derive(Debug)]
-struct Asker {
+struct Service {
     name: String,
     pool: Option<String>,
     address: Option<Ipv4Addr>,
@@ -40,10 +42,10 @@ struct Asker {
 }
 
 impl World {
-    /// All pools, and the Services of a namespace.
+    /// Reads all pools, and the Services of a namespace.
     ///
     /// # Errors
-    /// They cannot be listed, or one is of another kind than the generator makes.
+    /// A list request fails, or an object has a form that the test's generator never creates.
     pub fn of(platform: &Platform<'_>, namespace: &str) -> Result<Self> {
         let items = |list: &Value| list["items"].as_array().cloned().context("a list");
         let pools = items(&platform.lab.get_json(&["ipaddresspools", "-n", SYSTEM])?)?;
@@ -54,26 +56,26 @@ impl World {
     fn from_objects(pools: &[Value], services: &[Value]) -> Result<Self> {
         Ok(Self {
             pools: pools.iter().map(pool).collect::<Result<_>>()?,
-            services: services.iter().map(asker).collect::<Result<_>>()?,
+            services: services.iter().map(parse_service).collect::<Result<_>>()?,
         })
     }
 
-    /// Judges all.
+    /// Checks all invariants.
     ///
     /// # Errors
-    /// A rule is broken; the error names the first.
+    /// An invariant is violated. The error names the first violation.
     pub fn judge(&self) -> Result<()> {
         for (index, one) in self.services.iter().enumerate() {
             for other in self.services.iter().skip(index + 1) {
                 let both = one.holds.is_some() && one.holds == other.holds;
                 ensure!(!both || may_share(one, other), "{} and {} hold {:?}", one.name, other.name, one.holds);
             }
-            self.judge_one(one).with_context(|| format!("{} says {}: {}", one.name, one.reason, one.message))?;
+            self.check_service(one).with_context(|| format!("{} reports {}: {}", one.name, one.reason, one.message))?;
         }
         Ok(())
     }
 
-    /// How many hold, share and wait.
+    /// Summarizes how many Services hold an address, are draining and are waiting.
     #[must_use]
     pub fn summary(&self) -> String {
         let holders: Vec<_> = self.services.iter().filter_map(|service| service.holds).collect();
@@ -83,37 +85,37 @@ impl World {
         format!("{} Services on {distinct} addresses, {drain} draining, {waiting} waiting", holders.len())
     }
 
-    fn judge_one(&self, one: &Asker) -> Result<()> {
-        ensure!(!one.reason.is_empty(), "nothing is said of it");
+    fn check_service(&self, one: &Service) -> Result<()> {
+        ensure!(!one.reason.is_empty(), "it has no Allocated condition");
         let Some(held) = one.holds else {
-            ensure!(self.could_have(one).is_none(), "it waits and could have {:?}", self.could_have(one));
+            ensure!(self.available_for(one).is_none(), "it waits and could have {:?}", self.available_for(one));
             return Ok(());
         };
         let offered = self.pools.iter().find(|(_, pool)| pool.addresses.contains(&held)).map(|(name, _)| name);
         match one.reason.as_str() {
             "Allocated" => {
-                let pool = offered.with_context(|| format!("{held} is of no pool"))?;
-                ensure!(one.pool.as_ref().is_none_or(|wanted| wanted == pool), "{held} is of pool {pool}");
+                let pool = offered.with_context(|| format!("{held} is in no pool"))?;
+                ensure!(one.pool.as_ref().is_none_or(|wanted| wanted == pool), "{held} is in pool {pool}");
                 ensure!(one.address.is_none_or(|wanted| wanted == held), "it holds {held}");
             }
             "Draining" => ensure!(offered.is_none(), "{held} is offered by {offered:?}"),
             "KeptOldAddress" => {
-                ensure!(self.could_have(one).is_none(), "it could have {:?}", self.could_have(one));
+                ensure!(self.available_for(one).is_none(), "it could have {:?}", self.available_for(one));
             }
-            other => anyhow::bail!("it holds {held} and says {other}"),
+            other => anyhow::bail!("it holds {held} with the reason {other}"),
         }
         Ok(())
     }
 
-    /// An address that it asks for and could get.
-    fn could_have(&self, one: &Asker) -> Option<Ipv4Addr> {
-        let asked = |(name, pool): &(&String, &Pool)| match (&one.pool, one.address) {
+    /// Returns an available address that satisfies the Service's request.
+    fn available_for(&self, one: &Service) -> Option<Ipv4Addr> {
+        let requested = |(name, pool): &(&String, &Pool)| match (&one.pool, one.address) {
             (Some(wanted), _) => wanted == *name,
             (None, Some(_)) => true,
             (None, None) => pool.auto_assign,
         };
-        let addresses = self.pools.iter().filter(asked).flat_map(|(_, pool)| pool.addresses.iter().copied());
-        let mut wanted = addresses.filter(|address| one.address.is_none_or(|asked| asked == *address));
+        let addresses = self.pools.iter().filter(requested).flat_map(|(_, pool)| pool.addresses.iter().copied());
+        let mut wanted = addresses.filter(|address| one.address.is_none_or(|fixed| fixed == *address));
         wanted.find(|address| {
             let mut others =
                 self.services.iter().filter(|other| other.name != one.name && other.holds == Some(*address));
@@ -122,7 +124,7 @@ impl World {
     }
 }
 
-fn may_share(one: &Asker, other: &Asker) -> bool {
+fn may_share(one: &Service, other: &Service) -> bool {
     one.key.is_some() && one.key == other.key && one.ports.is_disjoint(&other.ports)
 }
 
@@ -138,19 +140,19 @@ fn pool(object: &Value) -> Result<(String, Pool)> {
     Ok((name, Pool { addresses, auto_assign: object["spec"]["autoAssign"] != false }))
 }
 
-fn asker(object: &Value) -> Result<Asker> {
-    let asks =
+fn parse_service(object: &Value) -> Result<Service> {
+    let annotation =
         |name: &str| object["metadata"]["annotations"][format!("lbstack.dev/{name}")].as_str().map(str::to_owned);
     let ingress = object["status"]["loadBalancer"]["ingress"].as_array().cloned().unwrap_or_default();
     ensure!(ingress.len() < 2, "several addresses of one family: {ingress:?}");
-    let address = |text: &str| text.parse::<Ipv4Addr>().with_context(|| format!("{text} is no IPv4 address"));
+    let address = |text: &str| text.parse::<Ipv4Addr>().with_context(|| format!("{text} is not an IPv4 address"));
     let (_, reason, message) = condition(object, ALLOCATED);
     let ports = object["spec"]["ports"].as_array().context("ports")?;
-    Ok(Asker {
+    Ok(Service {
         name: object["metadata"]["name"].as_str().context("a name")?.to_owned(),
-        pool: asks("address-pool"),
-        address: asks("loadBalancerIPs").as_deref().map(address).transpose()?,
-        key: asks("allow-shared-ip"),
+        pool: annotation("address-pool"),
+        address: annotation("loadBalancerIPs").as_deref().map(address).transpose()?,
+        key: annotation("allow-shared-ip"),
         ports: ports.iter().filter_map(|port| port["port"].as_i64()).collect(),
         holds: ingress.first().and_then(|entry| entry["ip"].as_str()).map(address).transpose()?,
         reason,

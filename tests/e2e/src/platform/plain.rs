@@ -1,7 +1,7 @@
-//! Services without pods: an address is all that they are about. One at a time or many at once, ours or nobody's.
+//! Creates Services without pods, singly or in bulk, for tests and benchmarks that only need addresses.
 //!
-//! Rule: what is nobody's ([`OTHER_CLASS`]) shows what the API server itself takes for the requests that an address costs.
-//! Not here: waiting for what becomes of them.
+//! *Bare* Services have the class [`OTHER_CLASS`], which lbstack ignores. They measure the API server's own cost for
+//! the requests of an allocation.
 
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
@@ -17,10 +17,10 @@ use serde_json::{Value, json};
 
 use super::Platform;
 
-/// A class of load balancers that nobody in the lab serves.
+/// A load balancer class that no controller in the lab serves.
 pub const OTHER_CLASS: &str = "example.org/other";
 
-/// A Service of `type: LoadBalancer` without pods, with more in its spec and these annotations; it takes no ports of nodes.
+/// Builds a Service of `type: LoadBalancer` without pods or node ports, with extra spec fields and annotations.
 #[must_use]
 pub fn plain(spec: Value, annotations: &[(&str, &str)]) -> Value {
     let mut service = json!({
@@ -39,10 +39,10 @@ pub fn plain(spec: Value, annotations: &[(&str, &str)]) -> Value {
     service
 }
 
-/// A Service to be created under another name.
+/// Converts a manifest into a Service with the given namespace and name.
 ///
 /// # Errors
-/// It is no Service.
+/// The manifest is not a Service.
 pub fn typed(service: &Value, namespace: &str, name: &str) -> Result<Service> {
     let mut service: Service = serde_json::from_value(service.clone()).context("a Service")?;
     service.metadata.namespace = Some(namespace.to_owned());
@@ -50,38 +50,38 @@ pub fn typed(service: &Value, namespace: &str, name: &str) -> Result<Service> {
     Ok(service)
 }
 
-/// A Service that asks for an address of this pool.
+/// Builds a Service that requests an address from `pool`.
 #[must_use]
 pub fn of_pool(pool: &str) -> Value {
     plain(json!({}), &[(annotation::ADDRESS_POOL, pool)])
 }
 
-/// Creates so many Services of a pool that is to be named, so many requests at once.
+/// Creates `count` Services that request `pool`, with `concurrency` parallel requests.
 ///
 /// # Errors
-/// One is refused.
+/// A request fails.
 pub async fn create_many(
     client: kube::Client,
     (namespace, pool): (&str, &str),
     count: usize,
-    at_once: usize,
+    concurrency: usize,
 ) -> Result<()> {
-    create_numbered(client, (namespace, &of_pool(pool)), count, at_once).await
+    create_numbered(client, (namespace, &of_pool(pool)), count, concurrency).await
 }
 
-/// Creates so many Services that are nobody's, so many requests at once.
+/// Creates `count` bare Services, with `concurrency` parallel requests.
 ///
 /// # Errors
-/// One is refused.
-pub async fn create_bare(client: kube::Client, namespace: &str, count: usize, at_once: usize) -> Result<()> {
-    create_numbered(client, (namespace, &bare()), count, at_once).await
+/// A request fails.
+pub async fn create_bare(client: kube::Client, namespace: &str, count: usize, concurrency: usize) -> Result<()> {
+    create_numbered(client, (namespace, &bare()), count, concurrency).await
 }
 
-/// Patches the status of each Service that [`create_bare`] made, so many requests at once.
+/// Patches the status of each Service from [`create_bare`], with `concurrency` parallel requests.
 ///
 /// # Errors
-/// One is refused.
-pub async fn patch_bare(client: kube::Client, namespace: &str, count: usize, at_once: usize) -> Result<()> {
+/// A request fails.
+pub async fn patch_bare(client: kube::Client, namespace: &str, count: usize, concurrency: usize) -> Result<()> {
     let (api, status) = (Api::<Service>::namespaced(client, namespace), status());
     let requests = (0..count).map(|number| {
         let (api, status) = (api.clone(), &status);
@@ -90,14 +90,14 @@ pub async fn patch_bare(client: kube::Client, namespace: &str, count: usize, at_
             api.patch_status(&numbered(number), &PatchParams::default(), &patch).await.map(drop)
         }
     });
-    stream::iter(requests).buffer_unordered(at_once).try_collect::<()>().await.context("patching Services")
+    stream::iter(requests).buffer_unordered(concurrency).try_collect::<()>().await.context("patching Services")
 }
 
-/// A status that a Service is to get: its name, and the patch.
+/// A Service's name and a patch for its status.
 pub type Assignment = (String, Value);
 
-/// For each Service that [`create_bare`] made, what an operator would send to give it an address: the address and a condition, on the
-/// version that it saw last. Addresses are of a range that is nobody's.
+/// Builds the status patch that an operator would send for each Service from [`create_bare`]: an address and a
+/// condition, guarded by the current resource version. The addresses are in no pool.
 ///
 /// # Errors
 /// The Services cannot be listed.
@@ -116,15 +116,15 @@ fn assignment(of: ObjectMeta, number: u32) -> Assignment {
     (name, patch)
 }
 
-/// Creates so many Services that are nobody's and gives each an address at once, as an operator would that costs nothing itself. So many
-/// are under way at once.
+/// Creates `count` bare Services and immediately gives each an address, like an operator with no overhead. It handles
+/// `concurrency` Services in parallel.
 ///
 /// # Errors
-/// One is refused.
-pub async fn create_assigned(client: kube::Client, namespace: &str, count: u32, at_once: usize) -> Result<()> {
+/// A request fails.
+pub async fn create_assigned(client: kube::Client, namespace: &str, count: u32, concurrency: usize) -> Result<()> {
     let api: Api<Service> = Api::namespaced(client, namespace);
     let service = bare();
-    let params = as_an_operator();
+    let params = patch_params();
     let requests = (0..count).map(|number| {
         let (api, params, service) = (api.clone(), &params, &service);
         async move {
@@ -135,28 +135,37 @@ pub async fn create_assigned(client: kube::Client, namespace: &str, count: u32, 
             anyhow::Ok(())
         }
     });
-    stream::iter(requests).buffer_unordered(at_once).try_collect::<()>().await.context("creating and patching Services")
+    stream::iter(requests)
+        .buffer_unordered(concurrency)
+        .try_collect::<()>()
+        .await
+        .context("creating and patching Services")
 }
 
-/// Sends statuses, so many requests at once.
+/// Sends status patches, with `concurrency` parallel requests.
 ///
 /// # Errors
-/// One is refused.
-pub async fn assign(client: kube::Client, namespace: &str, assignments: Vec<Assignment>, at_once: usize) -> Result<()> {
+/// A request fails.
+pub async fn assign(
+    client: kube::Client,
+    namespace: &str,
+    assignments: Vec<Assignment>,
+    concurrency: usize,
+) -> Result<()> {
     let api: Api<Service> = Api::namespaced(client, namespace);
-    let params = as_an_operator();
+    let params = patch_params();
     let requests = assignments.into_iter().map(|(name, patch)| {
         let (api, params) = (api.clone(), &params);
         async move { api.patch_status(&name, params, &Patch::Strategic(patch)).await.map(drop) }
     });
-    stream::iter(requests).buffer_unordered(at_once).try_collect::<()>().await.context("patching Services")
+    stream::iter(requests).buffer_unordered(concurrency).try_collect::<()>().await.context("patching Services")
 }
 
 impl Platform<'_> {
-    /// What the API server itself takes for the two requests that an address costs: a Service is created, and its status patched.
+    /// Measures the API server's own time for the two requests of an allocation: the creation and the status patch.
     ///
     /// # Errors
-    /// One of the two is refused.
+    /// A request fails.
     pub fn bare_requests(&self, namespace: &str, name: &str) -> Result<Duration> {
         let api: Api<Service> = Api::namespaced(self.lab.kube(), namespace);
         let (service, status) = (typed(&bare(), namespace, name)?, status());
@@ -166,20 +175,20 @@ impl Platform<'_> {
                 api.create(&PostParams::default(), &service).await?;
                 api.patch_status(name, &PatchParams::default(), &Patch::Strategic(&status)).await
             })
-            .context("creating and patching a Service of nobody")?;
+            .context("creating and patching a bare Service")?;
         Ok(began.elapsed())
     }
 }
 
-/// Creates so many Services like this one, named by their numbers, so many requests at once.
+/// Creates `count` numbered copies of a Service, with `concurrency` parallel requests.
 ///
 /// # Errors
-/// One is refused.
+/// A request fails.
 pub async fn create_numbered(
     client: kube::Client,
     (namespace, service): (&str, &Value),
     count: usize,
-    at_once: usize,
+    concurrency: usize,
 ) -> Result<()> {
     let api: Api<Service> = Api::namespaced(client, namespace);
     let services = (0..count).map(|number| typed(service, namespace, &numbered(number)));
@@ -187,16 +196,16 @@ pub async fn create_numbered(
         let api = api.clone();
         async move {
             match api.create(&PostParams::default(), &service).await {
-                // The client repeats what a busy API server has timed out on, and that may have been carried out all the same.
+                // The client retries after a timeout, and the first attempt may have succeeded.
                 Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
                 created => created.map(drop),
             }
         }
     });
-    stream::iter(requests).buffer_unordered(at_once).try_collect::<()>().await.context("creating Services")
+    stream::iter(requests).buffer_unordered(concurrency).try_collect::<()>().await.context("creating Services")
 }
 
-fn as_an_operator() -> PatchParams {
+fn patch_params() -> PatchParams {
     PatchParams { field_manager: Some("bare-status".to_owned()), ..PatchParams::default() }
 }
 
@@ -208,7 +217,7 @@ fn bare() -> Value {
     plain(json!({"loadBalancerClass": OTHER_CLASS}), &[])
 }
 
-/// A status of somebody's.
+/// A status with a condition of another controller.
 fn status() -> Value {
     status_of("", "False")
 }

@@ -1,6 +1,4 @@
-//! Rest: nothing of ours is under way, as the API server's audit log has it.
-//!
-//! Not here: how long is long enough; the caller says.
+//! Waits until lbstack is idle, according to the audit log.
 
 use std::time::{Duration, Instant};
 
@@ -10,23 +8,23 @@ use super::{GENEROUS, NAMESPACE, Platform};
 use crate::wait::until;
 
 impl Platform<'_> {
-    /// Waits until our accounts have written nothing but Leases for so long.
+    /// Waits until lbstack's service accounts have written nothing but Leases for the duration `quiet`.
     ///
     /// # Errors
-    /// They still write after [`GENEROUS`]; the error has the last write.
+    /// They are still writing after [`GENEROUS`]. The error includes the last write.
     pub fn rest(&self, quiet: Duration) -> Result<()> {
         self.rest_within(quiet, GENEROUS)
     }
 
-    /// The same with a bound of the caller's.
+    /// Like [`Platform::rest`], with another timeout.
     ///
     /// # Errors
-    /// Our accounts still write after `bound`; the error has the last write.
+    /// They are still writing after `bound`. The error includes the last write.
     pub fn rest_within(&self, quiet: Duration, bound: Duration) -> Result<()> {
         let audit = self.lab.observers().audit();
         let ours = |user: &str| user.starts_with(&format!("system:serviceaccount:{NAMESPACE}:"));
         let (mut mark, mut since) = (audit.mark()?, Instant::now());
-        until("rest", bound, || {
+        until("lbstack to be idle", bound, || {
             let next = audit.mark()?;
             let writes = audit.writes_since(mark, ours)?;
             let last = writes.into_iter().rfind(|entry| !entry.is_lease());

@@ -1,7 +1,6 @@
-//! A Service that is served on every node, with what a test of the wire asks about it: who answers, who has claimed it since.
+//! A reachable Service for layer 2 tests, with queries for its owner and for the claims of its addresses.
 //!
-//! Rule: tests of the wire share one such Service, which stays: each leaves it as it was, and its pods are not what is tested.
-//! What it does not do: judge frames; the checker does.
+//! Tests share this Service, and each must leave it as it found it.
 
 pub mod fault;
 pub mod frames;
@@ -18,34 +17,35 @@ use super::{GENEROUS, Platform, workload};
 use crate::wait::until;
 use probes::{Probes, url};
 
-/// The namespace of the shared one.
+/// The namespace of the shared Service.
 pub const NAMESPACE: &str = "served";
-/// The metric that says whether a node holds down.
-const HOLDS: &str = "lbstack_membership_holding_bool";
-/// The metric of addresses that a node may not take yet, or not any more.
-const WAITING: &str = "lbstack_speaker_withheld{reason=\"Draining\"}";
-/// The interval of a client at a hundred connections a second.
+/// The metric that reports whether a node is in hold-down.
+const HOLD_DOWN_METRIC: &str = "lbstack_membership_holding_bool";
+/// The metric that counts the addresses that a node may not take yet, or any longer.
+const WITHHELD_METRIC: &str = "lbstack_speaker_withheld{reason=\"Draining\"}";
+/// The probe interval for 100 connections per second.
 pub const HUNDRED_A_SECOND: Duration = Duration::from_millis(10);
 
-/// Of the Service of two families: the election gives both to `c`, then to `b`, then to `a`, so that one fault moves both.
+/// The addresses of the dual-stack Service. The election ranks the nodes `c`, `b`, `a` for both, so one fault moves
+/// both.
 const ADDRESSES: [&str; 2] = ["192.168.33.150", "fd00:33::9:2"];
-/// Where they belong.
+/// The owner of those addresses while all nodes are healthy.
 const OWNER: &str = "c";
 
 /// A Service called `web`, its pods and its addresses.
 pub struct Served<'p> {
     platform: &'p Platform<'p>,
-    /// As in its status.
+    /// The addresses in the order of the Service's status.
     addresses: Vec<IpAddr>,
     first: String,
 }
 
 impl<'p> Served<'p> {
-    /// Three pods behind a Service of the stack's pool, made by the first test that asks; returns when all are Ready and a client has had
-    /// a page.
+    /// Creates a Service with three pods and an address from the stack's pool, unless it exists. Waits until all pods
+    /// are Ready and the client has fetched a page.
     ///
     /// # Errors
-    /// It has no address, or does not answer.
+    /// The Service gets no address or does not respond.
     pub fn shared(platform: &'p Platform<'p>) -> Result<Self> {
         let objects = [workload::deployment(NAMESPACE, "web", 3), workload::service(NAMESPACE, "web")];
         let served = Self::deploy(platform, &objects, 1)?;
@@ -53,8 +53,8 @@ impl<'p> Served<'p> {
         Ok(served)
     }
 
-    /// The same with an IPv4 and an IPv6 address, each of which is judged by all that is asked here. Its pods stay away from the node that
-    /// answers when all are well: what a client misses while that is gone is the address alone. A lab has the one or the other.
+    /// Like [`Served::shared`], with an IPv4 and an IPv6 address, which every method checks. The pods avoid the usual
+    /// owner, so an outage of that node measures only the address failover. A lab can use only one of the two variants.
     ///
     /// # Errors
     /// As [`Served::shared`].
@@ -69,7 +69,7 @@ impl<'p> Served<'p> {
         service["spec"]["ipFamilies"] = json!(["IPv4", "IPv6"]);
         let [pool, advertisement] = own_pool();
         let served = Self::deploy(platform, &[pool, advertisement, pods, service], ADDRESSES.len())?;
-        // Where that node was away a moment ago, they are on their way back.
+        // If that node has just recovered, the addresses are still moving back to it.
         served.wait_owner_is(OWNER, GENEROUS)?;
         Ok(served)
     }
@@ -102,16 +102,17 @@ impl<'p> Served<'p> {
         &self.first
     }
 
-    /// All of them.
+    /// All its addresses.
     #[must_use]
     pub fn addresses(&self) -> &[IpAddr] {
         &self.addresses
     }
 
-    /// The client's probes, a hundred connections a second to each address. One at a time: nodes forget the connections of those before.
+    /// Starts probing each address with 100 connections per second. This flushes the nodes' conntrack entries for the
+    /// addresses, so only one set of probes may run at a time.
     ///
     /// # Errors
-    /// As [`Probes::start`]; a node does not forget.
+    /// As [`Probes::start`], or the flush fails.
     pub fn probe(&self) -> Result<Probes> {
         for node in self.platform.lab.all_nodes().iter().filter(|node| node.is_on()) {
             self.addresses.iter().try_for_each(|address| probes::forget_connections(node, *address))?;
@@ -119,10 +120,10 @@ impl<'p> Served<'p> {
         Probes::start(&self.platform.lab.client(), &self.addresses)
     }
 
-    /// Waits until a client has had a page from each address.
+    /// Waits until the client has fetched a page from each address.
     ///
     /// # Errors
-    /// It has none within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn answers(&self) -> Result<()> {
         let client = self.platform.lab.client();
         self.addresses.iter().try_for_each(|address| {
@@ -133,13 +134,14 @@ impl<'p> Served<'p> {
     /// The one node that answers for all addresses.
     ///
     /// # Errors
-    /// There is none, or several do.
+    /// No node or several nodes answer.
     pub fn owner(&self) -> Result<String> {
-        let ask = |address: &IpAddr| self.platform.owner(&address.to_string());
-        // At once: each question listens for a while.
+        let resolve = |address: &IpAddr| self.platform.owner(&address.to_string());
+        // Resolve in parallel, because each resolution waits for late replies.
         let owners = thread::scope(|scope| {
-            let asking: Vec<_> = self.addresses.iter().map(|address| scope.spawn(move || ask(address))).collect();
-            let answers = asking.into_iter().map(|asked| asked.join().map_err(|_| anyhow!("asking panicked"))?);
+            let threads: Vec<_> = self.addresses.iter().map(|address| scope.spawn(move || resolve(address))).collect();
+            let answers =
+                threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("address resolution panicked"))?);
             answers.collect::<Result<Vec<_>>>()
         })?;
         let owner = owners.first().context("no address")?;
@@ -150,7 +152,7 @@ impl<'p> Served<'p> {
     /// Waits until exactly one node answers for all addresses; returns its name.
     ///
     /// # Errors
-    /// None does within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_owner(&self) -> Result<String> {
         until(&format!("a node that answers for {:?}", self.addresses), GENEROUS, || self.owner())
     }
@@ -158,7 +160,7 @@ impl<'p> Served<'p> {
     /// Waits until exactly this node answers.
     ///
     /// # Errors
-    /// It does not within `bound`.
+    /// `bound` expires.
     pub fn wait_owner_is(&self, node: &str, bound: Duration) -> Result<()> {
         until(&format!("{node} to answer for {:?}", self.addresses), bound, || {
             let owner = self.owner()?;
@@ -167,22 +169,22 @@ impl<'p> Served<'p> {
         })
     }
 
-    /// Waits until exactly one node answers, and it is not this one; who does.
+    /// Waits until exactly one node other than `than` answers, and returns its name.
     ///
     /// # Errors
-    /// None does within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_other_owner(&self, than: &str) -> Result<String> {
-        until(&format!("another than {than} to answer for {:?}", self.addresses), GENEROUS, || {
+        until(&format!("a node other than {than} to answer for {:?}", self.addresses), GENEROUS, || {
             let owner = self.owner()?;
             ensure!(owner != than, "{owner} still does");
             Ok(owner)
         })
     }
 
-    /// Fails unless the Service still has the addresses that it got.
+    /// Checks that the Service still has its original addresses.
     ///
     /// # Errors
-    /// It has others, or none.
+    /// Its addresses have changed.
     pub fn kept_its_address(&self) -> Result<()> {
         let now = self.platform.addresses(NAMESPACE, "web")?;
         let had: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
@@ -191,7 +193,7 @@ impl<'p> Served<'p> {
     }
 }
 
-/// Written directly, so that it stays whatever a test makes of the stack.
+/// Builds a pool and an advertisement outside the stack, so that changes to the stack do not affect them.
 fn own_pool() -> [Value; 2] {
     let object = |kind: &str, spec: Value| {
         let metadata = json!({"name": NAMESPACE, "namespace": super::NAMESPACE});
@@ -208,67 +210,68 @@ impl Platform<'_> {
     /// The node with this MAC on the segment.
     ///
     /// # Errors
-    /// There is none.
+    /// No node has this MAC.
     pub fn node_of(&self, mac: &str) -> Result<String> {
         let nodes = self.lab.all_nodes();
         let node = nodes.iter().find(|node| node.host().mac().eq_ignore_ascii_case(mac));
-        node.map(|node| node.name().to_owned()).with_context(|| format!("{mac} is no node's"))
+        node.map(|node| node.name().to_owned()).with_context(|| format!("{mac} belongs to no node"))
     }
 
-    /// The name of the speaker's pod on a node; of two during a rollout the one that stays.
+    /// Returns the name of a node's speaker pod. During a rollout, it skips the terminating pod.
     ///
     /// # Errors
-    /// There is none that is Ready.
+    /// The node has no Ready speaker pod.
     pub fn speaker_pod(&self, node: &str) -> Result<String> {
         let selector = ["pods", "-n", super::NAMESPACE, "-l", "lbstack.dev/component=speaker"];
         let field = format!("--field-selector=spec.nodeName={node}");
         let pods = self.lab.get_json(&[&selector[..], &[&field]].concat())?;
-        let stays = |pod: &&serde_json::Value| {
+        let is_current = |pod: &&serde_json::Value| {
             let ready = super::condition(pod, "Ready").0 == "True";
             ready && pod["metadata"]["deletionTimestamp"].is_null()
         };
-        let pod = pods["items"].as_array().and_then(|pods| pods.iter().find(stays));
+        let pod = pods["items"].as_array().and_then(|pods| pods.iter().find(is_current));
         let name = pod.and_then(|pod| pod["metadata"]["name"].as_str()).map(str::to_owned);
         name.with_context(|| format!("no Ready speaker on node {node}"))
     }
 
-    /// Sees to it that no node holds down or has addresses still to take back, as one that was dead for the others a moment ago: it would
-    /// take them in the middle of a test. A speaker that starts anew begins its hold-downs anew, with the shortest, which is quicker than to
-    /// wait for a long one.
+    /// Ensures that no node is in hold-down or has addresses to take back, as after it was declared dead. Such a node
+    /// would move addresses in the middle of the next test. Speakers in hold-down are restarted, which resets the
+    /// hold-down to its minimum and is faster than waiting.
     ///
     /// # Errors
-    /// A speaker cannot be asked or replaced, or addresses wait for it for good.
+    /// A speaker cannot be queried or replaced, or never takes its addresses back.
     pub fn end_hold_downs(&self) -> Result<()> {
-        let mut holders = Vec::new();
+        let mut held_down = Vec::new();
         for node in self.lab.all_nodes() {
-            let holds = until(&format!("{} to say whether it holds down", node.name()), GENEROUS, || {
-                self.speaker_metric(node.name(), HOLDS)?.context("it does not say")
+            let hold_down = until(&format!("the hold-down metric of {}", node.name()), GENEROUS, || {
+                self.speaker_metric(node.name(), HOLD_DOWN_METRIC)?.context("the metric is missing")
             })?;
-            if holds > 0.0 {
-                // It runs; the API server hears of it later.
+            if hold_down > 0.0 {
+                // The speaker is running, but its pod's status lags behind.
                 let what = format!("the speaker of {} to be Ready", node.name());
-                holders.push(until(&what, GENEROUS, || self.speaker_pod(node.name()))?);
+                held_down.push(until(&what, GENEROUS, || self.speaker_pod(node.name()))?);
             }
         }
-        if !holders.is_empty() {
-            self.delete_speakers(&holders)?;
+        if !held_down.is_empty() {
+            self.delete_speakers(&held_down)?;
         }
         self.lab.all_nodes().iter().try_for_each(|node| {
             until(&format!("{} to have its addresses back", node.name()), GENEROUS, || {
-                let holds =
-                    self.speaker_metric(node.name(), HOLDS)?.context("it does not say whether it holds down")?;
-                let waiting = self.speaker_metric(node.name(), WAITING)?;
-                ensure!(holds <= 0.0, "it holds down");
-                ensure!(waiting.is_none_or(|count| count <= 0.0), "{waiting:?} wait for it");
+                let hold_down =
+                    self.speaker_metric(node.name(), HOLD_DOWN_METRIC)?.context("the hold-down metric is missing")?;
+                let waiting = self.speaker_metric(node.name(), WITHHELD_METRIC)?;
+                ensure!(hold_down <= 0.0, "it is in hold-down");
+                ensure!(waiting.is_none_or(|count| count <= 0.0), "it still withholds {waiting:?} addresses");
                 Ok(())
             })
         })
     }
 
-    /// What the speaker of a node says of a metric, with its labels as they stand there; `None`: nothing yet.
+    /// Reads a series from a node's speaker, or `None` if it is absent. `series` must include the labels exactly as
+    /// exported.
     ///
     /// # Errors
-    /// It cannot be asked.
+    /// The metrics cannot be fetched.
     pub fn speaker_metric(&self, node: &str, series: &str) -> Result<Option<f64>> {
         let url = format!("http://{}:7947/metrics", self.lab.node(node)?.host().ipv4());
         let metrics = self.lab.client().curl(&url)?;
@@ -276,10 +279,10 @@ impl Platform<'_> {
         value.map(|value| value.parse().with_context(|| format!("{series} is {value}"))).transpose()
     }
 
-    /// Deletes speakers' pods at once, and waits until there are others.
+    /// Deletes speaker pods simultaneously and waits for their replacements.
     ///
     /// # Errors
-    /// There are none.
+    /// The replacements do not become available.
     pub fn delete_speakers(&self, pods: &[String]) -> Result<()> {
         let mut arguments = vec!["delete", "pod", "-n", super::NAMESPACE, "--timeout=300s"];
         arguments.extend(pods.iter().map(String::as_str));
@@ -305,7 +308,7 @@ impl Platform<'_> {
     /// Waits until every node's speaker is Ready and rolled out.
     ///
     /// # Errors
-    /// It is not within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_speakers(&self) -> Result<()> {
         until("the speakers to be rolled out", GENEROUS, || {
             let speakers = self.lab.get_json(&["daemonset", "-n", super::NAMESPACE, "lbstack-speaker"])?;
@@ -318,10 +321,10 @@ impl Platform<'_> {
         })
     }
 
-    /// Waits until the `Speaker` of a node says whether it is ready: `True`, `False` or `Unknown`.
+    /// Waits until the `Ready` condition of a node's `Speaker` has the status `ready`: `True`, `False` or `Unknown`.
     ///
     /// # Errors
-    /// It goes on saying something else.
+    /// That does not happen within five minutes.
     pub fn wait_speaker(&self, node: &str, ready: &str) -> Result<()> {
         let (speaker, condition) = (format!("speaker/{node}"), format!("--for=condition=Ready={ready}"));
         self.lab.kubectl(&["wait", "-n", super::NAMESPACE, &speaker, &condition, "--timeout=300s"]).map(drop)

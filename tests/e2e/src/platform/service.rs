@@ -1,4 +1,4 @@
-//! What a Service shows of lbstack: its conditions, the Warning events about it, and how soon it has an address and answers.
+//! Reads a Service's conditions and Warning events, and measures how soon it gets an address and responds.
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use crate::wait::until;
 
 /// The condition that names a Service's addresses, or why it has none.
 pub const ALLOCATED: &str = "lbstack.dev/Allocated";
-/// The condition that names who announces them.
+/// The condition that names the nodes that announce them.
 pub const ANNOUNCED: &str = "lbstack.dev/Announced";
-/// How often a client asks that waits for its first answer.
-const EVERY: Duration = Duration::from_millis(10);
+/// The probe interval while waiting for the first response.
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How soon a new Service was of use.
+/// The time until a new Service was usable.
 #[derive(Clone, Debug)]
 pub struct FirstAnswer {
-    /// What it got.
+    /// The allocated address.
     pub address: String,
     /// From its creation to the address in its status.
     pub to_address: Duration,
@@ -31,7 +31,7 @@ pub struct FirstAnswer {
 }
 
 impl Platform<'_> {
-    /// A condition of a Service: status, reason, message; empty strings if it is absent.
+    /// Returns the status, reason and message of a Service's condition, or empty strings if it is absent.
     ///
     /// # Errors
     /// There is no such Service.
@@ -42,11 +42,11 @@ impl Platform<'_> {
     /// Waits until a Service's condition has that reason; returns its status and message.
     ///
     /// # Errors
-    /// It has not within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_reason(&self, (namespace, name): (&str, &str), type_: &str, reason: &str) -> Result<(String, String)> {
-        until(&format!("{type_} of {namespace}/{name} to say {reason}"), GENEROUS, || {
+        until(&format!("{type_} of {namespace}/{name} to have the reason {reason}"), GENEROUS, || {
             let (status, now, message) = self.service_condition(namespace, name, type_)?;
-            ensure!(now == reason, "it says {status} {now}: {message}");
+            ensure!(now == reason, "it is {status} {now}: {message}");
             Ok((status, message))
         })
     }
@@ -59,32 +59,32 @@ impl Platform<'_> {
         let api: Api<Event> = Api::namespaced(self.lab.kube(), namespace);
         let about = format!("type=Warning,involvedObject.kind=Service,involvedObject.name={name}");
         let events = self.lab.block_on(api.list(&ListParams::default().fields(&about))).context("listing events")?;
-        let told = |event: Event| (event.reason.unwrap_or_default(), event.message.unwrap_or_default());
-        Ok(events.into_iter().map(told).collect())
+        let summary = |event: Event| (event.reason.unwrap_or_default(), event.message.unwrap_or_default());
+        Ok(events.into_iter().map(summary).collect())
     }
 
     /// Waits for a Warning event with that reason about a Service; returns its message.
     ///
     /// # Errors
-    /// There is none within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn wait_warning(&self, namespace: &str, name: &str, reason: &str) -> Result<String> {
         until(&format!("a Warning {reason} about {namespace}/{name}"), GENEROUS, || {
             let warnings = self.service_warnings(namespace, name)?;
-            let found = warnings.iter().find(|(told, _)| told == reason);
+            let found = warnings.iter().find(|(found, _)| found == reason);
             found.map(|(_, message)| message.clone()).with_context(|| format!("its warnings are {warnings:?}"))
         })
     }
 
-    /// Creates a Service and measures how soon it has an address, and how soon a client gets a page that begins to ask, on a new
-    /// connection every 10 ms, when the address is there.
+    /// Creates a Service and measures the time to its address and to its first page. Once the address is allocated, the
+    /// client opens a new connection every 10 ms.
     ///
     /// # Errors
-    /// One of the two does not come within [`GENEROUS`].
+    /// The address or the page does not arrive within [`GENEROUS`].
     pub fn first_answer(&self, service: &Service) -> Result<FirstAnswer> {
         let (to_address, address) = self.service_to_address(service)?;
         let created = Timestamp::now() - to_address;
         let host = if address.contains(':') { format!("[{address}]") } else { address.clone() };
-        let probe = self.lab.client().probe(&format!("http://{host}/"), EVERY)?;
+        let probe = self.lab.client().probe(&format!("http://{host}/"), PROBE_INTERVAL)?;
         until(&format!("an answer from {address}"), GENEROUS, || {
             ensure!(probe.answered() > 0, "no attempt was answered");
             Ok(())
@@ -94,7 +94,7 @@ impl Platform<'_> {
     }
 }
 
-/// When the first answer was there.
+/// The time at which the first response was complete.
 fn first_page(report: &Report) -> Option<Timestamp> {
     let answered = report.attempts().iter().filter(|attempt| attempt.outcome.is_ok());
     answered.map(|attempt| attempt.at + attempt.latency).min()

@@ -1,6 +1,7 @@
-//! The stack's spec changed in place, and what is in force: quicker than a commit where delivery is not what is tested.
+//! Edits the stack's spec directly and reads the active configuration. This is faster than a commit, for tests that are
+//! not about Flux.
 //!
-//! Invariant: [`Platform::restore`] leaves the spec of [`super::STACK`], so that Flux finds what it applied.
+//! [`Platform::restore`] returns to the spec of [`super::STACK`], which is the one that Flux applied.
 
 use std::time::{Duration, Instant};
 
@@ -10,14 +11,14 @@ use serde_json::{Value, json};
 use super::{GENEROUS, NAMESPACE, Platform, condition};
 use crate::wait::until;
 
-/// What is in force, as the ConfigMap has it.
+/// The active configuration, as stored in its ConfigMap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InForce {
-    /// The number that only grows.
+    /// The configuration's number, which only increases.
     pub number: u64,
     /// The digest of the content.
     pub digest: String,
-    /// The ConfigMap's version: it changes with every write.
+    /// The ConfigMap's resource version, which changes with every write.
     pub version: String,
 }
 
@@ -27,14 +28,14 @@ pub fn usual() -> Value {
     json!({"pools": [usual_pool()]})
 }
 
-/// Its one pool.
+/// The only pool of [`super::STACK`].
 #[must_use]
 pub fn usual_pool() -> Value {
     json!({"name": "production", "addresses": ["192.168.33.200-192.168.33.239"]})
 }
 
 impl Platform<'_> {
-    /// Replaces the whole spec of the stack, as an edit by hand does.
+    /// Replaces the stack's whole spec, like a manual edit.
     ///
     /// # Errors
     /// The API server refuses it.
@@ -43,7 +44,7 @@ impl Platform<'_> {
         self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=json", "--patch", &patch]).map(drop)
     }
 
-    /// Replaces the spec and waits until it is Ready as it stands now.
+    /// Replaces the spec and waits until the new generation is Ready.
     ///
     /// # Errors
     /// As [`Platform::replace_spec`], or it does not become Ready.
@@ -52,7 +53,7 @@ impl Platform<'_> {
         self.wait_settled(GENEROUS)
     }
 
-    /// Puts the usual spec back and waits until it is in force.
+    /// Restores the usual spec and waits until it is active.
     ///
     /// # Errors
     /// It does not become Ready.
@@ -60,12 +61,12 @@ impl Platform<'_> {
         self.replace_spec_and_wait(&usual()).map(drop)
     }
 
-    /// Waits until the stack is Ready at its present generation, with nothing under way.
+    /// Waits until the stack's current generation is Ready and not reconciling.
     ///
     /// # Errors
-    /// It is not within `bound`.
+    /// `bound` expires.
     pub fn wait_settled(&self, bound: Duration) -> Result<Value> {
-        until("the stack to be Ready at its present generation", bound, || {
+        until("the stack to be Ready at its current generation", bound, || {
             let stack = self.stack()?;
             let observed = stack["status"]["observedGeneration"] == stack["metadata"]["generation"];
             let ready = condition(&stack, "Ready").0 == "True" && condition(&stack, "Reconciling").0.is_empty();
@@ -74,10 +75,10 @@ impl Platform<'_> {
         })
     }
 
-    /// Waits until the stack is Stalled for this reason at its present generation; how long it took, and the message.
+    /// Waits until the stack's current generation is Stalled with `reason`. Returns the elapsed time and the message.
     ///
     /// # Errors
-    /// It is not within `bound`.
+    /// `bound` expires.
     pub fn wait_stalled(&self, reason: &str, bound: Duration) -> Result<(Duration, String)> {
         let began = Instant::now();
         let message = until(&format!("Stalled/{reason}"), bound, || {
@@ -92,14 +93,14 @@ impl Platform<'_> {
         Ok((began.elapsed(), message))
     }
 
-    /// What is in force now.
+    /// Reads the active configuration.
     ///
     /// # Errors
     /// There is no ConfigMap, or it holds no configuration.
     pub fn in_force(&self) -> Result<InForce> {
         let map = self.lab.get_json(&["configmap", "-n", NAMESPACE, "lbstack-configuration"])?;
         let text = map["data"]["configuration.json"].as_str().context("no configuration.json")?;
-        let configuration: Value = serde_json::from_str(text).context("the configuration in force")?;
+        let configuration: Value = serde_json::from_str(text).context("parsing the active configuration")?;
         Ok(InForce {
             number: configuration["number"].as_u64().context("its number")?,
             digest: configuration["digest"].as_str().context("its digest")?.to_owned(),
@@ -107,10 +108,10 @@ impl Platform<'_> {
         })
     }
 
-    /// Deletes the operator's pods and waits until others are Ready in their place.
+    /// Deletes the operator's pods and waits until their replacements are Ready.
     ///
     /// # Errors
-    /// They do not come back.
+    /// The replacements do not become Ready.
     pub fn restart_operator(&self) -> Result<()> {
         let pods = ["-n", NAMESPACE, "-l", "lbstack.dev/component=operator"];
         self.lab.kubectl(&[&["delete", "pod", "--wait=true", "--timeout=300s"], &pods[..]].concat())?;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::image::PODINFO;
 
-/// A Deployment of podinfo, one pod a node where it can be, and no more than one second to end.
+/// Builds a podinfo Deployment that spreads its pods over the nodes and has a termination grace period of one second.
 #[must_use]
 pub fn deployment(namespace: &str, name: &str, replicas: u32) -> Value {
     let labels = json!({"app": name});
@@ -73,7 +73,7 @@ pub fn namespace(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 }
 
-/// Several objects as one manifest.
+/// Joins several objects into one manifest.
 #[must_use]
 pub fn manifest(objects: &[Value]) -> String {
     objects.iter().map(|object| format!("---\n{object}\n")).collect()

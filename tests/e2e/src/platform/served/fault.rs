@@ -1,7 +1,7 @@
-//! What befalls a node that lives on: it can serve its addresses no longer, or only seems so to the others.
+//! Injects faults into a running node, so that it cannot serve its addresses or appears dead to the others.
 //!
-//! Invariant: what [`Fault::strike`] returns ends the fault when it is dropped, also after a failure, and the checker knows when the node
-//! was parted from the segment. What it does not do: end the node; that is [`crate::node::Node::power_off`].
+//! A fault lasts until the value from [`Fault::strike`] is dropped, even if the test fails. Faults that partition the
+//! node are declared to the checker automatically. For a power cut, use [`crate::node::Node::power_off`].
 
 use std::sync::Arc;
 
@@ -16,23 +16,23 @@ use crate::lab::PodProcess;
 use crate::network::API_PORT;
 use crate::node::Node;
 
-/// `spec.speakers.ports.gossip`, unless the stack says otherwise.
+/// The default of `spec.speakers.ports.gossip`.
 pub const GOSSIP_PORT: u16 = 7945;
 
-/// A fault.
+/// A fault of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Its cable is out: the node sees that it has no carrier.
+    /// The cable is unplugged, and the node sees the loss of carrier.
     Unplugged,
-    /// The switch drops all that comes from it or is for it; its link stays up.
+    /// The switch drops all frames from and to the node, but the link stays up.
     Parted,
-    /// What its speaker says to the others is lost, and it hears them.
+    /// The speaker's outgoing gossip is dropped. It still receives gossip.
     Unheard,
-    /// Nothing reaches it, and all that it sends arrives: one fibre of two is broken.
+    /// All incoming frames are dropped while outgoing frames arrive, as with one broken fiber of a pair.
     Deaf,
-    /// Its speaker gets no processor (SIGSTOP).
+    /// The speaker is frozen with SIGSTOP.
     Asleep,
-    /// It and the API server no longer hear each other.
+    /// All traffic between the node and the API server is dropped.
     CutOff,
 }
 
@@ -40,70 +40,72 @@ pub enum Fault {
 #[derive(Debug)]
 pub struct Lasting {
     node: Arc<Node>,
-    mend: Mend,
+    undo: Undo,
 }
 
 #[derive(Debug)]
-enum Mend {
+enum Undo {
     PlugIn,
     Heal,
-    /// The rules go with it.
-    Open {
-        _wall: Firewall,
+    /// Dropping the firewall removes its rules.
+    RemoveFirewall {
+        _firewall: Firewall,
     },
-    /// The same, and they parted it one way.
-    Hear {
-        _wall: Firewall,
+    /// Like `RemoveFirewall`, and also ends the declared partition.
+    EndOneWayPartition {
+        _firewall: Firewall,
     },
-    Wake(Vec<PodProcess>),
+    Resume(Vec<PodProcess>),
 }
 
 impl Fault {
-    /// Lets it befall a node.
+    /// Injects the fault into a node.
     ///
     /// # Errors
-    /// The node has no power, or no speaker.
+    /// The node is powered off or has no speaker.
     pub fn strike(self, platform: &Platform<'_>, node: &str) -> Result<Lasting> {
         let node = platform.lab.node(node)?;
-        let mend = match self {
+        let undo = match self {
             Fault::Unplugged => {
                 node.partitions().begin(Timestamp::now());
                 command::run_line(&format!("ip link set {} down", node.host().port()))?;
-                Mend::PlugIn
+                Undo::PlugIn
             }
             Fault::Parted => {
                 node.partition()?;
-                Mend::Heal
+                Undo::Heal
             }
-            Fault::Unheard => Mend::Open { _wall: Firewall::drop_datagrams(&node.netns()?, Way::Out, GOSSIP_PORT)? },
+            Fault::Unheard => {
+                Undo::RemoveFirewall { _firewall: Firewall::drop_datagrams(&node.netns()?, Way::Out, GOSSIP_PORT)? }
+            }
             Fault::Deaf => {
                 node.partitions().begin(Timestamp::now());
-                Mend::Hear { _wall: Firewall::drop_frames(&node.netns()?, "eth0")? }
+                Undo::EndOneWayPartition { _firewall: Firewall::drop_frames(&node.netns()?, "eth0")? }
             }
-            Fault::CutOff => Mend::Open { _wall: Firewall::drop_segments(&node.netns()?, API_PORT)? },
+            Fault::CutOff => Undo::RemoveFirewall { _firewall: Firewall::drop_segments(&node.netns()?, API_PORT)? },
             Fault::Asleep => {
                 let speaker = platform.speaker_pod(node.name())?;
                 let processes = platform.lab.pod_processes(NAMESPACE, &speaker, "lbstack")?;
                 processes.iter().try_for_each(|process| process.signal(Signal::SIGSTOP))?;
-                Mend::Wake(processes)
+                Undo::Resume(processes)
             }
         };
-        Ok(Lasting { node, mend })
+        Ok(Lasting { node, undo })
     }
 }
 
 impl Drop for Lasting {
     fn drop(&mut self) {
-        // A node that has lost its power meanwhile has nothing to mend.
-        match &self.mend {
-            Mend::PlugIn => {
+        // Errors are ignored, because the node may have been powered off in the meantime.
+        match &self.undo {
+            Undo::PlugIn => {
                 let _gone = command::run_line(&format!("ip link set {} up", self.node.host().port()));
                 self.node.partitions().end(Timestamp::now());
             }
-            Mend::Heal => _ = self.node.heal(),
-            Mend::Open { .. } => {}
-            Mend::Hear { .. } => self.node.partitions().end(Timestamp::now()),
-            Mend::Wake(processes) => processes.iter().for_each(|process| _ = process.signal(Signal::SIGCONT)),
+            Undo::Heal => _ = self.node.heal(),
+            Undo::RemoveFirewall { .. } => {}
+            Undo::EndOneWayPartition { .. } => self.node.partitions().end(Timestamp::now()),
+            Undo::Resume(processes) => processes.iter().for_each(|process| _ = process.signal(Signal::SIGCONT)),
         }
     }
 }

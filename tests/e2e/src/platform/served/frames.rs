@@ -1,6 +1,6 @@
-//! What frames say of a Service's addresses: who has claimed them, and how long nobody answered.
+//! Analyzes the recorded frames of a Service's addresses: which nodes claimed them, and how long no node answered.
 //!
-//! Rule: both families are judged. Where one verdict is asked for, all addresses must have gone the same way.
+//! A method that returns one result for a dual-stack Service requires both addresses to agree.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,80 +21,82 @@ use crate::wait::until;
 struct Claimed {
     at: Timestamp,
     node: String,
-    /// Unasked.
+    /// Whether the frame was unsolicited.
     gratuitous: bool,
 }
 
-/// How long an address was not answered for while somebody asked.
+/// The longest times for which requests for an address went unanswered.
 #[derive(Clone, Debug)]
 pub struct Silences {
-    /// Between an answer of one node and the next one of another.
+    /// The longest gap between one node's last reply and another node's first reply.
     pub between_owners: Duration,
-    /// Whose answers these were, in words.
+    /// A description of those two replies.
     pub told: String,
-    /// Before the first answer, between two of one node, or after the last: the machine's own pauses, if all is well.
+    /// The longest gap before the first reply, between two replies of one node, or after the last reply. In a healthy
+    /// cluster, only the machine's load causes these gaps.
     pub pause: Duration,
 }
 
-/// How the addresses passed from one node to the next.
+/// The move of the addresses to another node.
 #[derive(Clone, Debug)]
 pub struct Succession {
-    /// Who answers now.
+    /// The node that answers now.
     pub heir: String,
-    /// The longest time that nobody answered for one of them.
+    /// The longest time without a reply for one of the addresses.
     pub silence: Duration,
-    /// Whose answers lie around it, in words.
+    /// A description of the replies before and after that time.
     pub told: String,
 }
 
 impl Served<'_> {
-    /// Asks the whole segment for the addresses, fifty times a second, until what this returns is dropped. A client that knows its
-    /// neighbour would not ask, and would not notice that nobody answers.
+    /// Solicits the addresses 50 times per second until the result is dropped. A client with a cached neighbor entry
+    /// sends no requests, so it would not reveal that no node answers.
     ///
     /// # Errors
-    /// The bridge cannot be had.
+    /// The bridge is unavailable.
     pub fn ask(&self) -> Result<Asking> {
         let addresses = self.addresses.clone();
-        let asked = move || addresses.iter().copied().collect();
-        Asking::start_every(Duration::from_millis(20), network::BRIDGE, asked)
+        let targets = move || addresses.iter().copied().collect();
+        Asking::start_every(Duration::from_millis(20), network::BRIDGE, targets)
     }
 
-    /// A moment after which every address has been answered for, while somebody asks: a silence that begins now can be measured from it on.
+    /// Returns the current time, after waiting for a claim of every address. A gap that starts later can then be
+    /// measured from that time. The addresses must be solicited meanwhile.
     ///
     /// # Errors
-    /// Nobody answers within [`GENEROUS`].
+    /// No node answers within [`GENEROUS`].
     pub fn mark(&self) -> Result<Timestamp> {
         let since = Timestamp::now();
         until("an answer for each address", GENEROUS, || self.last_claimant(since))?;
         Ok(since)
     }
 
-    /// Who has claimed each address on the wire since then, in order, each with its first claim; a node that claims again before another
-    /// does is named once.
+    /// Returns, for each address, the nodes that claimed it since `since`, each with the time of its first claim.
+    /// Consecutive claims of one node count once.
     ///
     /// # Errors
-    /// A claim names a MAC that is no node's.
+    /// A claim has a MAC that belongs to no node.
     pub fn claims(&self, since: Timestamp) -> Result<BTreeMap<IpAddr, Vec<(Timestamp, String)>>> {
-        let first_ones = |mut frames: Vec<Claimed>| {
+        let first_claims = |mut frames: Vec<Claimed>| {
             frames.dedup_by(|next, last| next.node == last.node);
             frames.into_iter().map(|claimed| (claimed.at, claimed.node)).collect()
         };
-        Ok(self.frames(since)?.into_iter().map(|(address, frames)| (address, first_ones(frames))).collect())
+        Ok(self.frames(since)?.into_iter().map(|(address, frames)| (address, first_claims(frames))).collect())
     }
 
-    /// The nodes of [`Served::claims`], address by address.
+    /// Returns only the node names of [`Served::claims`].
     ///
     /// # Errors
-    /// As there.
+    /// As [`Served::claims`].
     pub fn claimants(&self, since: Timestamp) -> Result<Vec<Vec<String>>> {
         let names = |claims: Vec<(Timestamp, String)>| claims.into_iter().map(|(_, node)| node).collect();
         Ok(self.claims(since)?.into_values().map(names).collect())
     }
 
-    /// Who was the last to claim every address since then.
+    /// Returns the node that made the latest claim of every address since `since`.
     ///
     /// # Errors
-    /// One was claimed by nobody, or the last ones differ: on the way from one node to the next each address goes its own way.
+    /// An address has no claim, or the latest claimants differ, as they do during a move.
     pub fn last_claimant(&self, since: Timestamp) -> Result<String> {
         let claimants = self.claimants(since)?;
         let last = claimants.first().and_then(|nodes| nodes.last());
@@ -102,10 +104,10 @@ impl Served<'_> {
         last.cloned().with_context(|| format!("the addresses are claimed by {claimants:?}"))
     }
 
-    /// Fails unless this node alone has claimed the addresses since then, and each of them.
+    /// Checks that `node` has claimed every address since `since`, and that no other node has.
     ///
     /// # Errors
-    /// Another has, or nobody.
+    /// Another node has claimed an address, or an address has no claim.
     pub fn stayed_with(&self, node: &str, since: Timestamp) -> Result<()> {
         let claimants = self.claimants(since)?;
         ensure!(
@@ -115,21 +117,21 @@ impl Served<'_> {
         Ok(())
     }
 
-    /// For each address the longest time from then until now without an answer, while somebody asked ([`Served::ask`]).
+    /// Returns the gaps of each address since `since`. The addresses must be solicited meanwhile ([`Served::ask`]).
     ///
     /// # Errors
-    /// A claim names a MAC that is no node's.
+    /// A claim has a MAC that belongs to no node.
     pub fn silences(&self, since: Timestamp) -> Result<Vec<Silences>> {
         let span = (since, Timestamp::now());
         Ok(self.frames(since)?.iter().map(|(address, frames)| Silences::within(span, *address, frames)).collect())
     }
 
-    /// Waits until others than these nodes have answered somebody for every address since then.
+    /// Waits until a node that is not in `gone` has replied for every address since `since`.
     ///
     /// # Errors
-    /// Nobody has within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn succeeded(&self, gone: &[&str], since: Timestamp) -> Result<Succession> {
-        until(&format!("another than {gone:?} to answer"), GENEROUS, || {
+        until(&format!("a node other than {gone:?} to answer"), GENEROUS, || {
             let heir = self.last_claimant(since)?;
             ensure!(!gone.contains(&heir.as_str()), "{heir} does");
             let answers =
@@ -144,14 +146,14 @@ impl Served<'_> {
         })
     }
 
-    /// Waits until the client's kernel has every address at the MAC of the node that was the last to claim them since then. It learns so
-    /// unasked: as long as it believes that it knows a neighbour, it asks nobody.
+    /// Waits until the client's neighbor table maps every address to the latest claimant. This proves that the
+    /// gratuitous frames work, because a client with a cached entry sends no requests.
     ///
     /// # Errors
-    /// It has not within [`GENEROUS`].
+    /// [`GENEROUS`] expires.
     pub fn client_follows(&self, since: Timestamp) -> Result<()> {
         let client = self.platform.lab.client();
-        until("the client's table to name who answers", GENEROUS, || {
+        until("the client's neighbor table to name the owner", GENEROUS, || {
             let owner = self.last_claimant(since)?;
             for address in &self.addresses {
                 let mac = client.neighbour(*address)?.and_then(|known| known.mac);
@@ -162,11 +164,11 @@ impl Served<'_> {
         })
     }
 
-    /// Fails unless every failed attempt of a probe is a connection that was under way when the address passed from one node to
-    /// the next: kube-proxy of the next one does not know it. None that begins before or after may fail.
+    /// Checks that a probe's only failures are connections that were open while the address moved. The new owner's
+    /// conntrack does not know those connections. Any connection that starts before or after the move must succeed.
     ///
     /// # Errors
-    /// A connection failed otherwise, or was refused or unanswered at any time.
+    /// A connection failed at another time, or was refused or timed out.
     pub fn only_cut_connections(&self, reports: &Reports) -> Result<()> {
         let claims = self.claims(reports.started())?;
         for (address, report) in reports.iter() {
@@ -186,7 +188,7 @@ impl Served<'_> {
         Ok(())
     }
 
-    /// Every claim of each address since then.
+    /// Returns all claims of each address since `since`.
     fn frames(&self, since: Timestamp) -> Result<BTreeMap<IpAddr, Vec<Claimed>>> {
         let mut frames: BTreeMap<_, Vec<_>> = self.addresses.iter().map(|address| (*address, Vec::new())).collect();
         let sightings = self.platform.lab.observers().recorder().sightings(since, Timestamp::now());
@@ -206,7 +208,7 @@ impl Silences {
         let time = |from: Timestamp, to: Timestamp| to.duration_since(from).unsigned_abs();
         let silence = |pair: &[&Claimed]| time(pair[0].at, pair[1].at);
         let (moves, pauses): (Vec<_>, Vec<_>) = answers.windows(2).partition(|pair| pair[0].node != pair[1].node);
-        // Where nobody answered at all, either is the whole span.
+        // Without any reply, both of these cover the whole span.
         let before = time(from, answers.first().map_or(to, |first| first.at));
         let after = time(answers.last().map_or(from, |last| last.at), to);
         let pause = pauses.into_iter().map(silence).fold(before.max(after), Duration::max);

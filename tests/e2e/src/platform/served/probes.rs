@@ -1,6 +1,6 @@
-//! A client that asks at every address of a Service at once, and what it saw at each.
+//! Probes all addresses of a Service at once.
 //!
-//! Rule: an address that is not answered is not made good by another that is: each has its own attempts and outages.
+//! Each address has its own report, so a working address cannot hide an outage of another.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::probe::Probe;
 use crate::probe::report::{Outage, Report};
 
-/// Where a Service is asked for a page at an address.
+/// Returns the URL of a Service's page at an address.
 #[must_use]
 pub fn url(address: IpAddr) -> String {
     match address {
@@ -24,14 +24,15 @@ pub fn url(address: IpAddr) -> String {
     }
 }
 
-/// A node never sees the end of a connection that was open when the address left it, and conntrack keeps where it led. A later one from
-/// the same port goes there too: it times out if that pod is gone, and is refused if its address has become another's.
+/// Deletes a node's conntrack entries for an address. A node never sees the end of a connection that was open when the
+/// address moved away, so its entry stays. A later connection from the same port would follow that entry, and time out
+/// or be refused if the pod is gone.
 ///
 /// # Errors
-/// The node has no power, or no `conntrack`.
+/// The node is powered off, or `conntrack` is missing.
 pub fn forget_connections(node: &Node, address: IpAddr) -> Result<()> {
     match node.netns()?.run("conntrack", &["--delete", "--orig-dst", &address.to_string()]) {
-        // It ends with 1 when there was none, as it does when it fails.
+        // conntrack exits with 1 both on failure and when there was nothing to delete.
         Err(error) if format!("{error:#}").contains(" 0 flow entries have been deleted") => Ok(()),
         deleted => deleted.map(drop),
     }
@@ -41,7 +42,7 @@ pub fn forget_connections(node: &Node, address: IpAddr) -> Result<()> {
 pub struct Probes(Vec<(IpAddr, Probe)>);
 
 impl Probes {
-    /// Starts them, a hundred connections a second each.
+    /// Starts one probe per address, each with 100 connections per second.
     ///
     /// # Errors
     /// As [`Probe::start`].
@@ -50,13 +51,13 @@ impl Probes {
         addresses.iter().map(start).collect::<Result<_>>().map(Self)
     }
 
-    /// How many attempts were answered so far, at the address with the fewest.
+    /// The smallest number of successful attempts among the addresses.
     #[must_use]
     pub fn answered(&self) -> usize {
         self.0.iter().map(|(_, probe)| probe.answered()).min().unwrap_or_default()
     }
 
-    /// Ends them; what they saw.
+    /// Stops the probes and returns their reports.
     ///
     /// # Errors
     /// As [`Probe::stop`].
@@ -65,17 +66,17 @@ impl Probes {
     }
 }
 
-/// What was seen at each address.
+/// The report of each address.
 #[derive(Clone, Debug)]
 pub struct Reports(Vec<(IpAddr, Report)>);
 
 impl Reports {
-    /// Address by address.
+    /// Iterates over the addresses and their reports.
     pub fn iter(&self) -> impl Iterator<Item = (IpAddr, &Report)> {
         self.0.iter().map(|(address, report)| (*address, report))
     }
 
-    /// When the first of them started.
+    /// The start of the earliest probe.
     #[must_use]
     pub fn started(&self) -> Timestamp {
         self.0.iter().map(|(_, report)| report.started).min().unwrap_or_default()
@@ -87,7 +88,7 @@ impl Reports {
         self.0.iter().flat_map(|(_, report)| report.outages()).collect()
     }
 
-    /// The longest of them; zero without one.
+    /// The longest outage, or zero if there was none.
     #[must_use]
     pub fn longest_outage(&self) -> Duration {
         self.0.iter().map(|(_, report)| report.longest_outage()).max().unwrap_or_default()

@@ -1,7 +1,7 @@
 use super::{Claimed, Silences};
 use jiff::Timestamp;
 
-/// Of ten seconds, from who answered in which of them.
+/// Computes the gaps within ten seconds, from replies given as (second, node).
 fn silences(answers: &[(i64, &str)]) -> Silences {
     let second = |second| Timestamp::from_second(second).unwrap();
     let claimed = |(at, node): &(i64, &str)| Claimed { at: second(*at), node: (*node).to_owned(), gratuitous: false };
@@ -10,7 +10,7 @@ fn silences(answers: &[(i64, &str)]) -> Silences {
 }
 
 #[test]
-fn a_node_pauses_also_before_its_first_answer_and_after_its_last() {
+fn pause_includes_the_time_before_the_first_and_after_the_last_reply() {
     let pause = |answers| silences(answers).pause.as_secs();
     assert_eq!(pause(&[(1, "a"), (7, "a"), (9, "a")]), 6);
     assert_eq!(pause(&[(7, "a"), (9, "a")]), 7);
@@ -19,7 +19,7 @@ fn a_node_pauses_also_before_its_first_answer_and_after_its_last() {
 }
 
 #[test]
-fn what_lies_between_two_owners_is_no_pause() {
+fn gap_between_two_owners_is_not_a_pause() {
     let silences = silences(&[(1, "a"), (2, "a"), (7, "b"), (9, "b")]);
     assert_eq!((silences.between_owners.as_secs(), silences.pause.as_secs()), (5, 2));
 }
