@@ -1,9 +1,7 @@
-//! The API server's audit log: who wrote what between two moments, and who was refused.
+//! Reads the API server's audit log, to find the requests that each user made between two marks.
 //!
-//! Rule: the API server runs with its blocking audit backend, so an answer is in the file before the client has it, and
-//! a mark taken after an answer lies behind it.
-//! Invariant: every request counts once (stage `ResponseComplete`, or `ResponseStarted` never).
-//! What it does not do: keep bodies; the lab's policy logs metadata only.
+//! The API server uses the blocking audit backend, so it logs a response before the client receives it. Each request
+//! counts once, at the stage `ResponseComplete`. The lab's audit policy records metadata only, without bodies.
 
 #[cfg(test)]
 mod tests;
@@ -24,18 +22,18 @@ pub struct AuditLog {
     path: PathBuf,
 }
 
-/// A place in the log: requests answered before it are not seen by what is asked from there on. The default is its beginning.
+/// A position in the log. Queries that start at a mark skip earlier requests. The default is the start of the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark(u64);
 
-/// One answered request.
+/// One completed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// When the API server received it.
     pub at: Timestamp,
-    /// Who asked, e.g. `system:serviceaccount:lbstack-system:lbstack-operator`.
+    /// The requesting user, such as `system:serviceaccount:lbstack-system:lbstack-operator`.
     pub user: String,
-    /// The pod whose token it carried; empty for users that are no pod's.
+    /// The pod that the request's token is bound to, or empty.
     pub pod: String,
     /// `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`, `deletecollection`.
     pub verb: String,
@@ -43,11 +41,11 @@ pub struct Entry {
     pub resource: String,
     /// `namespace/name`, `name`, or empty for collections.
     pub object: String,
-    /// The HTTP status code of the answer.
+    /// The HTTP status code of the response.
     pub code: u16,
-    /// What a refusal says; empty for what was granted.
+    /// The error message of a rejected request, or empty.
     pub message: String,
-    /// A dry run, which stores nothing.
+    /// Whether the request was a dry run.
     pub dry_run: bool,
 }
 
@@ -55,22 +53,22 @@ impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Entry { at, user, pod, verb, resource, object, code, message, dry_run } = self;
         let dry = if *dry_run { " (dry run)" } else { "" };
-        let said = if message.is_empty() { String::new() } else { format!(": {message}") };
+        let detail = if message.is_empty() { String::new() } else { format!(": {message}") };
         let pod = if pod.is_empty() { String::new() } else { format!(" in {pod}") };
-        write!(f, "{at} {user}{pod}: {verb} {resource} {object}{dry} -> {code}{said}")
+        write!(f, "{at} {user}{pod}: {verb} {resource} {object}{dry} -> {code}{detail}")
     }
 }
 
 impl Entry {
-    /// Whether it could change what is stored: a write verb, no dry run, of an object (a review or an eviction stores
-    /// nothing under its own name, yet counts: nobody writes for nothing).
+    /// Whether the request has a write verb and is not a dry run. Reviews and evictions count too, although they store
+    /// no object.
     #[must_use]
     pub fn is_write(&self) -> bool {
         let writes = ["create", "update", "patch", "delete", "deletecollection"];
         writes.contains(&self.verb.as_str()) && !self.dry_run
     }
 
-    /// Whether it is leader election's or a node's heartbeat.
+    /// Whether the request concerns a Lease: leader election or a node's heartbeat.
     #[must_use]
     pub fn is_lease(&self) -> bool {
         self.resource == "leases.coordination.k8s.io"
@@ -84,7 +82,7 @@ impl AuditLog {
         AuditLog { path }
     }
 
-    /// The end of the log as it stands.
+    /// Returns the current end of the log.
     ///
     /// # Errors
     /// There is no such file.
@@ -93,15 +91,15 @@ impl AuditLog {
         Ok(Mark(metadata.with_context(|| format!("reading {}", self.path.display()))?.len()))
     }
 
-    /// All answered requests since a mark, in the order in which they were answered.
+    /// Returns the requests that completed after a mark, in the order of completion.
     ///
     /// # Errors
-    /// The file cannot be read, was rotated since the mark, or has a line that is no audit event.
+    /// The file is unreadable, was rotated since the mark, or has a line that is not an audit event.
     pub fn since(&self, mark: Mark) -> Result<Vec<Entry>> {
         self.between(mark, Mark(u64::MAX))
     }
 
-    /// All answered requests between two marks.
+    /// Returns the requests that completed between two marks.
     ///
     /// # Errors
     /// As [`AuditLog::since`].
@@ -113,7 +111,7 @@ impl AuditLog {
             "{} was rotated since the mark: run the API server with a larger --audit-log-maxsize",
             self.path.display()
         );
-        // From the byte before the mark: where that ends no line, the line across the mark is of before.
+        // Start one byte early. If that byte is not a newline, the mark is inside a line, which is skipped.
         let start = from.0.saturating_sub(1);
         file.seek(SeekFrom::Start(start)).with_context(context)?;
         let mut text = String::new();
@@ -122,7 +120,7 @@ impl AuditLog {
         parse(&text[begin..]).with_context(context)
     }
 
-    /// The writes since a mark of users for whom `of_user` is true; dry runs are none.
+    /// Returns the writes since a mark by the users that `of_user` selects, without dry runs.
     ///
     /// # Errors
     /// As [`AuditLog::since`].
@@ -132,18 +130,18 @@ impl AuditLog {
     }
 }
 
-/// Whole lines only: the last one may be just being written.
+/// Parses complete lines only, because the API server may still be writing the last one.
 fn parse(text: &str) -> Result<Vec<Entry>> {
-    let whole = text.rfind('\n').map_or("", |end| &text[..end]);
+    let complete = text.rfind('\n').map_or("", |end| &text[..end]);
     let mut entries = Vec::new();
-    for line in whole.lines().filter(|line| !line.is_empty()) {
+    for line in complete.lines().filter(|line| !line.is_empty()) {
         let event: Event = serde_json::from_str(line).with_context(|| format!("audit event {line}"))?;
         entries.extend(event.into_entry());
     }
     Ok(entries)
 }
 
-/// `audit.k8s.io/v1` Event, as far as it is used here.
+/// The fields of an `audit.k8s.io/v1` Event that the lab uses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Event {
@@ -165,7 +163,7 @@ struct User {
     extra: BTreeMap<String, Vec<String>>,
 }
 
-/// What the API server notes of a token that is bound to a pod.
+/// The key under which the API server records the pod of a bound token.
 const POD_NAME: &str = "authentication.kubernetes.io/pod-name";
 
 #[derive(Default, Deserialize)]

@@ -1,17 +1,17 @@
-//! What must be true on the wire during every lab test, judged afterwards over the recorded frames.
+//! Checks the invariants of every lab test against the recorded frames and the allocation history.
 //!
-//! Rules:
-//! 1. No frame claims an address that no Service holds ([`HOLDER_GRACE`] before it is entered and after it is given up).
-//!    The addresses of the lab's own hosts are not judged.
-//! 2. No address has two answering MACs for longer than [`OVERLAP_ALLOWED`]. Claims of one MAC for one address form an
-//!    *answering*: it ends with the last claim before [`ANSWERING_GAP`] of silence, or before the MAC takes the address
-//!    anew (a gratuitous frame within [`ANNOUNCED_WITHIN`] or during a partition, after another MAC has claimed the address and this one was
-//!    silent for [`OVERLAP_ALLOWED`], or to [`QUESTIONS_LEFT`] questions that others answered). Two answerings overlap from the later beginning to the earlier end.
+//! 1. No frame claims an address that no Service holds, give or take [`HOLDER_GRACE`]. The addresses of the lab's own
+//!    hosts are exempt.
+//! 2. No two MACs answer for one address for longer than [`OVERLAP_ALLOWED`]. The claims of one MAC for one address
+//!    form an *ownership period*. A period ends with the last claim before [`ANSWERING_GAP`] of silence, or before the
+//!    MAC takes the address over again. A takeover needs three things: another MAC has claimed the address; this MAC
+//!    was silent for [`OVERLAP_ALLOWED`] or missed [`QUESTIONS_LEFT`] requests; and it sends a gratuitous frame within
+//!    [`ANNOUNCED_WITHIN`] or during a partition.
 //! 3. No Service loses an address while it exists.
-//! 4. No frame was lost by the recorder.
+//! 4. The recorder lost no frame.
 //!
-//! What the test declared is excepted. Invariant: a pure function, so each rule is proven by its own unit tests.
-//! What it does not do: notice that nobody answers. Probes do that.
+//! A test can declare exceptions. The check is a pure function, and each rule has unit tests. It does not detect an
+//! address that no node answers for; probes do that.
 
 mod answering;
 #[cfg(test)]
@@ -29,96 +29,97 @@ use crate::recorder::Sighting;
 use crate::recorder::frame::{Claim, Mac};
 use answering::overlaps;
 
-/// How far a claim may lie outside the time in which the address was held. Speakers and this lab's record hear of a
-/// change through watches of their own, in no particular order; a second is what a watch event may be late when a
-/// whole cluster shares two cores.
+/// How far a claim may lie outside the time in which the address was allocated. The speakers and the lab have separate
+/// watches, and a watch event can be a second late when the whole cluster shares two cores.
 pub const HOLDER_GRACE: SignedDuration = SignedDuration::from_secs(1);
 
-/// How long two MACs may answer for one address: the hand-over from a leaver, which answers until its successor does.
+/// How long two MACs may answer for one address. A leaving node keeps answering until its successor does.
 pub const OVERLAP_ALLOWED: SignedDuration = SignedDuration::from_secs(1);
 
-/// A silence that ends an answering: a kernel that uses an address asks again within five seconds of suspicion
-/// (`delay_first_probe_time`), so an owner that is still there is heard within that time.
+/// The silence that ends an ownership period. A kernel that uses a stale neighbor entry probes it within five seconds
+/// (`delay_first_probe_time`), so a live owner answers within that time.
 pub const ANSWERING_GAP: SignedDuration = SignedDuration::from_secs(5);
 
-/// So many questions in a row that others answered and a MAC did not show that it had let the address go: who answers hears them all.
+/// A MAC has released an address once other MACs have answered this many consecutive requests without it.
 pub const QUESTIONS_LEFT: usize = 10;
 
-/// How soon after its first answer a new owner must have announced itself: a question may come a moment before.
+/// How soon after its first reply a new owner must send a gratuitous frame. A request may arrive just before that
+/// frame.
 pub const ANNOUNCED_WITHIN: SignedDuration = SignedDuration::from_millis(100);
 
-/// How long two parts of a segment that hear each other again may need until one of them lets go.
+/// How long two owners may need to resolve their conflict after a partition heals.
 pub const HEALING: SignedDuration = SignedDuration::from_secs(1);
 
-/// How long speakers may need to hear of releases after the API server was away: connections that were silent retry at growing intervals.
+/// How long speakers may need to learn of released addresses after an API server outage. Their connections retry with
+/// backoff.
 pub const REUNION: SignedDuration = SignedDuration::from_secs(10);
 
 /// A span of time, both ends included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// The first moment.
+    /// The start.
     pub from: Timestamp,
-    /// The last moment.
+    /// The end.
     pub to: Timestamp,
 }
 
 impl Span {
-    /// Whether a moment lies in it.
+    /// Whether the span includes `at`.
     #[must_use]
     pub fn contains(self, at: Timestamp) -> bool {
         self.from <= at && at <= self.to
     }
 }
 
-/// What was seen during a test.
+/// The observations of one test.
 pub struct Evidence<'a> {
     /// When the test ran.
     pub span: Span,
-    /// The frames of that time.
+    /// The frames recorded during the test.
     pub sightings: &'a [Sighting],
-    /// Who held what; the whole history, from before the test.
+    /// The allocation history since the start of the lab.
     pub history: &'a History,
-    /// Networks and single addresses of the lab's own hosts. Link-local addresses need not be named.
+    /// The networks and addresses of the lab's own hosts. Link-local addresses are always exempt.
     pub hosts: &'a [IpNet],
     /// Frames that the recorder lost.
     pub lost: u32,
 }
 
-/// What the test did on purpose.
+/// The exceptions that a test has declared.
 #[derive(Clone, Debug, Default)]
 pub struct Declared {
-    /// Times in which parts of the segment did not hear each other: rule 2 is not judged there, and for [`HEALING`] after it.
+    /// Network partitions. Rule 2 is suspended during each one and for [`HEALING`] afterwards.
     pub partitions: Vec<Span>,
-    /// Times in which speakers could not hear of releases (the API server stopped): rule 1 is not judged there, and for [`REUNION`]
-    /// after it.
+    /// API server outages, during which speakers cannot learn of released addresses. Rule 1 is suspended during each
+    /// one and for [`REUNION`] afterwards.
     pub deaf: Vec<Span>,
-    /// Services (`namespace/name`) whose address the test changes or takes away.
+    /// The Services (`namespace/name`) whose address the test changes or removes.
     pub changes: BTreeSet<String>,
-    /// The test changes addresses of Services everywhere: rule 3 is not judged.
+    /// Whether the test may change the address of any Service, which suspends rule 3.
     pub changes_everywhere: bool,
 }
 
-/// Something that must not be.
+/// A broken rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
     /// Rule 1.
     NobodyHolds {
         /// The address.
         address: IpAddr,
-        /// Who claimed it.
+        /// The MAC that claimed it.
         mac: Mac,
-        /// First and last such claim.
+        /// The time from the first claim to the last.
         span: Span,
-        /// How many there were.
+        /// The number of claims.
         claims: usize,
     },
     /// Rule 2.
     TwoAnswer {
         /// The address.
         address: IpAddr,
-        /// Who answered.
+        /// The two MACs that answered.
         macs: [Mac; 2],
-        /// From when to when both did.
+        /// The time in which both answered.
         span: Span,
     },
     /// Rule 3.
@@ -127,9 +128,9 @@ pub enum Violation {
         service: String,
         /// When its status changed.
         at: Timestamp,
-        /// What it held before and does not hold now.
+        /// The addresses that it lost.
         lost: BTreeSet<IpAddr>,
-        /// What it holds now.
+        /// The addresses that it holds now.
         now: BTreeSet<IpAddr>,
     },
     /// Rule 4.
@@ -150,24 +151,21 @@ impl fmt::Display for Violation {
                 write!(f, "{a} and {b} both answered for {address} from {} to {}", span.from, span.to)
             }
             Violation::AddressLost { service, at, lost, now } => {
-                write!(
-                    f,
-                    "Service {service} lost {lost:?} at {at} though the test did not ask for it; it now has {now:?}"
-                )
+                write!(f, "Service {service} lost {lost:?} at {at} without a declared change; it now has {now:?}")
             }
             Violation::FramesLost(count) => {
-                write!(f, "{count} frames were lost by the recorder: the record is not whole")
+                write!(f, "the recorder lost {count} frames, so the capture is incomplete")
             }
         }
     }
 }
 
-/// Judges the evidence; an empty list is a clean record.
+/// Returns every violation in the evidence.
 #[must_use]
 pub fn check(evidence: &Evidence<'_>, declared: &Declared) -> Vec<Violation> {
     let claims = claims(evidence);
-    let mut violations = nobody_holds(&claims, evidence.history, &declared.deaf);
-    violations.extend(two_answer(&claims, &declared.partitions));
+    let mut violations = unallocated_claims(&claims, evidence.history, &declared.deaf);
+    violations.extend(duplicate_owners(&claims, &declared.partitions));
     violations.extend(addresses_lost(evidence, declared));
     violations.extend((evidence.lost > 0).then_some(Violation::FramesLost(evidence.lost)));
     violations
@@ -189,11 +187,11 @@ fn link_local(address: IpAddr) -> bool {
     }
 }
 
-fn nobody_holds(claims: &[(Timestamp, Claim)], history: &History, deaf: &[Span]) -> Vec<Violation> {
+fn unallocated_claims(claims: &[(Timestamp, Claim)], history: &History, api_outages: &[Span]) -> Vec<Violation> {
     let mut found: BTreeMap<(IpAddr, Mac), (Span, usize)> = BTreeMap::new();
     for (at, claim) in claims {
-        let excepted = deaf.iter().any(|span| span.from <= *at && *at <= later(span.to, REUNION));
-        if excepted || history.held(claim.address, earlier(*at, HOLDER_GRACE), later(*at, HOLDER_GRACE)) {
+        let exempt = api_outages.iter().any(|span| span.from <= *at && *at <= later(span.to, REUNION));
+        if exempt || history.held(claim.address, earlier(*at, HOLDER_GRACE), later(*at, HOLDER_GRACE)) {
             continue;
         }
         let (span, count) = found.entry((claim.address, claim.mac)).or_insert((Span { from: *at, to: *at }, 0));
@@ -204,9 +202,9 @@ fn nobody_holds(claims: &[(Timestamp, Claim)], history: &History, deaf: &[Span])
     found.into_iter().map(violation).collect()
 }
 
-fn two_answer(claims: &[(Timestamp, Claim)], partitions: &[Span]) -> Vec<Violation> {
+fn duplicate_owners(claims: &[(Timestamp, Claim)], partitions: &[Span]) -> Vec<Violation> {
     let mut by_address: BTreeMap<IpAddr, Vec<(Timestamp, Claim)>> = BTreeMap::new();
-    let excepted = |at: Timestamp| partitions.iter().any(|span| span.from <= at && at <= later(span.to, HEALING));
+    let exempt = |at: Timestamp| partitions.iter().any(|span| span.from <= at && at <= later(span.to, HEALING));
     for (at, claim) in claims {
         by_address.entry(claim.address).or_default().push((*at, *claim));
     }
@@ -214,7 +212,7 @@ fn two_answer(claims: &[(Timestamp, Claim)], partitions: &[Span]) -> Vec<Violati
     let violation = |address, (macs, span)| Violation::TwoAnswer { address, macs, span };
     by_address
         .into_iter()
-        .flat_map(|(address, claims)| overlaps(&claims, excepted).into_iter().map(move |overlap| (address, overlap)))
+        .flat_map(|(address, claims)| overlaps(&claims, exempt).into_iter().map(move |overlap| (address, overlap)))
         .filter(|(_, (_, span))| too_long(*span))
         .map(|(address, overlap)| violation(address, overlap))
         .collect()
@@ -226,8 +224,8 @@ fn addresses_lost(evidence: &Evidence<'_>, declared: &Declared) -> Vec<Violation
     for change in evidence.history.changes() {
         let before = held.insert(&change.uid, change).map(|before| &before.addresses);
         let lost: BTreeSet<_> = before.into_iter().flat_map(|before| before - &change.addresses).collect();
-        let asked = change.deleted || declared.changes_everywhere || declared.changes.contains(&change.service);
-        if !lost.is_empty() && !asked && evidence.span.contains(change.at) {
+        let expected = change.deleted || declared.changes_everywhere || declared.changes.contains(&change.service);
+        if !lost.is_empty() && !expected && evidence.span.contains(change.at) {
             let (service, now) = (change.service.clone(), change.addresses.clone());
             violations.push(Violation::AddressLost { service, at: change.at, lost, now });
         }
@@ -235,12 +233,12 @@ fn addresses_lost(evidence: &Evidence<'_>, declared: &Declared) -> Vec<Violation
     violations
 }
 
-/// A moment moved back; at the edge of time it stays where it is.
+/// Subtracts `by`, or returns `at` on overflow.
 fn earlier(at: Timestamp, by: SignedDuration) -> Timestamp {
     at.checked_sub(by).unwrap_or(at)
 }
 
-/// A moment moved on; at the edge of time it stays where it is.
+/// Adds `by`, or returns `at` on overflow.
 fn later(at: Timestamp, by: SignedDuration) -> Timestamp {
     at.checked_add(by).unwrap_or(at)
 }

@@ -1,6 +1,6 @@
-//! An OpenTelemetry collector for tests: takes traces over OTLP/gRPC and keeps them to be looked at.
+//! An OpenTelemetry collector that receives traces over OTLP/gRPC and stores them for tests.
 //!
-//! Invariant: every span that was acknowledged is kept. What it does not do: sample, forward, or take metrics and logs.
+//! It keeps every span that it acknowledges. It does not sample or forward, and accepts no metrics or logs.
 
 #[cfg(test)]
 mod tests;
@@ -32,10 +32,10 @@ pub struct Collector {
     _background: Background,
 }
 
-/// A span as it was told.
+/// A received span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// The trace that it belongs to, in hexadecimal.
+    /// The trace ID, in hexadecimal.
     pub trace: String,
     /// Its id, in hexadecimal.
     pub id: String,
@@ -43,7 +43,7 @@ pub struct Span {
     pub parent: String,
     /// Its name.
     pub name: String,
-    /// `service.name` of the process that told it.
+    /// The `service.name` of the exporting process.
     pub service: String,
     /// Its attributes as text; lists and maps are left out.
     pub attributes: BTreeMap<String, String>,
@@ -57,7 +57,7 @@ impl Collector {
     /// Listens on an address of the calling thread's network namespace.
     ///
     /// # Errors
-    /// The address cannot be had.
+    /// The address cannot be bound.
     pub fn start(address: SocketAddr) -> Result<Self> {
         let background = Background::start("trace-collector")?;
         let incoming = background.block_on(async { TcpIncoming::bind(address) });
@@ -73,7 +73,7 @@ impl Collector {
         Ok(Collector { url, spans, _background: background })
     }
 
-    /// What `OTEL_EXPORTER_OTLP_ENDPOINT` must be.
+    /// The value for `OTEL_EXPORTER_OTLP_ENDPOINT`.
     #[must_use]
     pub fn endpoint(&self) -> &str {
         &self.url
@@ -85,7 +85,7 @@ impl Collector {
         self.spans.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The spans by trace, each trace in the order of its spans' beginnings.
+    /// Groups the spans by trace and sorts each trace by start time.
     #[must_use]
     pub fn traces(&self) -> BTreeMap<String, Vec<Span>> {
         let mut traces: BTreeMap<String, Vec<Span>> = BTreeMap::new();
@@ -96,14 +96,14 @@ impl Collector {
         traces
     }
 
-    /// Waits until there is a trace of which `is_it` is true; exporters send in batches, seconds late.
+    /// Waits for a trace that `matches` accepts. Exporters send in batches, so traces arrive seconds late.
     ///
     /// # Errors
-    /// There is none within the bound; the error lists the traces that there are, by the names of their spans.
-    pub fn wait_for(&self, what: &str, bound: Duration, is_it: impl Fn(&[Span]) -> bool) -> Result<Vec<Span>> {
+    /// No such trace arrives within `bound`. The error lists the span names of the other traces.
+    pub fn wait_for(&self, what: &str, bound: Duration, matches: impl Fn(&[Span]) -> bool) -> Result<Vec<Span>> {
         wait::until(what, bound, || {
             let traces = self.traces();
-            if let Some(spans) = traces.values().find(|spans| is_it(spans)) {
+            if let Some(spans) = traces.values().find(|spans| matches(spans)) {
                 return Ok(spans.clone());
             }
             let names = |spans: &[Span]| spans.iter().map(|span| span.name.clone()).collect::<Vec<_>>().join(" > ");
@@ -122,20 +122,20 @@ impl TraceService for Receiver {
         &self,
         request: Request<ExportTraceServiceRequest>,
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
-        let told = request.into_inner().resource_spans.into_iter().flat_map(flatten);
-        self.spans.lock().unwrap_or_else(PoisonError::into_inner).extend(told);
+        let received = request.into_inner().resource_spans.into_iter().flat_map(flatten);
+        self.spans.lock().unwrap_or_else(PoisonError::into_inner).extend(received);
         Ok(Response::new(ExportTraceServiceResponse::default()))
     }
 }
 
-fn flatten(told: otlp::ResourceSpans) -> Vec<Span> {
-    let resource = texts(told.resource.map(|resource| resource.attributes).unwrap_or_default());
+fn flatten(received: otlp::ResourceSpans) -> Vec<Span> {
+    let resource = texts(received.resource.map(|resource| resource.attributes).unwrap_or_default());
     let service = resource.get("service.name").cloned().unwrap_or_default();
-    let spans = told.scope_spans.into_iter().flat_map(|scope| scope.spans);
-    spans.map(|span| understand(&service, span)).collect()
+    let spans = received.scope_spans.into_iter().flat_map(|scope| scope.spans);
+    spans.map(|span| convert(&service, span)).collect()
 }
 
-fn understand(service: &str, span: otlp::Span) -> Span {
+fn convert(service: &str, span: otlp::Span) -> Span {
     Span {
         trace: hex(&span.trace_id),
         id: hex(&span.span_id),

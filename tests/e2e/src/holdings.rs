@@ -1,7 +1,7 @@
-//! Which Service held which address, from when to when: the history of `status.loadBalancer.ingress`, seen by a watch.
+//! Watches `status.loadBalancer.ingress` of all Services and records when each one held which address.
 //!
-//! Invariant: the changes of one Service are in the order of time; one that repeats what is known is not entered.
-//! What it does not do: say whether an address should have changed. That is the checker's work, with what the test declared.
+//! The changes of one Service are in chronological order, without duplicates. The checker decides whether a change was
+//! allowed.
 
 #[cfg(test)]
 mod tests;
@@ -22,28 +22,29 @@ use kube::{Api, ResourceExt};
 use crate::background::Background;
 use crate::wait::GENEROUS;
 
-/// One Service's addresses from a moment on.
+/// A change of one Service's addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// When the watch told it; of a first address when its status was written, in whole seconds, for speakers may hear of that before us.
+    /// The time of the watch event. For a Service's first address it is the time of the status write, in whole seconds,
+    /// because speakers may see that write before the lab does.
     pub at: Timestamp,
     /// The Service as `namespace/name`.
     pub service: String,
-    /// Its uid: a Service that was deleted and made again is another holder.
+    /// The Service's UID. A recreated Service is a different holder.
     pub uid: String,
     /// The addresses in its status; empty when it holds none.
     pub addresses: BTreeSet<IpAddr>,
-    /// The Service is gone.
+    /// Whether the Service was deleted.
     pub deleted: bool,
 }
 
-/// The changes of all Services in the order of time.
+/// The changes of all Services in chronological order.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     changes: Vec<Change>,
-    /// The place of the last change of each Service that is there: a bench makes tens of thousands, and must not be busy with this.
+    /// The index of each existing Service's last change. Benchmarks create tens of thousands, so lookups must be fast.
     latest: BTreeMap<String, usize>,
-    /// Who held each address, for the same reason.
+    /// The holders of each address, also for fast lookups.
     holders: BTreeMap<IpAddr, Vec<Holder>>,
 }
 
@@ -52,31 +53,31 @@ pub struct History {
 struct Holder {
     uid: String,
     from: Timestamp,
-    /// `None`: it holds it.
+    /// `None` while the Service still holds the address.
     to: Option<Timestamp>,
 }
 
 impl History {
-    /// Enters what a Service holds at a moment; nothing when that was known.
+    /// Records a Service's addresses, unless they are unchanged.
     pub fn observe(&mut self, at: Timestamp, service: &str, uid: &str, addresses: BTreeSet<IpAddr>) {
         let known = self.latest(uid);
         if known.map_or(addresses.is_empty(), |change| change.addresses == addresses) {
             return;
         }
-        self.pass(at, uid, &addresses);
+        self.update_holders(at, uid, &addresses);
         self.latest.insert(uid.into(), self.changes.len());
         self.changes.push(Change { at, service: service.into(), uid: uid.into(), addresses, deleted: false });
     }
 
-    /// Enters that a Service is gone, and with it what it held.
+    /// Records that a Service was deleted, which releases its addresses.
     pub fn observe_gone(&mut self, at: Timestamp, uid: &str) {
         let Some(known) = self.latest(uid).cloned() else { return };
-        self.pass(at, uid, &BTreeSet::new());
+        self.update_holders(at, uid, &BTreeSet::new());
         self.latest.remove(uid);
         self.changes.push(Change { at, addresses: BTreeSet::new(), deleted: true, ..known });
     }
 
-    /// Enters that a fresh list has come: Services that were known and are not in it have gone while nobody watched.
+    /// Records a relist. Known Services that are not in `present` were deleted while the watch was down.
     pub fn observe_list(&mut self, at: Timestamp, present: &BTreeSet<String>) {
         let gone: Vec<String> = self.latest.keys().filter(|uid| !present.contains(*uid)).cloned().collect();
         for uid in gone {
@@ -84,13 +85,13 @@ impl History {
         }
     }
 
-    /// All changes in the order of time.
+    /// All changes in chronological order.
     #[must_use]
     pub fn changes(&self) -> &[Change] {
         &self.changes
     }
 
-    /// Whether any Service held the address at any moment of a span of time, both ends included.
+    /// Whether any Service held the address at some time from `from` to `to`, inclusive.
     #[must_use]
     pub fn held(&self, address: IpAddr, from: Timestamp, to: Timestamp) -> bool {
         let mut holders = self.holders.get(&address).into_iter().flatten();
@@ -104,11 +105,11 @@ impl History {
         changes.flat_map(|change| change.addresses.iter().copied()).collect()
     }
 
-    /// A Service holds these addresses from then on, and none beside them.
-    fn pass(&mut self, at: Timestamp, uid: &str, now: &BTreeSet<IpAddr>) {
+    /// Updates the holders, so that the Service holds exactly the addresses in `now`.
+    fn update_holders(&mut self, at: Timestamp, uid: &str, now: &BTreeSet<IpAddr>) {
         let before = self.latest(uid).map(|change| change.addresses.clone()).unwrap_or_default();
-        for given_up in before.difference(now) {
-            let holders = self.holders.get_mut(given_up).into_iter().flatten();
+        for released in before.difference(now) {
+            let holders = self.holders.get_mut(released).into_iter().flatten();
             holders.filter(|holder| holder.uid == uid && holder.to.is_none()).for_each(|holder| holder.to = Some(at));
         }
         for taken in now.difference(&before) {
@@ -125,7 +126,7 @@ impl History {
     }
 }
 
-/// A running watch that writes the history; it ends when this is dropped.
+/// A running watch that records the history. Dropping it stops the watch.
 pub struct Holdings {
     history: Arc<Mutex<History>>,
     // Keeps the watch running.
@@ -133,7 +134,7 @@ pub struct Holdings {
 }
 
 impl Holdings {
-    /// Starts the watch with a kubeconfig's identity and waits until the first list is entered.
+    /// Starts the watch with a kubeconfig's identity and waits for the initial list.
     ///
     /// # Errors
     /// The kubeconfig is unusable, or no list came within [`GENEROUS`].
@@ -143,7 +144,7 @@ impl Holdings {
         let history = Arc::new(Mutex::new(History::default()));
         let (listed, first_list) = mpsc::channel();
         background.spawn(follow(Api::all(client), Arc::clone(&history), listed));
-        first_list.recv_timeout(GENEROUS).context("the first list of Services did not come")?;
+        first_list.recv_timeout(GENEROUS).context("timed out waiting for the initial list of Services")?;
         Ok(Holdings { history, _background: background })
     }
 
@@ -153,14 +154,15 @@ impl Holdings {
         self.history.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// A function that tells which addresses are held at the moment of its call.
+    /// Returns a function that reports the currently allocated addresses.
     pub fn held_now(&self) -> impl Fn() -> BTreeSet<IpAddr> + Send + 'static {
         let history = Arc::clone(&self.history);
         move || history.lock().unwrap_or_else(PoisonError::into_inner).held_now()
     }
 }
 
-/// Short, and without growth: a late observer would take an address given out after an outage for one that nobody holds.
+/// The retry is short and has no backoff. A late watch would make an address that was allocated after an outage look
+/// unallocated.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 async fn follow(services: Api<Service>, history: Arc<Mutex<History>>, listed: mpsc::Sender<()>) {
@@ -177,14 +179,14 @@ async fn follow(services: Api<Service>, history: Arc<Mutex<History>>, listed: mp
             }
             Ok(Event::InitDone) => {
                 history.observe_list(now, &present);
-                // Nobody waits for the second list.
+                // Only the initial list has a receiver.
                 let _ = listed.send(());
             }
             Ok(Event::Apply(service)) => apply(&mut history, now, &service),
             Ok(Event::Delete(service)) => history.observe_gone(now, &service.uid().unwrap_or_default()),
             Err(error) => {
                 drop(history);
-                tracing::debug!(%error, "watch over Services interrupted");
+                tracing::debug!(%error, "Service watch interrupted");
                 tokio::time::sleep(RETRY_AFTER).await;
             }
         }
@@ -198,14 +200,14 @@ fn apply(history: &mut History, now: Timestamp, service: &Service) {
     history.observe(at, &name, &uid, addresses(service));
 }
 
-/// When somebody last wrote its status.
+/// The time of the last write to the Service's status.
 fn status_written(service: &Service) -> Option<Timestamp> {
     let managers = service.metadata.managed_fields.iter().flatten();
     let of_status = managers.filter(|manager| manager.subresource.as_deref() == Some("status"));
     of_status.filter_map(|manager| Some(manager.time.as_ref()?.0)).max()
 }
 
-/// The addresses in a Service's status; what is no address (a host name) is left out.
+/// The IP addresses in a Service's status. Host names are skipped.
 pub fn addresses(service: &Service) -> BTreeSet<IpAddr> {
     let status = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
     let ingress = status.and_then(|status| status.ingress.as_ref()).into_iter().flatten();

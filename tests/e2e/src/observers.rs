@@ -1,8 +1,7 @@
-//! What watches a lab while a test acts in it, and the verdict afterwards: frames, holders of addresses, the audit log.
+//! Records frames, address allocations and API requests during each test, and checks them afterwards.
 //!
-//! Rule: one observation a test. It begins with a mark and ends with a verdict over what was seen since; what the test does
-//! to the wire on purpose it declares while it runs.
-//! What it does not do: judge by itself. The rules are the checker's.
+//! A test's observation starts with a mark and ends with a check of everything recorded since. The test declares
+//! intended exceptions while it runs. [`crate::checker`] has the rules.
 
 #[cfg(test)]
 mod tests;
@@ -32,7 +31,7 @@ const MAX_CLIENTS: u8 = 4;
 pub struct Observers {
     recorder: Recorder,
     holdings: Holdings,
-    // Asks as long as the observers live.
+    // Keeps soliciting the allocated addresses.
     _asking: Asking,
     paused: Arc<AtomicBool>,
     audit: AuditLog,
@@ -41,28 +40,28 @@ pub struct Observers {
     declared: Mutex<Declared>,
 }
 
-/// Where an observation began.
+/// The start of an observation.
 #[derive(Clone, Copy, Debug)]
 pub struct Mark {
-    /// The moment.
+    /// The time.
     pub at: Timestamp,
-    /// The place in the audit log.
+    /// The position in the audit log.
     pub audit: audit::Mark,
 }
 
 impl Observers {
-    /// Starts to record on the lab's bridge and to follow the Services. Called in the lab's own network namespace, once
-    /// the API server is ready.
+    /// Starts recording on the bridge and watching Services. Call it in the lab's root network namespace once the API
+    /// server is ready.
     ///
     /// # Errors
-    /// The bridge or the API server cannot be had.
+    /// The bridge or the API server is unavailable.
     pub fn start(site: &Site) -> Result<Self> {
         let recorder = Recorder::start(network::BRIDGE)?;
-        let holdings = Holdings::start(&site.admin_kubeconfig()).context("following the Services")?;
+        let holdings = Holdings::start(&site.admin_kubeconfig()).context("watching Services")?;
         let paused = Arc::new(AtomicBool::new(false));
         let (held, is_paused) = (holdings.held_now(), Arc::clone(&paused));
-        let asked = move || if is_paused.load(Ordering::Relaxed) { BTreeSet::new() } else { held() };
-        let asking = Asking::start(network::BRIDGE, asked)?;
+        let targets = move || if is_paused.load(Ordering::Relaxed) { BTreeSet::new() } else { held() };
+        let asking = Asking::start(network::BRIDGE, targets)?;
         Ok(Observers {
             recorder,
             holdings,
@@ -75,7 +74,8 @@ impl Observers {
         })
     }
 
-    /// Does something while the lab asks for no address, so that speakers have nothing to do. Two who answer are not found meanwhile.
+    /// Runs `work` while the lab sends no ARP requests or neighbor solicitations, so that speakers are idle. Duplicate
+    /// owners go undetected during that time.
     pub fn without_questions<T>(&self, work: impl FnOnce() -> T) -> T {
         self.paused.store(true, Ordering::Relaxed);
         let done = work();
@@ -89,7 +89,7 @@ impl Observers {
         &self.recorder
     }
 
-    /// Who held which address.
+    /// The allocation history.
     #[must_use]
     pub fn holdings(&self) -> &Holdings {
         &self.holdings
@@ -101,7 +101,7 @@ impl Observers {
         &self.audit
     }
 
-    /// Begins an observation and forgets what was declared before.
+    /// Starts an observation and clears the declared exceptions.
     ///
     /// # Errors
     /// There is no audit log.
@@ -111,12 +111,12 @@ impl Observers {
         Ok(Mark { at: Timestamp::now(), audit: self.audit.mark()? })
     }
 
-    /// Declares what the test does on purpose: `observers.declare(|declared| declared.changes_everywhere = true)`.
+    /// Declares an intended exception: `observers.declare(|declared| declared.changes_everywhere = true)`.
     pub fn declare(&self, declaration: impl FnOnce(&mut Declared)) {
         declaration(&mut lock(&self.declared));
     }
 
-    /// What the checker finds in all that was seen since a mark.
+    /// Returns the violations since a mark.
     #[must_use]
     pub fn violations(&self, since: Mark) -> Vec<Violation> {
         let span = Span { from: since.at, to: Timestamp::now() };
@@ -127,7 +127,7 @@ impl Observers {
         checker::check(&evidence, &lock(&self.declared))
     }
 
-    /// Ends an observation.
+    /// Checks that there are no violations since a mark.
     ///
     /// # Errors
     /// There are violations; the error lists them all.
@@ -136,11 +136,11 @@ impl Observers {
         if violations.is_empty() {
             return Ok(());
         }
-        let told: Vec<_> = violations.iter().map(|violation| format!("\n- {violation}")).collect();
-        bail!("the record of the wire is not clean:{}", told.concat());
+        let lines: Vec<_> = violations.iter().map(|violation| format!("\n- {violation}")).collect();
+        bail!("the test violated the lab's invariants:{}", lines.concat());
     }
 
-    /// Leaves the frames since a mark as `segment.pcap` and the history of addresses as `holdings.txt` in a directory.
+    /// Writes the frames since a mark to `segment.pcap`, and the allocation history to `holdings.txt`.
     ///
     /// # Errors
     /// The files cannot be written.
@@ -151,11 +151,11 @@ impl Observers {
     }
 }
 
-/// Ranges of pods, of Services and behind routers: a host may ask for a neighbour in the name of its own end of them.
+/// The ranges of pods, Services and networks behind routers. Hosts may use these as the sender address of a request.
 const INSIDE: [&str; 6] =
     ["10.244.0.0/16", "10.96.0.0/16", "10.99.0.0/16", "fd00:10:244::/48", "fd00:10:96::/112", "fd00:99::/32"];
 
-/// The addresses of every host that a lab may have: what they claim is no business of the checker.
+/// The addresses of all possible lab hosts, which the checker ignores.
 fn own_addresses() -> Result<Vec<IpNet>> {
     let nodes = (1..=MAX_NODES).map(|number| Host::node("node", number)).collect::<Result<Vec<_>>>()?;
     let clients = (0..MAX_CLIENTS).map(|number| Host::client("client", number));

@@ -1,8 +1,7 @@
-//! A client that opens a new TCP connection and asks for a page at a fixed interval, and remembers how each attempt went.
+//! An HTTP probe that opens a new TCP connection at a fixed interval and records the result of each attempt.
 //!
-//! Rule: attempts start at their interval even while earlier ones hang, so an outage of any length is seen from its
-//! first to its last moment. Invariant: every attempt that was started is in the report.
-//! What it does not do: reuse connections, or try again; each attempt is one user's click.
+//! Attempts start on schedule even while earlier ones hang, so the probe sees the start and end of every outage. The
+//! report includes every attempt. Connections are never reused or retried.
 
 pub mod report;
 #[cfg(test)]
@@ -27,13 +26,13 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use crate::netns::Netns;
 use report::{Answer, Attempt, Failure, Report};
 
-/// How long a connection may take: kernels alone make it, in microseconds, also on a busy machine. A lost SYN is sent again after a second
-/// (RFC 6298, section 2): that one must not count as an answer to an attempt which began while nobody answered.
+/// The connect timeout. Kernels complete a handshake in microseconds, even under load. The timeout is below the SYN
+/// retransmission after one second (RFC 6298 §2), which would let an attempt that started during an outage succeed.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
-/// How long the page may take after that: its server is a program, which a busy machine lets wait.
+/// The timeout for the page after connecting. It is long, because an overloaded machine delays the server process.
 pub const PAGE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A running probe. Dropping it ends it; [`Probe::stop`] gives what it saw.
+/// A running probe. Dropping it stops it, and [`Probe::stop`] also returns its report.
 pub struct Probe {
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<Result<Report>>>,
@@ -41,10 +40,11 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// Starts to ask for `url` (`http://ADDRESS[:PORT]/…`, no names) from inside a namespace, a new attempt `every` so often.
+    /// Starts requesting `url` (`http://ADDRESS[:PORT]/…`, without host names) from a namespace, at the interval
+    /// `every`.
     ///
     /// # Errors
-    /// The URL is no such URL, or no thread can be started.
+    /// The URL is not of that form, or the thread cannot be started.
     pub fn start(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
         let target = Target::parse(url)?;
         let (stop, stopped) = oneshot::channel();
@@ -60,13 +60,14 @@ impl Probe {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Starts no more attempts, waits for those under way (at most [`CONNECT_TIMEOUT`] and [`PAGE_TIMEOUT`]) and returns what was seen.
+    /// Stops the probe and returns its report. Running attempts may take [`CONNECT_TIMEOUT`] plus [`PAGE_TIMEOUT`] to
+    /// finish.
     ///
     /// # Errors
     /// The probe could not run at all.
     pub fn stop(mut self) -> Result<Report> {
         self.stop.take();
-        let thread = self.thread.take().context("a probe is stopped once")?;
+        let thread = self.thread.take().context("the probe is already stopped")?;
         thread.join().map_err(|_| anyhow!("the probe panicked"))?
     }
 }
@@ -79,45 +80,46 @@ struct Target {
 impl Target {
     fn parse(url: &str) -> Result<Self> {
         let uri: Uri = url.parse().with_context(|| format!("URL {url}"))?;
-        ensure!(uri.scheme_str() == Some("http"), "URL {url}: a probe speaks plain http");
+        ensure!(uri.scheme_str() == Some("http"), "URL {url}: probes only support http");
         let host = uri.host().with_context(|| format!("URL {url} has no host"))?;
-        let ip = host.trim_matches(['[', ']']).parse().with_context(|| format!("URL {url}: {host} is no address"))?;
+        let ip =
+            host.trim_matches(['[', ']']).parse().with_context(|| format!("URL {url}: {host} is not an IP address"))?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nAccept: */*\r\n\r\n");
         Ok(Target { address: SocketAddr::new(ip, uri.port_u16().unwrap_or(80)), request })
     }
 }
 
-/// Resolves when no more attempts are wanted; and where answers are counted.
-type Link = (oneshot::Receiver<()>, Arc<AtomicUsize>);
+/// The stop signal, and the counter of successful attempts.
+type Control = (oneshot::Receiver<()>, Arc<AtomicUsize>);
 
-fn run(target: Arc<Target>, every: Duration, link: Link) -> Result<Report> {
-    // One thread: sockets are made in the namespace that this thread has entered.
+fn run(target: Arc<Target>, every: Duration, control: Control) -> Result<Report> {
+    // Use a single thread, because only this thread has entered the namespace.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting a probe")?;
-    runtime.block_on(probe(target, every, link))
+    runtime.block_on(probe(target, every, control))
 }
 
-async fn probe(target: Arc<Target>, every: Duration, (mut stopped, answered): Link) -> Result<Report> {
+async fn probe(target: Arc<Target>, every: Duration, (mut stopped, answered): Control) -> Result<Report> {
     let started = Timestamp::now();
     let mut ticks = interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
-    let mut under_way = JoinSet::new();
+    let mut running = JoinSet::new();
     let mut attempts = Vec::new();
     loop {
         tokio::select! {
-            // In this order: also on a busy machine each interval that has begun has its attempt.
+            // Poll the timer first, so that every interval gets its attempt, even under load.
             biased;
-            _ = ticks.tick() => { under_way.spawn(attempt(Arc::clone(&target))); }
-            // Stopped, or the probe was dropped: nobody starts more attempts.
+            _ = ticks.tick() => { running.spawn(attempt(Arc::clone(&target))); }
+            // The probe was stopped or dropped.
             _ = &mut stopped => break,
-            Some(ended) = under_way.join_next() => {
+            Some(ended) = running.join_next() => {
                 let attempt: Attempt = ended.context("an attempt panicked")?;
                 answered.fetch_add(usize::from(attempt.outcome.is_ok()), Ordering::Relaxed);
                 attempts.push(attempt);
             }
         }
     }
-    while let Some(ended) = under_way.join_next().await {
+    while let Some(ended) = running.join_next().await {
         attempts.push(ended.context("an attempt panicked")?);
     }
     Ok(Report::new(started, Timestamp::now(), attempts))
@@ -125,11 +127,11 @@ async fn probe(target: Arc<Target>, every: Duration, (mut stopped, answered): Li
 
 async fn attempt(target: Arc<Target>) -> Attempt {
     let (at, began) = (Timestamp::now(), Instant::now());
-    let outcome = ask(&target).await.and_then(|page| Answer::parse(&page));
+    let outcome = fetch(&target).await.and_then(|page| Answer::parse(&page));
     Attempt { at, latency: began.elapsed(), outcome }
 }
 
-async fn ask(target: &Target) -> Result<Vec<u8>, Failure> {
+async fn fetch(target: &Target) -> Result<Vec<u8>, Failure> {
     let mut stream = within(CONNECT_TIMEOUT, TcpStream::connect(target.address)).await?;
     within(PAGE_TIMEOUT, async {
         stream.write_all(target.request.as_bytes()).await?;

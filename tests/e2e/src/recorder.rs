@@ -1,9 +1,8 @@
 //! Records every ARP and Neighbor Discovery frame that passes the lab's bridge.
 //!
-//! Rule: the bridge is promiscuous while a recorder runs, so that frames which it only forwards between two ports are
-//! seen as well; the socket is bound to the bridge and not to its ports, so each frame is seen once.
-//! Invariant: a frame that the kernel had to drop is counted (`lost`): an incomplete record never passes for a clean one.
-//! What it does not do: judge. That is the checker's work, over these frames.
+//! The bridge is promiscuous, so the recorder also sees frames that are only forwarded between two ports. The socket is
+//! bound to the bridge instead of its ports, so each frame appears once. Frames that the kernel drops are counted, so
+//! that an incomplete capture fails the check.
 
 pub mod asking;
 pub mod frame;
@@ -40,16 +39,16 @@ pub struct Frame {
     pub bytes: Vec<u8>,
 }
 
-/// A frame that was understood.
+/// A parsed frame with its timestamp.
 #[derive(Clone, Copy, Debug)]
 pub struct Sighting {
     /// When the kernel saw it.
     pub at: Timestamp,
-    /// What it says.
+    /// Its content.
     pub parsed: Parsed,
 }
 
-/// A running recording; it ends when this is dropped.
+/// A running capture. Dropping it stops the capture.
 pub struct Recorder {
     shared: Arc<Shared>,
     thread: Option<JoinHandle<()>>,
@@ -63,10 +62,10 @@ struct Shared {
 }
 
 impl Recorder {
-    /// Starts to record on an interface of the calling thread's network namespace.
+    /// Starts recording on an interface in the calling thread's network namespace.
     ///
     /// # Errors
-    /// When there is no such interface, or the process may not open packet sockets.
+    /// The interface does not exist, or the process may not open packet sockets.
     pub fn start(interface: &str) -> Result<Self> {
         let socket = open(interface).with_context(|| format!("recording ARP and ND frames on {interface}"))?;
         let shared = Arc::new(Shared::default());
@@ -77,14 +76,14 @@ impl Recorder {
         Ok(Recorder { shared, thread: Some(thread) })
     }
 
-    /// The frames of a span of time, both ends included, in the order in which they passed.
+    /// Returns the frames from `from` to `to`, inclusive, in the order of arrival.
     #[must_use]
     pub fn frames(&self, from: Timestamp, to: Timestamp) -> Vec<Frame> {
         let frames = self.shared.frames.lock().unwrap_or_else(PoisonError::into_inner);
         frames.iter().filter(|frame| from <= frame.at && frame.at <= to).cloned().collect()
     }
 
-    /// The same, taken apart; frames that every receiver would refuse are left out.
+    /// Like [`Recorder::frames`], but parses the frames and skips invalid ones.
     #[must_use]
     pub fn sightings(&self, from: Timestamp, to: Timestamp) -> Vec<Sighting> {
         let parse = |frame: Frame| Some(Sighting { at: frame.at, parsed: frame::parse(&frame.bytes)? });
@@ -100,7 +99,7 @@ impl Recorder {
     /// Writes the frames of a span of time as a pcap file.
     ///
     /// # Errors
-    /// When the file cannot be written.
+    /// The file cannot be written.
     pub fn write_pcap(&self, path: &Path, from: Timestamp, to: Timestamp) -> Result<()> {
         let file = File::create(path).with_context(|| format!("creating {}", path.display()))?;
         pcap::write(BufWriter::new(file), &self.frames(from, to)).with_context(|| format!("writing {}", path.display()))
@@ -111,15 +110,15 @@ impl Drop for Recorder {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // A panic of the thread has been printed by then; there is nothing to mend while dropping.
+            // If the thread panicked, the panic has already been printed.
             let _ = thread.join();
         }
     }
 }
 
-/// How long a read waits before it looks whether to stop.
+/// How often a blocked read checks the stop flag.
 const READ_TIMEOUT: Duration = Duration::from_millis(100);
-/// Enough for some ten thousand frames: the recorder shares two cores with a whole cluster and may be late.
+/// Holds about ten thousand frames, because the recorder can fall behind when the whole cluster shares two cores.
 const RECEIVE_BUFFER: usize = 16 << 20;
 
 fn open(interface: &str) -> Result<Socket> {
@@ -128,7 +127,7 @@ fn open(interface: &str) -> Result<Socket> {
     let address = link_address(interface)?;
     let all_protocols = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
     let socket = Socket::new(Domain::PACKET, Type::RAW, Some(all_protocols)).context("opening a packet socket")?;
-    // Between its making and its binding the socket hears every interface: until then all is refused, and drained.
+    // The socket receives from all interfaces until it is bound, so reject everything until then and drain it.
     socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)])?;
     bind(socket.as_raw_fd(), &address)?;
     socket.set_nonblocking(true)?;
@@ -158,7 +157,7 @@ const JUMP_GREATER_OR_EQUAL: u16 = 0x35;
 const JUMP_GREATER: u16 = 0x25;
 const RETURN: u16 = 0x06;
 
-/// ARP, or IPv6 with ICMPv6 of the types 133 to 137 (RFC 4861 §4): all else stays in the kernel.
+/// Accepts ARP, and ICMPv6 of the types 133 to 137 (RFC 4861 §4).
 const FILTER: [SockFilter; 10] = [
     SockFilter::new(LOAD_HALF, 0, 0, 12),
     SockFilter::new(JUMP_EQUAL, 6, 0, 0x0806),
@@ -178,7 +177,7 @@ fn record(socket: &Socket, shared: &Shared) {
         match receive(socket, &mut buffer, &shared.lost) {
             Ok(frame) => shared.frames.lock().unwrap_or_else(PoisonError::into_inner).push(frame),
             Err(nix::Error::EAGAIN | nix::Error::EINTR) => {}
-            // The bridge goes away when the lab is taken down, before or after this thread ends.
+            // The bridge can disappear before this thread stops when the lab shuts down.
             Err(nix::Error::ENETDOWN) => std::thread::sleep(READ_TIMEOUT),
             Err(error) => {
                 tracing::error!(%error, "recording ARP and ND frames has stopped");
@@ -197,7 +196,7 @@ fn receive(socket: &Socket, buffer: &mut [u8], lost: &AtomicU32) -> nix::Result<
     let mut at = Timestamp::now();
     for control in message.cmsgs()? {
         if let ControlMessageOwned::ScmTimestampns(time) = control {
-            // The kernel's real-time clock is within what a timestamp can hold; else the time of reading stands.
+            // If the kernel's timestamp is out of range, fall back to the time of the read.
             at = Timestamp::new(time.tv_sec(), time.tv_nsec() as i32).unwrap_or(at);
         } else if let ControlMessageOwned::RxqOvfl(dropped) = control {
             lost.store(dropped, Ordering::Relaxed);

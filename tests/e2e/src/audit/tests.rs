@@ -6,7 +6,7 @@ use crate::scratch::Scratch;
 const OPERATOR: &str = "system:serviceaccount:lbstack-system:lbstack-operator";
 
 #[test]
-fn writes_of_a_user_are_found_and_reads_dry_runs_and_other_users_are_not() {
+fn writes_since_skips_reads_dry_runs_and_other_users() {
     let lines = [
         event("get", "/api/v1/services", OPERATOR, "services", 200),
         event("patch", "/api/v1/namespaces/default/services/web/status?fieldManager=x", OPERATOR, "services", 200),
@@ -15,13 +15,13 @@ fn writes_of_a_user_are_found_and_reads_dry_runs_and_other_users_are_not() {
     ];
     let log = log("writes", &lines);
     let writes = log.writes_since(Mark(0), |user| user == OPERATOR).unwrap();
-    let told: Vec<_> = writes.iter().map(|entry| (entry.verb.as_str(), entry.object.as_str())).collect();
-    assert_eq!(told, [("patch", "default/web")]);
+    let found: Vec<_> = writes.iter().map(|entry| (entry.verb.as_str(), entry.object.as_str())).collect();
+    assert_eq!(found, [("patch", "default/web")]);
     assert_eq!(writes[0].resource, "services.example/status");
 }
 
 #[test]
-fn what_was_answered_before_the_mark_is_not_seen_after_it() {
+fn since_skips_requests_before_the_mark() {
     let first = event("create", "/a", OPERATOR, "services", 201);
     let log = log("mark", &[first]);
     let mark = log.mark().unwrap();
@@ -32,14 +32,14 @@ fn what_was_answered_before_the_mark_is_not_seen_after_it() {
 }
 
 #[test]
-fn a_mark_within_a_line_counts_that_line_as_before_it() {
+fn since_skips_the_line_that_contains_the_mark() {
     let log = log("within", &[event("create", "/a", OPERATOR, "services", 201)]);
     append(&log, &format!("{}\n", event("delete", "/b", OPERATOR, "services", 200)));
     assert_eq!(log.since(Mark(10)).unwrap().len(), 1);
 }
 
 #[test]
-fn what_lies_between_two_marks_is_neither_before_nor_after() {
+fn between_returns_only_requests_between_the_marks() {
     let log = log("between", &[event("create", "/a", OPERATOR, "services", 201)]);
     let from = log.mark().unwrap();
     append(&log, &format!("{}\n", event("patch", "/b", OPERATOR, "services", 200)));
@@ -50,13 +50,13 @@ fn what_lies_between_two_marks_is_neither_before_nor_after() {
 }
 
 #[test]
-fn an_entry_reads_as_a_sentence() {
+fn entry_displays_user_verb_object_and_code() {
     let entries = log("forbidden", &[event("list", "/a", OPERATOR, "nodes", 403)]).since(Mark(0)).unwrap();
     assert!(entries[0].to_string().ends_with("lbstack-operator: list nodes.example/status default/web -> 403"));
 }
 
 #[test]
-fn an_entry_names_the_pod_whose_token_it_carried() {
+fn entry_names_the_pod_of_its_token() {
     let bound = r#""groups":["g"],"extra":{"authentication.kubernetes.io/pod-name":["operator-x"],"other":["y"]}"#;
     let with_pod = event("list", "/a", OPERATOR, "nodes", 200).replace(r#""groups":["g"]"#, bound);
     let entries = log("pod", &[with_pod, event("list", "/a", "admin", "nodes", 200)]).since(Mark(0)).unwrap();
@@ -65,28 +65,28 @@ fn an_entry_names_the_pod_whose_token_it_carried() {
 }
 
 #[test]
-fn a_request_counts_once_whatever_stages_it_went_through() {
+fn request_with_several_stages_counts_once() {
     let started = event("watch", "/a", OPERATOR, "services", 200).replace("ResponseComplete", "ResponseStarted");
     let complete = event("watch", "/a", OPERATOR, "services", 200);
     assert_eq!(log("stages", &[started, complete]).since(Mark(0)).unwrap().len(), 1);
 }
 
 #[test]
-fn a_line_that_is_being_written_is_left_for_later() {
+fn incomplete_last_line_is_skipped() {
     let log = log("half", &[event("get", "/a", OPERATOR, "services", 200)]);
     append(&log, "{\"kind\":\"Event\",\"sta");
     assert_eq!(log.since(Mark(0)).unwrap().len(), 1);
 }
 
 #[test]
-fn a_rotated_log_is_an_error_that_names_the_flag() {
+fn rotated_log_error_names_the_flag() {
     let log = log("rotated", &[]);
     let error = format!("{:#}", log.since(Mark(1)).unwrap_err());
     assert!(error.contains("--audit-log-maxsize"), "{error}");
 }
 
 #[test]
-fn a_request_outside_the_api_is_told_by_its_path_and_a_lease_as_a_lease() {
+fn non_resource_requests_and_leases_are_recognized() {
     let health = r#"{"stage":"ResponseComplete","requestURI":"/readyz?verbose","verb":"get","user":{"username":"admin"},"responseStatus":{"code":200},"requestReceivedTimestamp":"2026-01-02T03:04:05.000006Z"}"#;
     let entries = log("path", &[health.to_owned()]).since(Mark(0)).unwrap();
     assert_eq!((entries[0].resource.as_str(), entries[0].is_lease()), ("/readyz", false));
@@ -101,7 +101,7 @@ fn event(verb: &str, uri: &str, user: &str, resource: &str, code: u16) -> String
     )
 }
 
-/// A log in a directory that lives as long as the test.
+/// An audit log in a temporary directory.
 struct Log {
     log: AuditLog,
     _directory: Scratch,

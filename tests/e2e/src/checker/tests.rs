@@ -1,4 +1,4 @@
-//! Each rule with what breaks it and what does not.
+//! Tests each rule with cases that break it and cases that do not.
 
 use super::*;
 use crate::recorder::frame::{Arp, Message, Parsed};
@@ -8,22 +8,22 @@ const A: Mac = Mac([2, 0, 0, 0, 0, 0x21]);
 const B: Mac = Mac([2, 0, 0, 0, 0, 0x22]);
 const VIP: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 50);
 
-/// One frame: milliseconds since the start, who, and how it was said.
-type Said = (i64, Mac, How);
+/// One frame: milliseconds since the start, sender and kind.
+type Frame = (i64, Mac, Kind);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum How {
+enum Kind {
     Answer,
     Gratuitous,
 }
-use How::{Answer, Gratuitous};
+use Kind::{Answer, Gratuitous};
 
-/// Who said what when, and whether two answered for too long.
-const OVERLAPS: &[(&str, &[Said], bool)] = &[
-    ("one MAC alone", &[(0, A, Gratuitous), (900, A, Answer), (60_000, A, Answer)], false),
-    ("a clean hand-over", &[(0, A, Answer), (1_000, A, Answer), (1_100, B, Gratuitous), (2_000, B, Answer)], false),
+/// Each case has a name, its frames, and whether two MACs overlap for too long.
+const OVERLAPS: &[(&str, &[Frame], bool)] = &[
+    ("a single MAC", &[(0, A, Gratuitous), (900, A, Answer), (60_000, A, Answer)], false),
+    ("a clean handover", &[(0, A, Answer), (1_000, A, Answer), (1_100, B, Gratuitous), (2_000, B, Answer)], false),
     (
-        "a leaver answers for less than a second more",
+        "a leaving node answers for less than one more second",
         &[(0, A, Answer), (1_000, B, Gratuitous), (1_500, A, Answer), (1_900, A, Answer), (3_000, B, Answer)],
         false,
     ),
@@ -40,7 +40,7 @@ const OVERLAPS: &[(&str, &[Said], bool)] = &[
         true,
     ),
     (
-        "two questions a second and a half apart, answered by both",
+        "two requests a second and a half apart, answered by both",
         &[(0, A, Answer), (1, B, Answer), (1_500, A, Answer), (1_501, B, Answer)],
         true,
     ),
@@ -50,7 +50,7 @@ const OVERLAPS: &[(&str, &[Said], bool)] = &[
         false,
     ),
     (
-        "an owner that returns without saying so has been there all the time",
+        "an owner that returns without a gratuitous frame counts as never having left",
         &[(0, A, Answer), (1_000, B, Gratuitous), (2_500, B, Answer), (3_000, A, Answer)],
         true,
     ),
@@ -79,7 +79,7 @@ const OVERLAPS: &[(&str, &[Said], bool)] = &[
         true,
     ),
     (
-        "a refresh of one that never let go does not begin anew",
+        "a refresh by an owner that never released the address starts no new period",
         &[
             (0, A, Answer),
             (500, B, Gratuitous),
@@ -91,7 +91,7 @@ const OVERLAPS: &[(&str, &[Said], bool)] = &[
         true,
     ),
     (
-        "silence of more than five seconds is an end",
+        "more than five seconds of silence end a period",
         &[(0, A, Answer), (1_000, B, Gratuitous), (6_000, B, Answer), (6_100, A, Answer), (6_200, A, Answer)],
         false,
     ),
@@ -99,90 +99,94 @@ const OVERLAPS: &[(&str, &[Said], bool)] = &[
 
 #[test]
 fn overlap_of_two_answering_macs() {
-    for (name, said, wanted) in OVERLAPS {
-        let violations = judge(said, &held_all_along(), &Declared::default());
+    for (name, frames, wanted) in OVERLAPS {
+        let violations = violations_of(frames, &always_allocated(), &Declared::default());
         let found = violations.iter().any(|violation| matches!(violation, Violation::TwoAnswer { .. }));
         assert_eq!(found, *wanted, "{name}: {violations:?}");
     }
 }
 
 #[test]
-fn an_address_that_comes_back_within_a_second_has_one_answerer_if_each_left_questions_to_the_other() {
-    for (questions, wanted) in [(QUESTIONS_LEFT, 0), (QUESTIONS_LEFT - 1, 1)] {
+fn fast_moves_are_no_overlap_if_each_owner_misses_enough_requests() {
+    for (requests, wanted) in [(QUESTIONS_LEFT, 0), (QUESTIONS_LEFT - 1, 1)] {
         // Each announces itself and has the address for 400 ms.
         let turns = [(0, A), (400, B), (800, A), (1_200, B), (1_600, A), (2_000, B)];
         let answers = |(from, mac): (i64, Mac)| {
-            let answers = (1..=questions).map(move |number| (from + 10 * i64::try_from(number).unwrap(), mac, Answer));
+            let answers = (1..=requests).map(move |number| (from + 10 * i64::try_from(number).unwrap(), mac, Answer));
             [(from, mac, Gratuitous)].into_iter().chain(answers)
         };
-        let said: Vec<Said> = turns.into_iter().flat_map(answers).collect();
-        assert_eq!(judge(&said, &held_all_along(), &Declared::default()).len(), wanted, "{questions} questions");
+        let frames: Vec<Frame> = turns.into_iter().flat_map(answers).collect();
+        assert_eq!(
+            violations_of(&frames, &always_allocated(), &Declared::default()).len(),
+            wanted,
+            "{requests} requests"
+        );
     }
 }
 
 #[test]
-fn the_overlap_is_told_with_both_macs_and_its_span() {
-    let said = [(0, A, Answer), (1_000, B, Gratuitous), (2_500, A, Answer), (2_600, B, Answer)];
-    let violations = judge(&said, &held_all_along(), &Declared::default());
+fn overlap_reports_both_macs_and_its_span() {
+    let frames = [(0, A, Answer), (1_000, B, Gratuitous), (2_500, A, Answer), (2_600, B, Answer)];
+    let violations = violations_of(&frames, &always_allocated(), &Declared::default());
     let wanted = Violation::TwoAnswer { address: VIP.into(), macs: [A, B], span: span(1_000, 2_500) };
     assert_eq!(violations, [wanted]);
 }
 
 #[test]
-fn a_declared_partition_excepts_two_macs_until_it_has_healed_and_nothing_outside_it() {
-    let said = [(0, A, Answer), (1_000, B, Gratuitous), (1_450, B, Answer), (2_500, A, Answer), (2_600, B, Answer)];
+fn declared_partition_exempts_overlaps_only_until_it_has_healed() {
+    let frames = [(0, A, Answer), (1_000, B, Gratuitous), (1_450, B, Answer), (2_500, A, Answer), (2_600, B, Answer)];
     let mut declared = Declared { partitions: vec![span(900, 1_400)], ..Declared::default() };
-    assert_eq!(judge(&said, &held_all_along(), &declared), []);
+    assert_eq!(violations_of(&frames, &always_allocated(), &declared), []);
     declared.partitions = vec![span(5_000, 9_000)];
-    assert_eq!(judge(&said, &held_all_along(), &declared).len(), 1);
+    assert_eq!(violations_of(&frames, &always_allocated(), &declared).len(), 1);
 }
 
 #[test]
-fn who_takes_an_address_back_during_a_partition_has_not_answered_all_along() {
+fn gratuitous_frame_during_a_partition_starts_a_new_period() {
     let declared = Declared { partitions: vec![span(1_700, 2_700)], ..Declared::default() };
-    for (manner, violations) in [(Gratuitous, 0), (Answer, 1)] {
-        let said = [(0, A, Answer), (100, B, Gratuitous), (1_600, B, Answer), (2_000, A, manner), (4_000, A, Answer)];
-        assert_eq!(judge(&said, &held_all_along(), &declared).len(), violations);
+    for (kind, violations) in [(Gratuitous, 0), (Answer, 1)] {
+        let frames = [(0, A, Answer), (100, B, Gratuitous), (1_600, B, Answer), (2_000, A, kind), (4_000, A, Answer)];
+        assert_eq!(violations_of(&frames, &always_allocated(), &declared).len(), violations);
     }
 }
 
 #[test]
-fn claims_of_an_address_that_nobody_holds() {
+fn claims_outside_the_allocation_and_its_grace_are_violations() {
     let mut history = History::default();
     history.observe(at(10_000), "default/web", "u1", [VIP.into()].into());
     history.observe(at(20_000), "default/web", "u1", BTreeSet::new());
     let cases = [
         ("long before", 5_000, true),
-        ("just before the record hears of it", 9_500, false),
+        ("just before the watch reports it", 9_500, false),
         ("while it is held", 15_000, false),
         ("within the grace after the release", 20_900, false),
         ("after the grace", 21_100, true),
     ];
     for (name, when, wanted) in cases {
         let declared = Declared { changes: ["default/web".to_owned()].into(), ..Declared::default() };
-        let violations = judge(&[(when, A, Answer)], &history, &declared);
+        let violations = violations_of(&[(when, A, Answer)], &history, &declared);
         assert_eq!(!violations.is_empty(), wanted, "{name}: {violations:?}");
     }
 }
 
 #[test]
-fn claims_that_nobody_may_make_are_told_once_with_their_number_and_span() {
-    let said = [(5_000, A, Gratuitous), (6_000, A, Answer), (7_000, A, Answer)];
-    let violations = judge(&said, &History::default(), &Declared::default());
+fn unallocated_claims_are_reported_once_with_count_and_span() {
+    let frames = [(5_000, A, Gratuitous), (6_000, A, Answer), (7_000, A, Answer)];
+    let violations = violations_of(&frames, &History::default(), &Declared::default());
     let wanted = Violation::NobodyHolds { address: VIP.into(), mac: A, span: span(5_000, 7_000), claims: 3 };
     assert_eq!(violations, [wanted]);
 }
 
 #[test]
-fn what_is_said_while_speakers_were_deaf_by_declaration_and_until_they_hear_again_is_excepted() {
+fn declared_api_outage_exempts_claims_until_speakers_reconnect() {
     let declared = Declared { deaf: vec![span(4_000, 8_000)], ..Declared::default() };
     let until = 8_000 + i64::try_from(REUNION.as_millis()).unwrap();
-    assert_eq!(judge(&[(5_000, A, Answer), (until, A, Answer)], &History::default(), &declared), []);
-    assert_eq!(judge(&[(until + 1, A, Answer)], &History::default(), &declared).len(), 1);
+    assert_eq!(violations_of(&[(5_000, A, Answer), (until, A, Answer)], &History::default(), &declared), []);
+    assert_eq!(violations_of(&[(until + 1, A, Answer)], &History::default(), &declared).len(), 1);
 }
 
 #[test]
-fn the_lab_s_own_hosts_and_link_local_addresses_are_not_judged() {
+fn lab_hosts_and_link_local_addresses_are_exempt() {
     let history = History::default();
     let own: IpNet = "192.168.33.50/32".parse().unwrap();
     let sightings = [sighting(5_000, A, VIP, Answer), sighting(5_000, A, Ipv4Addr::new(169, 254, 1, 1), Answer)];
@@ -191,12 +195,12 @@ fn the_lab_s_own_hosts_and_link_local_addresses_are_not_judged() {
 }
 
 #[test]
-fn frames_outside_the_test_s_time_are_not_judged() {
-    assert_eq!(judge(&[(70_000, A, Answer)], &History::default(), &Declared::default()), []);
+fn frames_outside_the_test_are_ignored() {
+    assert_eq!(violations_of(&[(70_000, A, Answer)], &History::default(), &Declared::default()), []);
 }
 
 #[test]
-fn addresses_that_change_without_being_asked() {
+fn undeclared_address_loss_is_a_violation() {
     let first: BTreeSet<IpAddr> = [VIP.into()].into();
     let second: BTreeSet<IpAddr> = ["192.168.33.51".parse().unwrap()].into();
     let both: BTreeSet<IpAddr> = &first | &second;
@@ -207,60 +211,60 @@ fn addresses_that_change_without_being_asked() {
     let cases = [
         ("first address", BTreeSet::new(), second.clone(), vec![]),
         ("another address", first.clone(), second.clone(), lost(&second)),
-        ("no address any more", first.clone(), BTreeSet::new(), lost(&BTreeSet::new())),
+        ("no address left", first.clone(), BTreeSet::new(), lost(&BTreeSet::new())),
         ("one more address", first.clone(), both, vec![]),
     ];
     for (name, before, after, wanted) in cases {
         let mut history = History::default();
         history.observe(at(1_000), "default/web", "u1", before);
         history.observe(at(2_000), "default/web", "u1", after);
-        assert_eq!(judge(&[], &history, &Declared::default()), wanted, "{name}");
+        assert_eq!(violations_of(&[], &history, &Declared::default()), wanted, "{name}");
         let declared = Declared { changes: ["default/web".to_owned()].into(), ..Declared::default() };
-        assert_eq!(judge(&[], &history, &declared), [], "{name}, declared");
+        assert_eq!(violations_of(&[], &history, &declared), [], "{name}, declared");
         let other = Declared { changes: ["default/other".to_owned()].into(), ..Declared::default() };
-        assert_eq!(judge(&[], &history, &other), wanted, "{name}, another declared");
+        assert_eq!(violations_of(&[], &history, &other), wanted, "{name}, another declared");
     }
 }
 
 #[test]
-fn a_service_that_is_deleted_or_made_anew_gives_its_address_up_rightly() {
+fn deleted_or_recreated_service_may_lose_its_address() {
     let mut history = History::default();
     history.observe(at(1_000), "default/web", "u1", [VIP.into()].into());
     history.observe_gone(at(2_000), "u1");
     history.observe(at(3_000), "default/web", "u2", ["192.168.33.51".parse().unwrap()].into());
-    assert_eq!(judge(&[], &history, &Declared::default()), []);
+    assert_eq!(violations_of(&[], &history, &Declared::default()), []);
 }
 
 #[test]
-fn a_change_before_the_test_is_not_this_test_s() {
+fn change_before_the_test_is_ignored() {
     let mut history = History::default();
     history.observe(at(-9_000), "default/web", "u1", [VIP.into()].into());
     history.observe(at(-5_000), "default/web", "u1", BTreeSet::new());
-    assert_eq!(judge(&[], &history, &Declared::default()), []);
+    assert_eq!(violations_of(&[], &history, &Declared::default()), []);
 }
 
 #[test]
-fn a_record_with_holes_is_no_clean_record() {
+fn lost_frames_are_a_violation() {
     let history = History::default();
     let evidence = Evidence { span: span(0, 1), sightings: &[], history: &history, hosts: &[], lost: 3 };
     assert_eq!(check(&evidence, &Declared::default()), [Violation::FramesLost(3)]);
 }
 
-fn judge(said: &[Said], history: &History, declared: &Declared) -> Vec<Violation> {
-    let sightings: Vec<_> = said.iter().map(|(when, mac, how)| sighting(*when, *mac, VIP, *how)).collect();
+fn violations_of(frames: &[Frame], history: &History, declared: &Declared) -> Vec<Violation> {
+    let sightings: Vec<_> = frames.iter().map(|(when, mac, kind)| sighting(*when, *mac, VIP, *kind)).collect();
     let evidence = Evidence { span: span(0, 60_000), sightings: &sightings, history, hosts: &[], lost: 0 };
     check(&evidence, declared)
 }
 
-fn held_all_along() -> History {
+fn always_allocated() -> History {
     let mut history = History::default();
     history.observe(at(-1_000), "default/web", "u1", [VIP.into()].into());
     history
 }
 
-fn sighting(when: i64, mac: Mac, address: Ipv4Addr, how: How) -> Sighting {
+fn sighting(when: i64, mac: Mac, address: Ipv4Addr, kind: Kind) -> Sighting {
     let client = Ipv4Addr::new(192, 168, 33, 100);
-    let (destination, target) = match how {
+    let (destination, target) = match kind {
         Answer => (Mac([2, 0, 0, 0, 0, 0x64]), client),
         Gratuitous => (Mac([0xff; 6]), address),
     };

@@ -1,4 +1,4 @@
-//! The history as a pure record.
+//! Tests the history without a watch.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn addresses_of(list: &[&str]) -> BTreeSet<IpAddr> {
 }
 
 #[test]
-fn an_address_is_held_from_its_entry_until_it_is_given_up_both_ends_included() {
+fn address_is_held_from_allocation_to_release_inclusive() {
     let mut history = History::default();
     history.observe(at(100), "default/web", "u1", addresses_of(&["10.0.0.1"]));
     history.observe(at(200), "default/web", "u1", addresses_of(&[]));
@@ -22,7 +22,7 @@ fn an_address_is_held_from_its_entry_until_it_is_given_up_both_ends_included() {
 }
 
 #[test]
-fn an_address_shared_by_two_is_held_until_the_last_has_gone() {
+fn shared_address_is_held_until_its_last_holder_is_deleted() {
     let mut history = History::default();
     let shared = addresses_of(&["10.0.0.1"]);
     history.observe(at(100), "default/a", "u1", shared.clone());
@@ -34,7 +34,7 @@ fn an_address_shared_by_two_is_held_until_the_last_has_gone() {
 }
 
 #[test]
-fn what_is_held_now_is_the_latest_of_each_service() {
+fn held_now_uses_the_latest_change_of_each_service() {
     let mut history = History::default();
     history.observe(at(1), "default/a", "u1", addresses_of(&["10.0.0.1"]));
     history.observe(at(2), "default/b", "u2", addresses_of(&["10.0.0.2", "fd00::2"]));
@@ -45,19 +45,19 @@ fn what_is_held_now_is_the_latest_of_each_service() {
 }
 
 #[test]
-fn what_is_known_is_not_entered_again_and_a_service_without_address_is_not_entered_at_all() {
+fn duplicates_and_services_without_an_address_are_not_recorded() {
     let mut history = History::default();
     history.observe(at(1), "default/a", "u1", addresses_of(&[]));
     history.observe(at(2), "default/a", "u1", addresses_of(&["10.0.0.1"]));
     history.observe(at(3), "default/a", "u1", addresses_of(&["10.0.0.1"]));
     history.observe_gone(at(4), "u1");
     history.observe_gone(at(5), "u1");
-    let entered: Vec<_> = history.changes().iter().map(|change| (change.at, change.deleted)).collect();
-    assert_eq!(entered, [(at(2), false), (at(4), true)]);
+    let recorded: Vec<_> = history.changes().iter().map(|change| (change.at, change.deleted)).collect();
+    assert_eq!(recorded, [(at(2), false), (at(4), true)]);
 }
 
 #[test]
-fn a_service_that_is_missing_from_a_fresh_list_has_gone() {
+fn service_missing_from_a_relist_is_deleted() {
     let mut history = History::default();
     history.observe(at(1), "default/a", "u1", addresses_of(&["10.0.0.1"]));
     history.observe(at(1), "default/b", "u2", addresses_of(&["10.0.0.2"]));
@@ -67,7 +67,7 @@ fn a_service_that_is_missing_from_a_fresh_list_has_gone() {
 }
 
 #[test]
-fn a_host_name_in_a_status_is_no_address() {
+fn host_name_in_a_status_is_skipped() {
     let service: Service = serde_json::from_value(serde_json::json!({
         "metadata": {"name": "web", "namespace": "default", "uid": "u1"},
         "status": {"loadBalancer": {"ingress": [{"hostname": "lb.example"}, {"ip": "10.0.0.1"}, {"ip": "fd00::1"}]}},

@@ -1,9 +1,9 @@
-//! What belongs to the lab itself.
+//! Tests which addresses the checker ignores.
 
 use super::*;
 
 #[test]
-fn the_lab_s_hosts_are_excepted_in_all_ranges_and_pools_are_not() {
+fn lab_hosts_are_exempt_and_pool_addresses_are_not() {
     let own = own_addresses().unwrap();
     let is_own = |address: &str| {
         let address: IpAddr = address.parse().unwrap();

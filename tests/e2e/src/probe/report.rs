@@ -1,8 +1,7 @@
-//! What a probe saw: each attempt, the outages they add up to, and who answered.
+//! A probe's results: its attempts, the outages among them, and the pods that responded.
 //!
-//! Rule: an *outage* is a run of failed attempts, in the order of their starts. It lasts from the start of the first of
-//! them to the end of the first success that started after them; without one it lasts to the end of the probe.
-//! Invariant: pure. What it does not do: decide how long an outage may be.
+//! An *outage* is a run of failed attempts, ordered by start time. It lasts from the start of the first failure to the
+//! end of the first success that started after the run, or else to the end of the probe.
 
 #[cfg(test)]
 mod tests;
@@ -20,9 +19,9 @@ use serde_json::Value;
 pub struct Attempt {
     /// When it started.
     pub at: Timestamp,
-    /// From there to its end.
+    /// Its duration.
     pub latency: Duration,
-    /// How it ended.
+    /// Its result.
     pub outcome: Result<Answer, Failure>,
 }
 
@@ -32,7 +31,7 @@ impl Attempt {
     }
 }
 
-/// Who answered, as podinfo tells it; empty where the page was not podinfo's.
+/// The pod that responded, according to podinfo. The fields are empty for other pages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Answer {
     /// The pod's name (`hostname`).
@@ -42,10 +41,10 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Takes an HTTP/1.1 answer apart that the server ended by closing the connection.
+    /// Parses an HTTP/1.1 response that the server ended by closing the connection.
     ///
     /// # Errors
-    /// The status is not 200, or the answer is not whole.
+    /// The status is not 200, or the response is truncated.
     pub fn parse(page: &[u8]) -> Result<Self, Failure> {
         let text = String::from_utf8_lossy(page);
         let status = text.split_whitespace().nth(1).unwrap_or_default();
@@ -71,18 +70,18 @@ pub enum Failure {
     Refused,
     /// The connection was reset.
     Reset,
-    /// No route, or nobody answered the question for the neighbour.
+    /// There was no route, or address resolution failed.
     Unreachable,
-    /// The connection ended before the answer did.
+    /// The response was truncated.
     NotWhole,
     /// An HTTP status other than 200.
     Status(String),
-    /// Anything else, in the kernel's words.
+    /// Any other error, with its message.
     Other(String),
 }
 
 impl Failure {
-    /// Names an error of the socket.
+    /// Classifies a socket error.
     #[must_use]
     pub fn from_io(error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::ConnectionRefused {
@@ -116,7 +115,8 @@ impl fmt::Display for Failure {
 pub struct Outage {
     /// The start of the first failed attempt.
     pub from: Timestamp,
-    /// The end of the first success after which none failed that had started before that end; or the end of the probe.
+    /// The end of the first success that finished before any further failed attempt started, or else the end of the
+    /// probe.
     pub to: Timestamp,
     /// Whether a success ended it.
     pub ended: bool,
@@ -132,7 +132,7 @@ impl Outage {
     }
 }
 
-/// What a probe saw from its start to its stop.
+/// The results of a probe from start to stop.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// When the probe started.
@@ -143,14 +143,14 @@ pub struct Report {
 }
 
 impl Report {
-    /// Puts the attempts into the order of their starts.
+    /// Sorts the attempts by start time.
     #[must_use]
     pub fn new(started: Timestamp, stopped: Timestamp, mut attempts: Vec<Attempt>) -> Self {
         attempts.sort_by_key(|attempt| attempt.at);
         Report { started, stopped, attempts }
     }
 
-    /// All attempts in the order of their starts.
+    /// All attempts, sorted by start time.
     #[must_use]
     pub fn attempts(&self) -> &[Attempt] {
         &self.attempts
@@ -162,7 +162,7 @@ impl Report {
         self.outages_where(|attempt| attempt.outcome.is_err())
     }
 
-    /// The same, where an answer that took longer than `limit` counts as a failure too.
+    /// Like [`Report::outages`], but also counts responses slower than `limit` as failures.
     #[must_use]
     pub fn outages_slower_than(&self, limit: Duration) -> Vec<Outage> {
         self.outages_where(|attempt| attempt.outcome.is_err() || attempt.latency > limit)
@@ -180,7 +180,7 @@ impl Report {
         self.attempts.iter().filter(|attempt| attempt.outcome.is_err()).count()
     }
 
-    /// The longest time that an answer took; zero when none came.
+    /// The latency of the slowest response, or zero if there was none.
     #[must_use]
     pub fn slowest(&self) -> Duration {
         self.answered().map(|(attempt, _)| attempt.latency).max().unwrap_or_default()
@@ -205,7 +205,7 @@ impl Report {
     fn outages_where(&self, bad: impl Fn(&Attempt) -> bool) -> Vec<Outage> {
         let mut outages: Vec<Outage> = Vec::new();
         for attempt in &self.attempts {
-            // An answer that was long on its way says nothing of the attempts that started before it came.
+            // A slow response does not end the outage for attempts that started before it arrived.
             let open = outages.last_mut().filter(|outage| !outage.ended || attempt.at < outage.to);
             match (bad(attempt), open) {
                 (true, Some(outage)) => {

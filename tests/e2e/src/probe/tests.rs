@@ -8,7 +8,7 @@ use std::thread;
 const EVERY: Duration = Duration::from_millis(10);
 
 #[test]
-fn each_attempt_is_a_connection_of_its_own_and_the_pod_is_known() {
+fn each_attempt_uses_a_new_connection_and_identifies_the_pod() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || listener.incoming().for_each(|stream| answer(stream.unwrap())));
@@ -19,8 +19,8 @@ fn each_attempt_is_a_connection_of_its_own_and_the_pod_is_known() {
 }
 
 #[test]
-fn attempts_go_on_while_earlier_ones_hang() {
-    // Accepts by the kernel's backlog, never answers.
+fn attempts_continue_while_earlier_ones_hang() {
+    // The kernel accepts connections into the backlog, and nothing responds.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let report = probed(&format!("http://{}/", listener.local_addr().unwrap()), Duration::from_millis(300));
     assert!(report.attempts().len() >= 10, "{report}");
@@ -28,7 +28,7 @@ fn attempts_go_on_while_earlier_ones_hang() {
 }
 
 #[test]
-fn a_page_that_its_server_was_late_with_is_a_page() {
+fn page_slower_than_the_connect_timeout_succeeds() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
@@ -45,7 +45,7 @@ fn a_page_that_its_server_was_late_with_is_a_page() {
 }
 
 #[test]
-fn a_closed_port_is_refused_and_the_outage_lasts_to_the_end() {
+fn closed_port_causes_an_outage_until_the_end() {
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let report = probed(&format!("http://{address}/"), Duration::from_millis(50));
     assert!(report.failures().contains_key(&Failure::Refused), "{report}");
@@ -53,7 +53,7 @@ fn a_closed_port_is_refused_and_the_outage_lasts_to_the_end() {
 }
 
 #[test]
-fn urls_that_a_probe_cannot_ask_for_are_errors_that_name_them() {
+fn error_names_an_unsupported_url() {
     for url in ["https://127.0.0.1/", "http://name.example/", "/path", "http://[::1"] {
         let error = format!("{:#}", Target::parse(url).err().unwrap());
         assert!(error.contains(url), "{error}");

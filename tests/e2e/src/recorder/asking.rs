@@ -1,9 +1,8 @@
-//! Asks the segment, a few times a second, who has each address that is held, so that whoever would answer is heard.
+//! Periodically sends an ARP request or neighbor solicitation for each allocated address.
 //!
-//! Rule: a kernel that knows a neighbour asks that neighbour alone; a second answerer would be heard only when somebody
-//! asks all. Asking all is what makes "no two MACs" a finding and not a silence.
-//! Invariant: only addresses that are held are asked for, so an answer to it is never an answer for nobody.
-//! What it does not do: hear the answers; the recorder does.
+//! A kernel with a cached entry only sends unicast requests, which a second owner would never see. These broadcast and
+//! multicast requests make every owner reply, so that the recorder sees duplicates. Only allocated addresses are
+//! solicited, so the requests never provoke a claim of an unallocated one.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,29 +19,29 @@ use super::frame::Mac;
 use super::link_address;
 use super::question::Asker;
 
-/// How often; well below the second for which two may answer.
+/// The default interval, well below the second for which two owners may overlap.
 pub const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// How many addresses are asked for at once; with more, each has its turn. A lab with thousands must not be busy with this.
-const AT_ONCE: usize = 16;
+/// The maximum number of addresses per round. Larger sets take turns, to limit the load.
+const BATCH: usize = 16;
 
-/// Running questions; they end when this is dropped.
+/// A thread that sends the requests. Dropping it stops the thread.
 pub struct Asking {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Asking {
-    /// Starts to ask, every [`ASK_EVERY`], on an interface of the calling thread's network namespace, in the name of its own
-    /// addresses.
+    /// Starts soliciting every [`ASK_EVERY`] on an interface in the calling thread's network namespace. The requests
+    /// use the interface's own addresses.
     ///
     /// # Errors
-    /// There is no such interface, it lacks an address of a family, or the process may not open packet sockets.
+    /// The interface is missing or lacks an IPv4 or IPv6 address, or the process may not open packet sockets.
     pub fn start(interface: &str, held: impl Fn() -> BTreeSet<IpAddr> + Send + 'static) -> Result<Self> {
         Self::start_every(ASK_EVERY, interface, held)
     }
 
-    /// The same at another interval.
+    /// Like [`Asking::start`], with another interval.
     ///
     /// # Errors
     /// As [`Asking::start`].
@@ -52,20 +51,20 @@ impl Asking {
         held: impl Fn() -> BTreeSet<IpAddr> + Send + 'static,
     ) -> Result<Self> {
         let address = link_address(interface)?;
-        asker(interface)?;
-        // Protocol 0: it sends, and hears nothing.
+        requester(interface)?;
+        // With protocol 0, the socket receives nothing.
         let socket = Socket::new(Domain::PACKET, Type::RAW, None).context("opening a packet socket")?;
         bind(socket.as_raw_fd(), &address)?;
         let (stop, stopped) = mpsc::channel::<()>();
         let interface = interface.to_owned();
         let thread = std::thread::Builder::new().name("asking".into()).spawn(move || {
-            let mut turn = Turn::default();
+            let mut cursor = RoundRobin::default();
             while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                // Looked up in every round: whoever hears a question learns from it where the asker is.
-                let Ok(asker) = asker(&interface) else { continue };
-                for target in turn.next(&held()) {
-                    // The bridge may be on its way down; then there is nothing to ask.
-                    let _ = socket.send(&asker.question(target));
+                // Read the addresses in every round, because receivers update their neighbor tables from a request.
+                let Ok(requester) = requester(&interface) else { continue };
+                for target in cursor.next(&held()) {
+                    // Sending fails while the bridge is shutting down.
+                    let _ = socket.send(&requester.question(target));
                 }
             }
         })?;
@@ -77,13 +76,13 @@ impl Drop for Asking {
     fn drop(&mut self) {
         self.stop.take();
         if let Some(thread) = self.thread.take() {
-            // A panic of the thread has been printed by then.
+            // If the thread panicked, the panic has already been printed.
             let _ = thread.join();
         }
     }
 }
 
-fn asker(interface: &str) -> Result<Asker> {
+fn requester(interface: &str) -> Result<Asker> {
     let of_interface = nix::ifaddrs::getifaddrs()?.filter(|entry| entry.interface_name == interface);
     let addresses: Vec<_> = of_interface.filter_map(|entry| entry.address).collect();
     let v4 = addresses.iter().find_map(|address| Some(address.as_sockaddr_in()?.ip()));
@@ -97,18 +96,18 @@ fn asker(interface: &str) -> Result<Asker> {
     })
 }
 
-/// Whose turn it is.
+/// A round-robin cursor over the addresses.
 #[derive(Default)]
-struct Turn {
+struct RoundRobin {
     last: Option<IpAddr>,
 }
 
-impl Turn {
-    /// The next addresses after the last one of the round before, and on from the first.
+impl RoundRobin {
+    /// Returns the next batch of addresses, wrapping around at the end.
     fn next(&mut self, held: &BTreeSet<IpAddr>) -> Vec<IpAddr> {
         let later = held.iter().filter(|address| Some(**address) > self.last);
         let earlier = held.iter().filter(|address| Some(**address) <= self.last);
-        let chosen: Vec<IpAddr> = later.chain(earlier).take(AT_ONCE).copied().collect();
+        let chosen: Vec<IpAddr> = later.chain(earlier).take(BATCH).copied().collect();
         self.last = chosen.last().copied();
         chosen
     }

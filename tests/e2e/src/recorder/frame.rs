@@ -1,10 +1,11 @@
-//! What one ARP or Neighbor Discovery frame says (RFC 826, RFC 4861), and which address it claims for which MAC.
+//! Parses ARP (RFC 826) and Neighbor Discovery (RFC 4861) frames, and finds the address that each one claims.
 //!
-//! Rule: a frame *claims* an address when a host that hears it would enter the address with that MAC in its neighbour
-//! table: every ARP frame with a sender address (RFC 826), every neighbour advertisement (RFC 4861 §7.2.5). Probes
-//! (RFC 5227 §2.1.1, sender address 0.0.0.0) and solicitations ask and claim nothing.
-//! Invariant: no input panics; what is not a whole, valid ARP or ND frame is `None`.
-//! What it does not do: check ICMPv6 checksums (veth hands frames over before they are filled in), VLAN tags.
+//! A frame *claims* an address if a receiver would enter that address and MAC into its neighbor table. That applies to
+//! every ARP frame with a sender address and to every neighbor advertisement (RFC 4861 §7.2.5). ARP probes (RFC 5227
+//! §2.1.1) and solicitations claim nothing.
+//!
+//! The parser never panics. It does not support VLAN tags, and it ignores ICMPv6 checksums, because veth delivers
+//! frames before they are computed.
 
 #[cfg(test)]
 mod tests;
@@ -17,7 +18,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 pub struct Mac(pub [u8; 6]);
 
 impl Mac {
-    /// Whether the address is a group's (broadcast or multicast).
+    /// Whether this is a broadcast or multicast address.
     #[must_use]
     pub fn is_group(self) -> bool {
         self.0[0] & 1 == 1
@@ -48,16 +49,16 @@ pub enum Message {
     NeighborSolicitation {
         /// Source address of the IPv6 packet.
         source: Ipv6Addr,
-        /// The address asked for.
+        /// The solicited address.
         target: Ipv6Addr,
     },
     /// ICMPv6 type 136: `target` is at `target_mac`.
     NeighborAdvertisement {
-        /// The address that is told.
+        /// The advertised address.
         target: Ipv6Addr,
-        /// The target link-layer address option; where it is absent the Ethernet source stands for it.
+        /// The target link-layer address option. If it is absent, the Ethernet source applies.
         target_mac: Option<Mac>,
-        /// The S flag: this is an answer to a question.
+        /// The S flag, which marks a reply to a solicitation.
         solicited: bool,
     },
 }
@@ -73,25 +74,25 @@ pub struct Arp {
     pub target: Ipv4Addr,
 }
 
-/// One ARP or Neighbor Discovery frame, taken apart.
+/// A parsed ARP or Neighbor Discovery frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parsed {
     /// Ethernet source.
     pub source: Mac,
     /// Ethernet destination.
     pub destination: Mac,
-    /// What it says.
+    /// The payload.
     pub message: Message,
 }
 
-/// "This address is at this MAC", as a hearer understands a frame.
+/// The binding of an address to a MAC that a frame announces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {
     /// The address claimed.
     pub address: IpAddr,
     /// The MAC that it is claimed for.
     pub mac: Mac,
-    /// Said unasked, to all (gratuitous ARP, unsolicited advertisement): how a new owner begins.
+    /// Whether the frame is a gratuitous ARP or an unsolicited advertisement, which a new owner sends first.
     pub gratuitous: bool,
 }
 
@@ -116,7 +117,7 @@ impl Parsed {
     }
 }
 
-/// Takes an Ethernet frame apart; `None` when it is no whole ARP, neighbour solicitation or advertisement.
+/// Parses an Ethernet frame. Returns `None` unless it is a complete ARP packet, solicitation or advertisement.
 #[must_use]
 pub fn parse(frame: &[u8]) -> Option<Parsed> {
     let destination = mac(frame, 0)?;
@@ -143,7 +144,7 @@ fn arp(packet: &[u8]) -> Option<Message> {
     }
 }
 
-/// RFC 4861 §7.1: hop limit 255 and code 0, or every receiver drops it.
+/// Receivers drop a message unless its hop limit is 255 and its code is 0 (RFC 4861 §7.1).
 fn neighbor_discovery(packet: &[u8]) -> Option<Message> {
     let [version, next_header, hop_limit] = [*packet.first()? >> 4, *packet.get(6)?, *packet.get(7)?];
     let icmp = packet.get(40..)?;

@@ -1,6 +1,4 @@
-//! The libpcap file format (version 2.4, nanosecond magic), so that recorded frames open in tcpdump and Wireshark.
-//!
-//! What it does not do: read such files, or write any link type but Ethernet.
+//! Writes Ethernet frames in the libpcap format (version 2.4, nanosecond timestamps), for tcpdump and Wireshark.
 
 #[cfg(test)]
 mod tests;
@@ -16,14 +14,14 @@ const SNAP_LENGTH: u32 = 65_535;
 /// Writes a whole file: the header, then each frame.
 ///
 /// # Errors
-/// Those of the writer.
+/// Writing fails.
 pub fn write(mut out: impl Write, frames: &[Frame]) -> io::Result<()> {
     out.write_all(&MAGIC_NANOSECONDS.to_le_bytes())?;
     out.write_all(&[2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0])?;
     out.write_all(&SNAP_LENGTH.to_le_bytes())?;
     out.write_all(&LINKTYPE_ETHERNET.to_le_bytes())?;
     for frame in frames {
-        // Frames are recorded now, so the second fits in 32 bits until 2106; the format has no more.
+        // The format has 32 bits for the seconds, which lasts until 2106.
         let seconds = u32::try_from(frame.at.as_second()).unwrap_or_default();
         let nanoseconds = frame.at.subsec_nanosecond().unsigned_abs();
         let length = u32::try_from(frame.bytes.len()).unwrap_or(SNAP_LENGTH);

@@ -1,8 +1,5 @@
-//! The two questions for a neighbour, as frames: an ARP request to all (RFC 826) and a neighbour solicitation to the
-//! solicited-node group (RFC 4861 §4.3).
-//!
-//! Invariant: each is what a kernel would send whose own address and MAC are the asker's.
-//! What it does not do: wait for the answer.
+//! Builds broadcast ARP requests (RFC 826) and multicast neighbor solicitations (RFC 4861 §4.3), as a kernel sends
+//! them.
 
 #[cfg(test)]
 mod tests;
@@ -11,10 +8,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::frame::Mac;
 
-/// Who asks.
+/// The sender of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Asker {
-    /// Its MAC, to which the answer is sent.
+    /// Its MAC, to which replies are sent.
     pub mac: Mac,
     /// Its IPv4 address on the segment.
     pub v4: Ipv4Addr,
@@ -23,7 +20,7 @@ pub struct Asker {
 }
 
 impl Asker {
-    /// The frame that asks for an address.
+    /// Builds the frame that resolves `target`.
     #[must_use]
     pub fn question(&self, target: IpAddr) -> Vec<u8> {
         match target {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 #[test]
 fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
     assert!(nix::unistd::geteuid().is_root(), "needs root to make network namespaces");
-    // A thread of its own takes the namespace with it when it ends.
+    // Use a separate thread, so that the namespace disappears when the thread exits.
     std::thread::spawn(|| {
         nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
         let hosts = ["lbrec-a", "lbrec-b"].map(Host::new);
@@ -18,7 +18,7 @@ fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
         let start = Timestamp::now();
         let recorder = Recorder::start("br0").unwrap();
         for target in ["10.99.0.2", "fd99::2"] {
-            hosts[0].say_something_to(target);
+            hosts[0].send_datagram_to(target);
         }
         std::thread::sleep(READ_TIMEOUT);
         let sightings = recorder.sightings(start, Timestamp::now());
@@ -30,8 +30,8 @@ fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
                 .filter(|claim| claim.address == address && !claim.gratuitous)
                 .count()
         };
-        // The answers go from one port to the other; the bridge itself is no party to them. The second host asks for
-        // the first one in its turn, never more than once in so short a time.
+        // The bridge only forwards the replies between two ports. The second host may also resolve the first one, at
+        // most once in this short time.
         assert!((1..=2).contains(&claims_of("10.99.0.2")), "{sightings:?}");
         assert!((1..=2).contains(&claims_of("fd99::2")), "{sightings:?}");
         let frames = recorder.frames(start, Timestamp::now());
@@ -46,7 +46,7 @@ fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
 }
 
 #[test]
-fn an_interface_that_is_not_there_is_named() {
+fn error_names_a_missing_interface() {
     let error = Recorder::start("nosuchbridge0").err().unwrap();
     assert!(format!("{error:#}").contains("nosuchbridge0"), "{error:#}");
 }
@@ -78,8 +78,8 @@ impl Host {
         self.run(&format!("ip addr add fd99::{number}/64 dev eth0 nodad"));
     }
 
-    /// A datagram to a port where nobody listens is enough to make the kernel ask for the neighbour.
-    fn say_something_to(&self, address: &str) {
+    /// Sends a datagram to a closed port, which makes the kernel resolve the address.
+    fn send_datagram_to(&self, address: &str) {
         self.run(&format!("timeout 5 bash -c echo>/dev/udp/{address}/9"));
     }
 

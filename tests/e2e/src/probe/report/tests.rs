@@ -1,4 +1,4 @@
-//! Outages out of attempts, and pages.
+//! Tests the computation of outages and the response parser.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn outages_last_from_the_first_failed_start_to_the_end_of_the_next_success() {
     type Case = (&'static str, &'static [(i64, u64, bool)], &'static [(i64, i64, bool, usize)]);
     let cases: &[Case] = &[
         ("no attempt", &[], &[]),
-        ("all well", &[(0, 1, true), (10, 1, true)], &[]),
+        ("no failure", &[(0, 1, true), (10, 1, true)], &[]),
         ("one lost", &[(0, 1, true), (10, 1_000, false), (20, 2, true)], &[(10, 22, true, 1)]),
         (
             "two outages",
@@ -16,12 +16,16 @@ fn outages_last_from_the_first_failed_start_to_the_end_of_the_next_success() {
             &[(0, 25, true, 2), (40, 55, true, 1)],
         ),
         (
-            "an answer that waited in a queue does not make two of one",
+            "a delayed response does not split an outage",
             &[(0, 1_000, false), (10, 990, true), (20, 1_000, false), (990, 12, true), (1_001, 1, true)],
             &[(0, 1_002, true, 2)],
         ),
-        ("never back", &[(0, 1, true), (10, 5, false), (20, 5, false)], &[(10, 5_000, false, 2)]),
-        ("told in the order of their ends", &[(20, 2, true), (0, 1, true), (10, 1_000, false)], &[(10, 22, true, 1)]),
+        ("no recovery", &[(0, 1, true), (10, 5, false), (20, 5, false)], &[(10, 5_000, false, 2)]),
+        (
+            "recorded in the order of completion",
+            &[(20, 2, true), (0, 1, true), (10, 1_000, false)],
+            &[(10, 22, true, 1)],
+        ),
     ];
     for (name, attempts, wanted) in cases {
         let report = report(attempts);
@@ -35,7 +39,7 @@ fn outages_last_from_the_first_failed_start_to_the_end_of_the_next_success() {
 }
 
 #[test]
-fn an_answer_slower_than_the_limit_counts_as_an_outage_where_it_is_asked_for() {
+fn slow_response_counts_as_an_outage_only_with_a_limit() {
     let report = report(&[(0, 1, true), (10, 700, true), (20, 1, true)]);
     assert_eq!(report.longest_outage(), Duration::ZERO);
     let slow = report.outages_slower_than(Duration::from_millis(500));
@@ -50,26 +54,26 @@ fn pods_and_failures_are_counted_by_name() {
     let report = Report::new(at(0), at(5_000), attempts);
     assert_eq!(report.pods(), [("web-1".to_owned(), 1), ("web-2".to_owned(), 1)].into());
     assert_eq!(report.failures(), [(Failure::TimedOut, 1)].into());
-    let told = report.to_string();
+    let text = report.to_string();
     for part in ["3 attempts", "1 failed [1 timed out]", "web-2"] {
-        assert!(told.contains(part), "{part} in {told}");
+        assert!(text.contains(part), "{part} in {text}");
     }
 }
 
 #[test]
-fn podinfo_s_page_tells_pod_and_message_also_when_it_comes_in_chunks() {
+fn podinfo_page_yields_pod_and_message() {
     let page = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{\n  \"hostname\": \"web-1\",\n  \"message\": \"node-a\"\n}";
     let wanted = Answer { pod: "web-1".into(), message: "node-a".into() };
     assert_eq!(Answer::parse(page), Ok(wanted));
 }
 
 #[test]
-fn a_page_that_is_not_podinfo_s_is_an_answer_of_nobody() {
+fn other_page_yields_an_empty_answer() {
     assert_eq!(Answer::parse(b"HTTP/1.1 200 OK\r\n\r\nhello"), Ok(Answer::default()));
 }
 
 #[test]
-fn other_status_codes_and_answers_that_are_cut_off_are_failures() {
+fn error_status_and_truncated_response_are_failures() {
     assert_eq!(Answer::parse(b"HTTP/1.1 503 Busy\r\n\r\n"), Err(Failure::Status("503".into())));
     for page in [b"".as_slice(), b"HTTP/1.1 200 OK\r\nContent-"] {
         assert_eq!(Answer::parse(page), Err(Failure::NotWhole));

@@ -1,31 +1,31 @@
-//! Whose turn it is to be asked for.
+//! Tests the round-robin order.
 
 use super::*;
 use std::net::Ipv4Addr;
 
 #[test]
-fn few_addresses_are_asked_for_in_every_round() {
+fn small_set_is_solicited_in_every_round() {
     let held = addresses(3);
-    let mut turn = Turn::default();
+    let mut cursor = RoundRobin::default();
     for round in 0..3 {
-        let asked: BTreeSet<_> = turn.next(&held).into_iter().collect();
-        assert_eq!(asked, held, "round {round}");
+        let solicited: BTreeSet<_> = cursor.next(&held).into_iter().collect();
+        assert_eq!(solicited, held, "round {round}");
     }
-    assert!(turn.next(&BTreeSet::new()).is_empty());
+    assert!(cursor.next(&BTreeSet::new()).is_empty());
 }
 
 #[test]
-fn of_many_addresses_each_has_its_turn_and_none_twice_in_a_round() {
+fn large_set_is_solicited_evenly_without_duplicates_in_a_round() {
     let held = addresses(40);
-    let mut turn = Turn::default();
-    let rounds: Vec<Vec<IpAddr>> = (0..5).map(|_| turn.next(&held)).collect();
+    let mut cursor = RoundRobin::default();
+    let rounds: Vec<Vec<IpAddr>> = (0..5).map(|_| cursor.next(&held)).collect();
     for round in &rounds {
-        assert_eq!(round.iter().collect::<BTreeSet<_>>().len(), AT_ONCE);
+        assert_eq!(round.iter().collect::<BTreeSet<_>>().len(), BATCH);
     }
-    // 80 questions over 40 addresses: each is asked for twice.
+    // 80 requests for 40 addresses solicit each address twice.
     for address in &held {
-        let asked = rounds.iter().flatten().filter(|asked| *asked == address).count();
-        assert_eq!(asked, 2, "{address}");
+        let solicited = rounds.iter().flatten().filter(|solicited| *solicited == address).count();
+        assert_eq!(solicited, 2, "{address}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Golden frames, what each claims, and bytes that are none.
+//! Tests the parser with known frames, truncated frames and random bytes.
 
 use super::*;
 
@@ -14,7 +14,7 @@ fn an_arp_reply_claims_its_sender_address() {
 }
 
 #[test]
-fn a_gratuitous_request_and_a_gratuitous_reply_are_claims_said_to_all() {
+fn broadcast_request_or_reply_for_the_own_address_is_gratuitous() {
     for operation in [1, 2] {
         let frame = arp_frame(operation, NODE, ALL, [192, 168, 33, 50], [192, 168, 33, 50]);
         let claim = parse(&frame).unwrap().claim().unwrap();
@@ -23,7 +23,7 @@ fn a_gratuitous_request_and_a_gratuitous_reply_are_claims_said_to_all() {
 }
 
 #[test]
-fn a_question_claims_the_asker_s_own_address_only() {
+fn an_arp_request_claims_only_its_sender_address() {
     let frame = arp_frame(1, CLIENT, ALL, [192, 168, 33, 100], [192, 168, 33, 50]);
     let claim = parse(&frame).unwrap().claim().unwrap();
     assert_eq!((claim.address, claim.mac, claim.gratuitous), ("192.168.33.100".parse().unwrap(), CLIENT, false));
@@ -50,14 +50,14 @@ fn an_advertisement_without_option_claims_for_the_ethernet_source_and_unsolicite
 }
 
 #[test]
-fn an_advertisement_that_passed_a_router_is_no_advertisement() {
+fn advertisement_with_a_lower_hop_limit_is_rejected() {
     let mut frame = advertisement_frame(0x60, None);
     frame[14 + 7] = 254;
     assert_eq!(parse(&frame), None);
 }
 
 #[test]
-fn a_solicitation_is_seen_and_claims_nothing() {
+fn a_solicitation_is_parsed_and_claims_nothing() {
     let mut frame = advertisement_frame(0, None);
     frame[14 + 40] = 135;
     let parsed = parse(&frame).unwrap();
@@ -93,7 +93,7 @@ fn random_bytes_never_panic() {
         Vec::new(),
     ];
     for round in 0..20_000 {
-        // Half of the bytes of a valid frame are kept, so that the deep branches are reached too.
+        // Keep most bytes of a valid frame, so that the input reaches the deeper branches.
         let mut frame = templates[round % templates.len()].clone();
         frame.resize((next() % 128) as usize, 0);
         for byte in &mut frame {
