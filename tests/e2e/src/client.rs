@@ -1,8 +1,6 @@
-//! A client host on the segment: `curl`, `arping`, neighbour solicitations, the kernel's neighbour table, and a probe, as a
-//! user's machine has them.
+//! A client host on the segment, with `curl`, `arping`, neighbor solicitations, a neighbor table and HTTP probes.
 //!
-//! Invariant: everything runs inside the client's own network namespace.
-//! What it does not do: speak to the cluster's API. A client knows the wire only.
+//! Everything runs inside the client's network namespace. A client never uses the Kubernetes API.
 
 #[cfg(test)]
 mod tests;
@@ -24,11 +22,11 @@ use crate::wait::until;
 /// The interface of every host of the lab.
 const INTERFACE: &str = "eth0";
 
-/// How long the first answer to a question is listened for, which is asked again all the time.
-const LISTEN: Duration = Duration::from_secs(1);
-const ASK_EVERY: Duration = Duration::from_millis(50);
-/// How long others are listened for after that, who were asked by the same questions.
-const OTHERS: Duration = Duration::from_millis(200);
+/// How long the client repeats its request while it waits for the first reply.
+const FIRST_REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+const REQUEST_INTERVAL: Duration = Duration::from_millis(50);
+/// How long the client waits for replies from other hosts after the first one.
+const LATE_REPLY_WINDOW: Duration = Duration::from_millis(200);
 
 /// A client host.
 #[derive(Clone, Debug)]
@@ -36,7 +34,7 @@ pub struct Client {
     netns: Netns,
 }
 
-/// A line of the neighbour table.
+/// An entry of the neighbor table.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
 pub struct Neighbour {
     /// The address.
@@ -51,7 +49,7 @@ pub struct Neighbour {
 }
 
 impl Client {
-    /// The client in a namespace that is plugged into the segment by `eth0`.
+    /// Wraps a namespace whose `eth0` is connected to the segment.
     #[must_use]
     pub fn new(netns: Netns) -> Self {
         Client { netns }
@@ -63,7 +61,7 @@ impl Client {
         &self.netns
     }
 
-    /// Runs a program on it to its end and gives back what it printed.
+    /// Runs a program on the client and returns its standard output.
     ///
     /// # Errors
     /// As [`Netns::run`].
@@ -71,52 +69,52 @@ impl Client {
         self.netns.run(program, arguments)
     }
 
-    /// One page by `curl`, on a connection of its own.
+    /// Fetches a page with `curl` over a new connection.
     ///
     /// # Errors
-    /// No answer with a status below 400 within five seconds.
+    /// No response with a status below 400 arrives within five seconds.
     pub fn curl(&self, url: &str) -> Result<String> {
-        // `--noproxy`: the machine's proxy is outside of the lab's namespaces.
+        // `--noproxy`: the machine's proxy is unreachable from the lab's namespaces.
         self.run("curl", &["--silent", "--show-error", "--fail", "--noproxy", "*", "--max-time", "5", url])
     }
 
-    /// Which pod answers, by `curl`.
+    /// Fetches a page with `curl` and returns the pod that served it.
     ///
     /// # Errors
     /// As [`Client::curl`], or the page is not podinfo's.
     pub fn pod_behind(&self, url: &str) -> Result<Answer> {
         let page = self.curl(url)?;
         let value: serde_json::Value =
-            serde_json::from_str(&page).with_context(|| format!("{url} is no podinfo: {page}"))?;
+            serde_json::from_str(&page).with_context(|| format!("{url} did not return a podinfo page: {page}"))?;
         let field = |name: &str| value.get(name).and_then(|field| field.as_str()).unwrap_or_default().to_owned();
         Ok(Answer { pod: field("hostname"), message: field("message") })
     }
 
-    /// Asks all, by the question of the address's family, who has it, listens for a second or until shortly after the first answer, and
-    /// returns the MACs in the order of their answers, each once.
+    /// Sends ARP requests or neighbor solicitations for an address, and returns the distinct MACs that reply, in order.
+    /// It waits for one second, or until shortly after the first reply.
     ///
     /// # Errors
-    /// It cannot ask; that nobody answers is an empty list.
+    /// The request cannot be sent. No reply is not an error.
     pub fn answerers(&self, address: IpAddr) -> Result<Vec<String>> {
-        self.netns.within(move || ask_all(address))
+        self.netns.within(move || resolve(address))
     }
 
-    /// Asks all, by ARP, who has an address, listens for a second, and returns the MACs in the order of their answers, each once.
+    /// Runs `arping` for one second and returns the distinct MACs that reply, in order.
     ///
     /// # Errors
-    /// `arping` is missing or cannot ask; that nobody answers is an empty list.
+    /// `arping` is missing or fails. No reply is not an error.
     pub fn arping(&self, address: IpAddr) -> Result<Vec<String>> {
-        // `-b`: never unicast, so that a second answerer is heard as well; no `-c`, which would end it with the first answer.
+        // `-b` keeps broadcasting, so that a second host replies too. `-c` would stop at the first reply.
         let mut command = self.netns.command("arping");
         command.args(["-b", "-w", "1", "-I", INTERFACE, &address.to_string()]);
         let output = command.output().context("starting arping")?;
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        // Exit code 1 is "nobody answered"; 2 is a wrong call.
+        // Exit code 1 means no reply, and 2 means an error.
         anyhow::ensure!(output.status.code().is_some_and(|code| code < 2), "arping {address}: {stdout}{stderr}");
         Ok(arping_answers(&stdout))
     }
 
-    /// What the kernel knows about a neighbour.
+    /// Returns the kernel's neighbor entry for an address.
     ///
     /// # Errors
     /// `ip` fails.
@@ -127,7 +125,7 @@ impl Client {
         Ok(entries.pop())
     }
 
-    /// Forgets all neighbours, so that the next packet has to ask.
+    /// Flushes the neighbor table, so that the next packet triggers address resolution.
     ///
     /// # Errors
     /// `ip` fails.
@@ -135,7 +133,7 @@ impl Client {
         self.run("ip", &["neigh", "flush", "dev", INTERFACE]).map(drop)
     }
 
-    /// Starts a [`Probe`] of a URL from here.
+    /// Starts a [`Probe`] of a URL from this client.
     ///
     /// # Errors
     /// As [`Probe::start`].
@@ -144,22 +142,24 @@ impl Client {
     }
 }
 
-/// Asks on the interface of the network namespace that the thread is in.
-fn ask_all(address: IpAddr) -> Result<Vec<String>> {
+/// Resolves an address in the network namespace of the calling thread.
+fn resolve(address: IpAddr) -> Result<Vec<String>> {
     let began = Timestamp::now();
     let recorder = Recorder::start(INTERFACE)?;
-    let asking = Asking::start_every(ASK_EVERY, INTERFACE, move || [address].into())?;
-    let first = until("an answer", LISTEN, || heard(&recorder, began, address).into_iter().next().context("none"));
+    let asking = Asking::start_every(REQUEST_INTERVAL, INTERFACE, move || [address].into())?;
+    let first = until("an answer", FIRST_REPLY_TIMEOUT, || {
+        replies(&recorder, began, address).into_iter().next().context("none")
+    });
     if first.is_err() {
         return Ok(Vec::new());
     }
-    std::thread::sleep(OTHERS);
+    std::thread::sleep(LATE_REPLY_WINDOW);
     drop(asking);
-    Ok(heard(&recorder, began, address))
+    Ok(replies(&recorder, began, address))
 }
 
-/// The MACs that have answered since then, in the order of their answers.
-fn heard(recorder: &Recorder, since: Timestamp, address: IpAddr) -> Vec<String> {
+/// Returns the distinct MACs that have replied since `since`, in order.
+fn replies(recorder: &Recorder, since: Timestamp, address: IpAddr) -> Vec<String> {
     let mut macs = Vec::new();
     for claim in recorder.sightings(since, Timestamp::now()).iter().filter_map(|sighting| sighting.parsed.claim()) {
         let mac = claim.mac.to_string();
@@ -170,7 +170,7 @@ fn heard(recorder: &Recorder, since: Timestamp, address: IpAddr) -> Vec<String> 
     macs
 }
 
-/// The MACs in the lines `Unicast reply from 192.168.33.50 [02:33:00:00:00:15]  0.7ms`.
+/// Extracts the MACs from lines such as `Unicast reply from 192.168.33.50 [02:33:00:00:00:15]  0.7ms`.
 fn arping_answers(output: &str) -> Vec<String> {
     let mut macs = Vec::new();
     for line in output.lines().filter(|line| line.contains("reply from")) {

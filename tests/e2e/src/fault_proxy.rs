@@ -1,9 +1,8 @@
-//! A proxy in front of the API server that can be told to misbehave, so that a client of it stops between any two writes.
+//! A proxy in front of the API server that injects faults, so that a test can stop a client between any two writes.
 //!
-//! Rule: it ends TLS with a certificate of the lab's authority, so a client needs nothing but another address to
-//! come through it with its own token. Watches pass as they come, HTTP/1.1 and HTTP/2.
-//! Invariant: without a rule every request passes untouched; with one, what it does not match does too.
-//! What it does not do: client certificates (they end here), `exec` and `port-forward`.
+//! It terminates TLS with a certificate from the lab's CA, so a client only needs the proxy's address and keeps its own
+//! token. It streams watches over HTTP/1.1 and HTTP/2, and forwards unchanged every request that no rule matches.
+//! Client certificates, `exec` and `port-forward` are not supported.
 
 mod relay;
 mod rules;
@@ -32,10 +31,10 @@ pub struct FaultProxy {
 }
 
 impl FaultProxy {
-    /// Listens on an address of the calling thread's network namespace and passes on to `upstream` (`https://HOST:PORT`).
+    /// Listens in the calling thread's network namespace and forwards to `upstream` (`https://HOST:PORT`).
     ///
     /// # Errors
-    /// The address cannot be had, or the certificate cannot be made or read.
+    /// The address cannot be bound, or the certificate cannot be created or read.
     pub fn start(address: SocketAddr, authority: &Authority, upstream: &str) -> Result<Self> {
         let pair = authority.server("fault-proxy", &["kubernetes.default.svc"], &[address.ip()])?;
         let rules = Arc::new(Mutex::new(Rules::default()));
@@ -46,41 +45,41 @@ impl FaultProxy {
         Ok(FaultProxy { address, rules, _background: background })
     }
 
-    /// Where it listens.
+    /// The listening address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Lets the next `pass` requests for which `matches` is true pass, and then does `fault` to every one that matches,
-    /// until told otherwise. What was told before no longer holds.
+    /// Forwards the next `pass` requests that `matches` accepts, and applies `fault` to every later match. This
+    /// replaces the previous rule.
     pub fn after(&self, pass: usize, fault: Fault, matches: impl Fn(&Passage) -> bool + Send + 'static) {
         self.rules().arm(pass, fault, Box::new(matches));
     }
 
-    /// Passes everything again. What hangs goes on hanging until its client gives up.
+    /// Removes the rule. Hanging requests keep hanging until their client gives up.
     pub fn clear(&self) {
         self.rules().disarm();
     }
 
-    /// Every request that has come through since the start, in the order of arrival.
+    /// Returns all requests since the start, in the order of arrival.
     #[must_use]
     pub fn passages(&self) -> Vec<Passage> {
         self.rules().passages().to_vec()
     }
 
-    /// How many requests the present rule has done its fault to.
+    /// The number of faults that the current rule has injected.
     #[must_use]
     pub fn faults(&self) -> usize {
         self.rules().faults()
     }
 
-    /// Waits until the present rule has struck.
+    /// Waits until the current rule has injected a fault.
     ///
     /// # Errors
-    /// It has not within the bound: fewer requests came than were to pass.
+    /// Too few matching requests arrive within `bound`.
     pub fn wait_for_fault(&self, bound: Duration) -> Result<()> {
-        wait::until("the fault proxy to strike", bound, || {
+        wait::until("the proxy to inject a fault", bound, || {
             let rules = self.rules();
             ensure!(
                 rules.faults() > 0,

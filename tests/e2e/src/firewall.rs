@@ -1,25 +1,25 @@
-//! A host that loses what is sent to it or to one port, all or some: rules of nftables in its own network namespace.
+//! Drops some or all of a host's traffic with nftables rules in its network namespace.
 //!
-//! Invariant: what is dropped is heard again when the value is dropped.
+//! Dropping the [`Firewall`] removes the rules.
 
 use anyhow::Result;
 
 use crate::netns::Netns;
 
-/// Which way datagrams get lost.
+/// The direction in which datagrams are dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
-    /// The host hears nothing.
+    /// Datagrams that the host receives.
     In,
-    /// Nobody hears the host.
+    /// Datagrams that the host sends.
     Out,
 }
 
-/// Rules in force.
+/// A set of active rules.
 #[derive(Debug)]
 pub struct Firewall {
     netns: Netns,
-    /// Of their table.
+    /// The address family of the nftables table.
     family: &'static str,
 }
 
@@ -27,9 +27,9 @@ impl Firewall {
     /// Drops all datagrams to a port.
     ///
     /// # Errors
-    /// There is no `nft`, or the host has such rules already.
-    pub fn drop_datagrams(netns: &Netns, way: Way, port: u16) -> Result<Self> {
-        Self::lose_datagrams(netns, (way, port), 100)
+    /// `nft` is missing, or the host already has such rules.
+    pub fn drop_datagrams(netns: &Netns, direction: Way, port: u16) -> Result<Self> {
+        Self::lose_datagrams(netns, (direction, port), 100)
     }
 
     /// Drops all datagrams to a port, in both directions.
@@ -38,28 +38,32 @@ impl Firewall {
     /// As [`Firewall::drop_datagrams`].
     pub fn isolate_udp_port(netns: &Netns, port: u16) -> Result<Self> {
         let datagrams = format!("udp dport {port}");
-        Self::raise(netns, &[("input", &datagrams), ("output", &datagrams)], "drop")
+        Self::install(netns, &[("input", &datagrams), ("output", &datagrams)], "drop")
     }
 
-    /// Drops so many of a hundred datagrams to a port, each by chance.
+    /// Drops a random `percent` of the datagrams to a port.
     ///
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
-    pub fn lose_datagrams(netns: &Netns, (way, port): (Way, u16), percent: u8) -> Result<Self> {
-        let hook = match way {
+    pub fn lose_datagrams(netns: &Netns, (direction, port): (Way, u16), percent: u8) -> Result<Self> {
+        let hook = match direction {
             Way::In => "input",
             Way::Out => "output",
         };
         let kept = 100 - percent.min(100);
-        Self::raise(netns, &[(hook, &format!("udp dport {port} numgen random mod 100 >= {kept}"))], "drop")
+        Self::install(netns, &[(hook, &format!("udp dport {port} numgen random mod 100 >= {kept}"))], "drop")
     }
 
-    /// Drops all that the host and a TCP port say to each other: connections stay open and hear nothing more.
+    /// Drops all segments between the host and a remote TCP port. Connections stay open but receive nothing.
     ///
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
     pub fn drop_segments(netns: &Netns, port: u16) -> Result<Self> {
-        Self::raise(netns, &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))], "drop")
+        Self::install(
+            netns,
+            &[("output", &format!("tcp dport {port}")), ("input", &format!("tcp sport {port}"))],
+            "drop",
+        )
     }
 
     /// Resets the host's own connections to a TCP port, as if nothing listened there.
@@ -67,7 +71,7 @@ impl Firewall {
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
     pub fn refuse_connections(netns: &Netns, port: u16) -> Result<Self> {
-        Self::raise(netns, &[("input", &format!("iif lo tcp dport {port}"))], "reject with tcp reset")
+        Self::install(netns, &[("input", &format!("iif lo tcp dport {port}"))], "reject with tcp reset")
     }
 
     /// Drops all TCP segments for a port of the host, as a firewall without a rule for that port does.
@@ -75,10 +79,10 @@ impl Firewall {
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
     pub fn close_port(netns: &Netns, port: u16) -> Result<Self> {
-        Self::raise(netns, &[("input", &format!("tcp dport {port}"))], "drop")
+        Self::install(netns, &[("input", &format!("tcp dport {port}"))], "drop")
     }
 
-    /// Drops every frame that comes in by an interface, ARP too.
+    /// Drops every frame that arrives on an interface, including ARP.
     ///
     /// # Errors
     /// As [`Firewall::drop_datagrams`].
@@ -88,12 +92,12 @@ impl Firewall {
         Ok(Self { netns: netns.clone(), family: "netdev" })
     }
 
-    fn raise(netns: &Netns, matches: &[(&str, &str)], verdict: &str) -> Result<Self> {
+    fn install(netns: &Netns, matches: &[(&str, &str)], action: &str) -> Result<Self> {
         let mut rules = "create table inet lossy".to_owned();
         for (hook, matched) in matches {
             rules += &format!(
                 "; add chain inet lossy {hook} {{ type filter hook {hook} priority 0; }}; \
-                 add rule inet lossy {hook} {matched} {verdict}"
+                 add rule inet lossy {hook} {matched} {action}"
             );
         }
         netns.run("nft", &[&rules])?;
@@ -103,7 +107,7 @@ impl Firewall {
 
 impl Drop for Firewall {
     fn drop(&mut self) {
-        // A host without power has no rules any more.
+        // This fails if the host was powered off, which has already removed the rules.
         let _gone = self.netns.run("nft", &[&format!("delete table {} lossy", self.family)]);
     }
 }

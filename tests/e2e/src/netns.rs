@@ -1,7 +1,7 @@
-//! A network namespace of the lab: a node's or a client's.
+//! The network namespace of a node, client or router.
 //!
-//! Invariant: it is named in the lab's own `/run/netns`, so `ip netns exec NAME …` works in the lab's shell and nothing is
-//! seen outside. What it does not do: know what is plugged into it; that is [`crate::network`].
+//! Namespaces are named in the lab's private `/run/netns`, so `ip netns exec NAME …` works in the lab's shell and
+//! nothing is visible outside. [`crate::network`] connects them.
 
 use std::fs::File;
 use std::path::Path;
@@ -15,7 +15,7 @@ use nix::sched::{CloneFlags, setns};
 use crate::command;
 use crate::system;
 
-/// A handle of a network namespace; it stays open, and the namespace alive, as long as a handle exists.
+/// A handle that keeps a network namespace alive.
 #[derive(Debug, Clone)]
 pub struct Netns {
     name: String,
@@ -23,30 +23,30 @@ pub struct Netns {
 }
 
 impl Netns {
-    /// Makes the namespace `name`, with its loopback up.
+    /// Creates the namespace `name` and brings its loopback interface up.
     ///
     /// # Errors
-    /// The name is taken or the kernel refuses.
+    /// The name is taken, or `ip` fails.
     pub fn create(name: &str) -> Result<Self> {
         command::run("ip", &["netns", "add", name])?;
         command::run("ip", &["-n", name, "link", "set", "lo", "up"])?;
         Self::open(name)
     }
 
-    /// The namespace `name`, which exists.
+    /// Opens an existing namespace.
     ///
     /// # Errors
-    /// There is none of that name.
+    /// The namespace does not exist.
     pub fn open(name: &str) -> Result<Self> {
         let path = Path::new("/run/netns").join(name);
         let file = File::open(&path).with_context(|| format!("open the network namespace {}", path.display()))?;
         Ok(Self { name: name.to_owned(), file: Arc::new(file) })
     }
 
-    /// Takes its name away. The namespace itself ends with its last process and handle.
+    /// Removes the namespace's name. The kernel frees the namespace with its last process and handle.
     ///
     /// # Errors
-    /// The kernel refuses.
+    /// `ip` fails.
     pub fn delete(self) -> Result<()> {
         command::run("ip", &["netns", "delete", &self.name]).map(drop)
     }
@@ -57,7 +57,7 @@ impl Netns {
         &self.name
     }
 
-    /// A command that will run inside.
+    /// Returns a command that runs inside the namespace.
     #[must_use]
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
@@ -65,12 +65,12 @@ impl Netns {
         command
     }
 
-    /// Makes a prepared command run inside.
+    /// Makes a prepared command run inside the namespace.
     pub fn enter(&self, command: &mut Command) {
         system::enter_network(command, Arc::clone(&self.file));
     }
 
-    /// Runs a program inside to its end and gives back what it printed.
+    /// Runs a program inside the namespace and returns its standard output.
     ///
     /// # Errors
     /// As [`command::run`].
@@ -78,16 +78,16 @@ impl Netns {
         command::output(self.command(program).args(arguments)).with_context(|| format!("on {}", self.name))
     }
 
-    /// Runs `work` inside, on a thread of its own; sockets that it makes stay in the namespace wherever they are used later.
+    /// Runs `work` on a new thread inside the namespace. Sockets that it creates stay in the namespace.
     ///
     /// # Errors
-    /// The kernel refuses, `work` fails or panics.
+    /// Entering the namespace fails, or `work` fails or panics.
     pub fn within<T: Send + 'static>(&self, work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
         let thread = self.thread(work)?;
         thread.join().map_err(|_| anyhow!("the work inside the namespace {} panicked", self.name))?
     }
 
-    /// As [`Netns::within`], but returns at once: the thread goes on inside.
+    /// Like [`Netns::within`], but returns the thread without waiting for it.
     ///
     /// # Errors
     /// No thread can be started.
@@ -104,16 +104,16 @@ impl Netns {
         builder.spawn(inside).context("start a thread")
     }
 
-    /// Writes a kernel setting of this namespace: `net.ipv4.ip_forward`, `1`.
+    /// Writes sysctls of this namespace, such as `("net.ipv4.ip_forward", "1")`.
     ///
     /// # Errors
-    /// There is no such setting, or it cannot be written here.
+    /// A sysctl does not exist or is read-only here.
     pub fn set(&self, settings: &'static [(&'static str, &'static str)]) -> Result<()> {
         self.within(move || settings.iter().try_for_each(|(name, value)| set_here(name, value)))
     }
 }
 
-/// Writes a kernel setting of the namespace that the thread is in.
+/// Writes a sysctl in the calling thread's network namespace.
 ///
 /// # Errors
 /// As [`Netns::set`].

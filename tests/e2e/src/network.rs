@@ -1,17 +1,16 @@
 //! The segment: a bridge in the lab's own network namespace, and hosts plugged into its ports.
 //!
-//! | what | IPv4 | IPv6 |
+//! | network | IPv4 | IPv6 |
 //! |---|---|---|
 //! | the segment; the API server's host is `.1`, routers `.2` to `.19`, nodes `.21`, `.22`, …, the client `.100` | 192.168.33.0/24 | fd00:33::/64 |
 //! | a second range on the same segment, on nodes `.21`, … and the client `.10` | 10.252.252.0/24 | |
-//! | ranges on no interface, which the client takes to be on the segment | 192.168.32.0/24, 10.8.0.0/24 | fd00:32::/64 |
+//! | ranges on no interface, which the client treats as on-link | 192.168.32.0/24, 10.8.0.0/24 | fd00:32::/64 |
 //! | the network behind router `n` | 10.99.n.0/24 | fd00:99:n::/64 |
 //! | pods of node `i` | 10.244.i.0/24 | fd00:10:244:i::/64 |
 //! | Services | 10.96.0.0/16 | fd00:10:96::/112 |
 //!
-//! Invariant: addresses and MACs follow from a host's number alone, so a host that comes back has the same ones. No address
-//! is subject to duplicate address detection: a host answers as soon as it is plugged in.
-//! What it does not do: know what runs on a host.
+//! A host's addresses and MAC derive from its number, so they survive a reboot. Duplicate address detection is off, so
+//! a host answers as soon as it is connected.
 
 mod plan;
 
@@ -25,19 +24,19 @@ pub use plan::{API_PORT, Host, MAX_NODES, PodRange, ROUTER_NUMBERS, api_address,
 use crate::command;
 use crate::netns::{Netns, set_here};
 
-/// The bridge's name in the lab's own network namespace: what a recorder of all frames listens on.
+/// The name of the bridge in the lab's root network namespace, where the recorder listens.
 pub const BRIDGE: &str = "segment";
 
-/// Makes the bridge and gives the lab's own namespace its addresses on it and its routes to the pods.
+/// Creates the bridge with its addresses and the routes to the pods.
 ///
 /// # Errors
-/// A refusal of the kernel; the message holds the command.
+/// An `ip` command fails.
 pub fn create_segment() -> Result<()> {
     for (name, value) in KERNEL_SETTINGS {
         set_here(name, value)?;
     }
-    // No snooping: a switch that snoops would need a querier, and its moods are no part of these tests.
-    // Its MAC is set, because otherwise it follows its ports, and every host would lose the API server when one is plugged in.
+    // Multicast snooping is off, because it would need a querier. The MAC is fixed, because the bridge would otherwise
+    // take one from its ports, and every host would lose the API server whenever a port is added.
     let address = "address 02:33:00:00:00:01";
     command::run_line(&format!(
         "ip link add {BRIDGE} {address} type bridge stp_state 0 forward_delay 0 mcast_snooping 0"
@@ -52,12 +51,12 @@ pub(crate) const KERNEL_SETTINGS: &[(&str, &str)] = &[
     ("net.ipv6.conf.default.disable_ipv6", "0"),
     ("net.ipv6.conf.default.accept_dad", "0"),
     ("net.ipv6.conf.default.accept_ra", "0"),
-    // Pods' packets arrive by routes that the reverse path check does not expect.
+    // Pod traffic arrives over routes that the reverse path filter does not expect.
     ("net.ipv4.conf.all.rp_filter", "0"),
     ("net.ipv4.conf.default.rp_filter", "0"),
 ];
 
-/// What nodes and routers need beyond that.
+/// Additional kernel settings of nodes and routers.
 pub(crate) const FORWARDING: &[(&str, &str)] = &[("net.ipv4.ip_forward", "1"), ("net.ipv6.conf.all.forwarding", "1")];
 
 /// A host's connection to the segment: its network namespace and its switch port.
@@ -68,10 +67,10 @@ pub struct Plug {
 }
 
 impl Plug {
-    /// Makes the host's namespace and joins its `eth0` to a port of the switch.
+    /// Creates the host's namespace and connects its `eth0` to a switch port.
     ///
     /// # Errors
-    /// The name is taken or too long for a port, or the kernel refuses.
+    /// The name is taken or too long for a port, or an `ip` command fails.
     pub fn insert(host: Host) -> Result<Self> {
         ensure!(host.name.len() <= 10, "the host name {:?} is longer than 10 characters", host.name);
         let netns = Netns::create(&host.name)?;
@@ -88,7 +87,7 @@ impl Plug {
             ],
         )?;
         batch(Some(&host.name), std::iter::once("link set eth0 up".to_owned()).chain(host.settings()))?;
-        forget_neighbour(&host)?;
+        flush_neighbor(&host)?;
         Ok(Self { host, netns })
     }
 
@@ -104,26 +103,26 @@ impl Plug {
         &self.netns
     }
 
-    /// The switch port stops forwarding; the host's link stays up, as with a switch that has lost its uplink.
+    /// Blocks the switch port. The host's link stays up, as if the switch had lost its uplink.
     ///
     /// # Errors
-    /// A refusal of the kernel.
+    /// `bridge` fails.
     pub fn block(&self) -> Result<()> {
         command::run_line(&format!("bridge link set dev {} state 0", self.host.port())).map(drop)
     }
 
-    /// The switch port forwards again.
+    /// Unblocks the switch port.
     ///
     /// # Errors
-    /// A refusal of the kernel.
+    /// `bridge` fails.
     pub fn unblock(&self) -> Result<()> {
         command::run_line(&format!("bridge link set dev {} state 3", self.host.port())).map(drop)
     }
 
-    /// Takes the switch port away: from this moment not one frame of the host reaches the segment.
+    /// Takes the switch port down, so that no further frame from the host reaches the segment.
     ///
     /// # Errors
-    /// A refusal of the kernel.
+    /// `ip` fails.
     pub fn cut(&self) -> Result<()> {
         command::run_line(&format!("ip link set {} down", self.host.port())).map(drop)
     }
@@ -131,21 +130,21 @@ impl Plug {
     /// Removes port, link and namespace.
     ///
     /// # Errors
-    /// A refusal of the kernel.
+    /// `ip` fails.
     pub fn remove(self) -> Result<()> {
         command::run_line(&format!("ip link delete {}", self.host.port()))?;
         self.netns.delete()
     }
 }
 
-/// What the lab's own namespace has learnt of an earlier host with these addresses.
-fn forget_neighbour(host: &Host) -> Result<()> {
+/// Flushes the root namespace's neighbor entries for an earlier host with the same addresses.
+fn flush_neighbor(host: &Host) -> Result<()> {
     let flush = |address: String| command::run_line(&format!("ip neigh flush to {address} dev {BRIDGE}"));
     flush(host.ipv4().to_string())?;
     flush(host.ipv6().to_string()).map(drop)
 }
 
-/// Runs lines of `ip`, in the namespace `netns` or the lab's own.
+/// Runs `ip` commands as a batch, in `netns` or in the lab's root namespace.
 pub(crate) fn batch(netns: Option<&str>, lines: impl IntoIterator<Item = String>) -> Result<()> {
     let text: String = lines.into_iter().map(|line| line + "\n").collect();
     let mut command = Command::new("ip");
@@ -157,7 +156,7 @@ pub(crate) fn batch(netns: Option<&str>, lines: impl IntoIterator<Item = String>
     // The pipe is dropped, and so closed, at the end of this statement.
     child.stdin.take().context("the input of ip")?.write_all(text.as_bytes()).context("write to ip")?;
     let output = child.wait_with_output().context("wait for ip")?;
-    let complained = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`ip -batch` on {}: {complained}\n{text}", netns.unwrap_or("the lab"));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`ip -batch` on {}: {stderr}\n{text}", netns.unwrap_or("the lab"));
     Ok(())
 }

@@ -1,6 +1,6 @@
-//! Times in which a part of the lab was cut off on purpose, so that the checker does not judge there.
+//! Records when a part of the lab was deliberately unavailable, so that the checker can exempt those times.
 //!
-//! Invariant: kept by whoever cuts, so that no test can forget to declare it. What it does not do: cut.
+//! The code that causes an outage also records it, so no test can forget to declare one.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -8,14 +8,14 @@ use jiff::Timestamp;
 
 use crate::checker::Span;
 
-/// The cuts of one thing.
+/// The outages of one component.
 #[derive(Debug, Default)]
 pub struct Outages {
     spans: Mutex<Vec<(Timestamp, Option<Timestamp>)>>,
 }
 
 impl Outages {
-    /// It is cut off from now on; nothing changes when it is already.
+    /// Starts an outage, unless one is in progress.
     pub fn begin(&self, now: Timestamp) {
         let mut spans = self.lock();
         if spans.last().is_none_or(|(_, end)| end.is_some()) {
@@ -23,14 +23,14 @@ impl Outages {
         }
     }
 
-    /// It is back; nothing changes when it was not cut off.
+    /// Ends the outage in progress, if there is one.
     pub fn end(&self, now: Timestamp) {
         if let Some((_, end)) = self.lock().last_mut() {
             end.get_or_insert(now);
         }
     }
 
-    /// Every cut so far; one that has not ended lasts until `now`.
+    /// Returns all outages. One that is in progress lasts until `now`.
     #[must_use]
     pub fn spans(&self, now: Timestamp) -> Vec<Span> {
         self.lock().iter().map(|(from, end)| Span { from: *from, to: end.unwrap_or(now) }).collect()

@@ -1,6 +1,6 @@
 //! Routers on the segment: a host that forwards, with FRR, BIRD or GoBGP on it and a client behind it on request.
 //!
-//! A lab with routers needs the programs of [`TOOLS`]. Tests judge BGP by what a router's own tables show. Dropping a
+//! A lab with routers needs the programs of [`TOOLS`]. Tests verify BGP against the router's own tables. Dropping a
 //! router removes it without a message to its peers, like a power cut.
 
 mod bird;
@@ -134,7 +134,7 @@ impl<'lab, D: Daemon> Router<'lab, D> {
     }
 
     /// Waits until the kernel's route to an address or prefix leads to exactly these nodes, in alphabetical order. A next
-    /// hop that is no node is named by its address. No nodes means no route.
+    /// hop that is not a node appears as its address. An empty list means no route.
     ///
     /// # Errors
     /// The route is different after [`TIMEOUT`]; the error includes the sessions as the speakers report them.

@@ -1,9 +1,9 @@
-//! What the client's programs print, taken apart.
+//! Tests the parsers of `arping` and `ip neigh` output.
 
 use super::*;
 
 #[test]
-fn arping_s_answers_are_told_by_mac_each_once() {
+fn arping_output_yields_each_mac_once() {
     let output = "ARPING 192.168.33.50 from 192.168.33.100 eth0\n\
         Unicast reply from 192.168.33.50 [02:33:00:00:00:15]  0.7ms\n\
         Unicast reply from 192.168.33.50 [02:33:00:00:00:16]  0.9ms\n\
@@ -14,10 +14,10 @@ fn arping_s_answers_are_told_by_mac_each_once() {
 }
 
 #[test]
-fn a_line_of_the_neighbour_table_is_read_with_and_without_mac() {
+fn neighbor_entry_parses_with_and_without_mac() {
     let known: Neighbour =
         serde_json::from_str(r#"{"dst":"192.168.33.50","lladdr":"02:33:00:00:00:15","state":["REACHABLE"]}"#).unwrap();
     assert_eq!((known.mac.as_deref(), known.state[0].as_str()), (Some("02:33:00:00:00:15"), "REACHABLE"));
-    let asked: Neighbour = serde_json::from_str(r#"{"dst":"192.168.33.50","state":["INCOMPLETE"]}"#).unwrap();
-    assert_eq!(asked.mac, None);
+    let incomplete: Neighbour = serde_json::from_str(r#"{"dst":"192.168.33.50","state":["INCOMPLETE"]}"#).unwrap();
+    assert_eq!(incomplete.mac, None);
 }

@@ -1,4 +1,4 @@
-//! The proxy's body: TLS on both sides, and requests and answers carried between as streams.
+//! The proxy's IO: TLS on both sides, with requests and responses streamed between them.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -28,14 +28,14 @@ use tokio_rustls::TlsAcceptor;
 use super::rules::{Fault, Outcome, Passage, Rules};
 use crate::pki::Pair;
 
-/// Listens, and tells where, as port 0 is any.
+/// Binds a listener and returns its actual address, which differs from `address` for port 0.
 pub(super) async fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr)> {
     let listener = TcpListener::bind(address).await.with_context(|| format!("the fault proxy on {address}"))?;
     let address = listener.local_addr().context("the fault proxy's address")?;
     Ok((listener, address))
 }
 
-/// Everything that a connection needs.
+/// The state that all connections share.
 #[derive(Clone)]
 pub(super) struct Relay {
     acceptor: TlsAcceptor,
@@ -66,7 +66,7 @@ impl Relay {
         loop {
             match listener.accept().await {
                 Ok((stream, _)) => _ = tokio::spawn(self.clone().serve(stream)),
-                Err(error) => tracing::warn!(%error, "the fault proxy could not take a connection"),
+                Err(error) => tracing::warn!(%error, "the fault proxy could not accept a connection"),
             }
         }
     }
@@ -77,12 +77,12 @@ impl Relay {
             let relay = self.clone();
             async move { relay.answer(request).await }
         });
-        // An error here is a client that went away, or a connection that a rule has cut.
+        // An error means that the client disconnected or that a rule cut the connection.
         let _ = auto::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service).await;
     }
 
     async fn answer(self, request: Request<Incoming>) -> Result<Answer> {
-        let outcome = self.rules.lock().unwrap_or_else(PoisonError::into_inner).decide(passage(&request));
+        let outcome = self.rules.lock().unwrap_or_else(PoisonError::into_inner).decide(describe(&request));
         match outcome {
             Outcome::Passed => self.pass(request).await,
             Outcome::Met(Fault::Refuse) => Ok(refusal()),
@@ -90,7 +90,7 @@ impl Relay {
             Outcome::Met(Fault::Cut) => bail!("cut by a rule"),
             Outcome::Met(Fault::LoseAnswer) => {
                 self.pass(request).await?;
-                bail!("the answer is lost by a rule")
+                bail!("a rule dropped the response")
             }
             Outcome::Met(Fault::Delay(time)) => {
                 tokio::time::sleep(time).await;
@@ -103,7 +103,7 @@ impl Relay {
         let mut parts = self.upstream.clone().into_parts();
         parts.path_and_query = request.uri().path_and_query().cloned();
         *request.uri_mut() = Uri::from_parts(parts).context("a request's path")?;
-        // Both are about this connection only, and HTTP/2 has neither.
+        // These headers are hop-by-hop, and HTTP/2 has neither.
         request.headers_mut().remove(HOST);
         request.headers_mut().remove(CONNECTION);
         *request.version_mut() = hyper::Version::HTTP_11;
@@ -113,7 +113,7 @@ impl Relay {
                 *answer.version_mut() = hyper::Version::HTTP_11;
                 Ok(answer.map(Either::Left))
             }
-            // The API server is down: its client must see a connection that breaks, not an answer.
+            // The API server is down, so the client must see a broken connection instead of a response.
             Err(error) => Err(error).context("the API server"),
         }
     }
@@ -123,7 +123,7 @@ fn never(never: Infallible) -> Result<Answer> {
     match never {}
 }
 
-fn passage(request: &Request<Incoming>) -> Passage {
+fn describe(request: &Request<Incoming>) -> Passage {
     let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
     Passage {
         at: Timestamp::now(),

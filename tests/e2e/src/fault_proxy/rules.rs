@@ -1,31 +1,28 @@
-//! Which request passes and which meets a fault.
-//!
-//! Invariant: pure; the count of what may still pass goes down by one for each request that matches, and never below zero.
-//! What it does not do: carry requests.
+//! Decides, without IO, whether a request is forwarded or gets a fault.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 
-/// What is done to a request.
+/// A fault that the proxy applies to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Answered with 503 and a Kubernetes `Status`, without asking the API server.
+    /// Responds with 503 and a Kubernetes `Status`, without forwarding the request.
     Refuse,
-    /// Never answered, and never passed on.
+    /// Neither forwards the request nor responds.
     Hang,
-    /// The connection is cut, and the request not passed on.
+    /// Closes the connection without forwarding the request.
     Cut,
-    /// Passed on, but the answer is lost with the connection: the write is done and its writer does not know.
+    /// Forwards the request, then closes the connection. The write succeeds, but the client does not know.
     LoseAnswer,
-    /// Passed on after a time.
+    /// Forwards the request after a delay.
     Delay(Duration),
 }
 
-/// A request that came through.
+/// A request that the proxy received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Passage {
-    /// When it came.
+    /// The time of arrival.
     pub at: Timestamp,
     /// `GET`, `POST`, `PATCH`, …
     pub method: String,
@@ -33,20 +30,20 @@ pub struct Passage {
     pub path: String,
     /// The `User-Agent` header.
     pub agent: String,
-    /// What became of it.
+    /// The proxy's decision.
     pub outcome: Outcome,
 }
 
-/// What became of a request.
+/// The proxy's decision for a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was passed on as it came.
+    /// The request was forwarded unchanged.
     Passed,
-    /// It met a fault.
+    /// The request got a fault.
     Met(Fault),
 }
 
-/// Whether a request could change an object: no read, no dry run, no review of rights, no Lease.
+/// Whether a request can change an object. Reads, dry runs, access reviews and Leases do not count.
 #[must_use]
 pub fn is_write(passage: &Passage) -> bool {
     let harmless = ["dryRun=All", "/leases", "tokenreviews", "subjectaccessreviews", "selfsubject"];
@@ -56,7 +53,7 @@ pub fn is_write(passage: &Passage) -> bool {
 
 type Matcher = Box<dyn Fn(&Passage) -> bool + Send>;
 
-/// The rule in force and what has come through.
+/// The active rule and the request log.
 #[derive(Default)]
 pub(super) struct Rules {
     armed: Option<Armed>,
@@ -67,25 +64,25 @@ struct Armed {
     left: usize,
     fault: Fault,
     matches: Matcher,
-    struck: usize,
+    injected: usize,
 }
 
 impl Rules {
     pub(super) fn arm(&mut self, pass: usize, fault: Fault, matches: Matcher) {
-        self.armed = Some(Armed { left: pass, fault, matches, struck: 0 });
+        self.armed = Some(Armed { left: pass, fault, matches, injected: 0 });
     }
 
     pub(super) fn disarm(&mut self) {
         self.armed = None;
     }
 
-    /// Decides over a request and remembers it.
+    /// Decides the outcome of a request and logs it.
     pub(super) fn decide(&mut self, mut passage: Passage) -> Outcome {
         if let Some(armed) = self.armed.as_mut().filter(|armed| (armed.matches)(&passage)) {
             if armed.left > 0 {
                 armed.left -= 1;
             } else {
-                armed.struck += 1;
+                armed.injected += 1;
                 passage.outcome = Outcome::Met(armed.fault);
             }
         }
@@ -99,7 +96,7 @@ impl Rules {
     }
 
     pub(super) fn faults(&self) -> usize {
-        self.armed.as_ref().map_or(0, |armed| armed.struck)
+        self.armed.as_ref().map_or(0, |armed| armed.injected)
     }
 
     pub(super) fn left(&self) -> usize {

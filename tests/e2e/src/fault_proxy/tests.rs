@@ -1,4 +1,4 @@
-//! Rules as pure decisions, and the proxy between a real TLS client and a plain server.
+//! Tests the rules on their own, and the proxy between a real TLS client and a plain HTTP server.
 
 use super::*;
 use crate::scratch::Scratch;
@@ -10,7 +10,7 @@ use axum::routing::any;
 use jiff::Timestamp;
 
 #[test]
-fn so_many_matching_requests_pass_and_every_later_one_meets_the_fault() {
+fn rule_forwards_the_first_matches_and_faults_the_rest() {
     let mut rules = Rules::default();
     rules.arm(2, Fault::Hang, Box::new(is_write));
     let outcomes: Vec<_> = [
@@ -24,15 +24,15 @@ fn so_many_matching_requests_pass_and_every_later_one_meets_the_fault() {
     ]
     .map(|(method, path)| rules.decide(passage(method, path)))
     .into();
-    let (passed, met) = (Outcome::Passed, Outcome::Met(Fault::Hang));
-    assert_eq!(outcomes, [passed, passed, passed, passed, met, passed, met]);
+    let (passed, faulted) = (Outcome::Passed, Outcome::Met(Fault::Hang));
+    assert_eq!(outcomes, [passed, passed, passed, passed, faulted, passed, faulted]);
     assert_eq!((rules.faults(), rules.left(), rules.passages().len()), (2, 0, 7));
     rules.disarm();
     assert_eq!(rules.decide(passage("PUT", "/api/v1/d")), passed);
 }
 
 #[test]
-fn reads_dry_runs_reviews_and_leases_are_no_writes() {
+fn reads_dry_runs_reviews_and_leases_are_not_writes() {
     for (method, path, wanted) in [
         ("PATCH", "/apis/lbstack.dev/v1alpha1/namespaces/x/speakers/a/status", true),
         ("GET", "/api/v1/services?watch=true", false),
@@ -45,54 +45,54 @@ fn reads_dry_runs_reviews_and_leases_are_no_writes() {
 }
 
 #[test]
-fn requests_pass_with_method_path_token_and_body_over_both_versions_of_http() {
-    let stand = Stand::new("pass");
+fn proxy_forwards_method_path_token_and_body_over_http1_and_http2() {
+    let fixture = Fixture::new("pass");
     for version in ["--http1.1", "--http2"] {
         let answer =
-            stand.curl(&[version, "-X", "PATCH", "-d", "body", "-H", "Authorization: Bearer token"], "/a/b?c=d");
+            fixture.curl(&[version, "-X", "PATCH", "-d", "body", "-H", "Authorization: Bearer token"], "/a/b?c=d");
         assert_eq!(answer.unwrap(), "PATCH /a/b?c=d Bearer token body", "{version}");
     }
-    let passages = stand.proxy.passages();
+    let passages = fixture.proxy.passages();
     assert_eq!(passages.len(), 2);
     assert_eq!((passages[0].method.as_str(), passages[0].path.as_str()), ("PATCH", "/a/b?c=d"));
     assert!(passages[0].agent.starts_with("curl/"), "{passages:?}");
 }
 
 #[test]
-fn a_refused_write_never_reaches_the_server_and_a_lost_answer_s_write_does() {
-    let stand = Stand::new("faults");
-    stand.proxy.after(1, Fault::Refuse, |passage| passage.method == "POST");
-    assert!(stand.curl(&["-X", "POST", "-d", ""], "/first").is_ok());
-    let refused = stand.curl(&["-X", "POST", "-d", ""], "/second").unwrap_err();
+fn only_delayed_requests_and_lost_responses_reach_the_server() {
+    let fixture = Fixture::new("faults");
+    fixture.proxy.after(1, Fault::Refuse, |passage| passage.method == "POST");
+    assert!(fixture.curl(&["-X", "POST", "-d", ""], "/first").is_ok());
+    let refused = fixture.curl(&["-X", "POST", "-d", ""], "/second").unwrap_err();
     assert!(refused.contains("503"), "{refused}");
-    assert!(stand.curl(&[], "/read").is_ok());
-    stand.proxy.wait_for_fault(Duration::from_secs(10)).unwrap();
+    assert!(fixture.curl(&[], "/read").is_ok());
+    fixture.proxy.wait_for_fault(Duration::from_secs(10)).unwrap();
 
-    stand.proxy.after(0, Fault::LoseAnswer, |_| true);
-    assert!(stand.curl(&[], "/lost").is_err());
-    stand.proxy.after(0, Fault::Cut, |_| true);
-    assert!(stand.curl(&[], "/cut").is_err());
-    stand.proxy.after(0, Fault::Hang, |_| true);
-    let hung = stand.curl(&["--max-time", "1"], "/hung").unwrap_err();
+    fixture.proxy.after(0, Fault::LoseAnswer, |_| true);
+    assert!(fixture.curl(&[], "/lost").is_err());
+    fixture.proxy.after(0, Fault::Cut, |_| true);
+    assert!(fixture.curl(&[], "/cut").is_err());
+    fixture.proxy.after(0, Fault::Hang, |_| true);
+    let hung = fixture.curl(&["--max-time", "1"], "/hung").unwrap_err();
     assert!(hung.contains("timed out"), "{hung}");
-    stand.proxy.after(0, Fault::Delay(Duration::from_millis(10)), |_| true);
-    assert!(stand.curl(&[], "/late").is_ok());
-    stand.proxy.clear();
-    assert!(stand.curl(&[], "/last").is_ok());
-    assert_eq!(stand.reached(), ["/first", "/read", "/lost", "/late", "/last"]);
+    fixture.proxy.after(0, Fault::Delay(Duration::from_millis(10)), |_| true);
+    assert!(fixture.curl(&[], "/late").is_ok());
+    fixture.proxy.clear();
+    assert!(fixture.curl(&[], "/last").is_ok());
+    assert_eq!(fixture.reached(), ["/first", "/read", "/lost", "/late", "/last"]);
 }
 
 #[test]
-fn a_fault_that_never_comes_is_an_error_that_tells_how_many_requests_are_missing() {
-    let stand = Stand::new("missing");
-    stand.proxy.after(3, Fault::Cut, |_| true);
-    stand.curl(&[], "/one").unwrap();
-    let error = format!("{:#}", stand.proxy.wait_for_fault(Duration::ZERO).unwrap_err());
+fn timeout_error_reports_how_many_requests_are_missing() {
+    let fixture = Fixture::new("missing");
+    fixture.proxy.after(3, Fault::Cut, |_| true);
+    fixture.curl(&[], "/one").unwrap();
+    let error = format!("{:#}", fixture.proxy.wait_for_fault(Duration::ZERO).unwrap_err());
     assert!(error.contains("2 more matching requests may pass"), "{error}");
 }
 
-/// A server, the proxy before it, and `curl` as the client.
-struct Stand {
+/// An upstream server behind the proxy, with `curl` as the client.
+struct Fixture {
     proxy: FaultProxy,
     authority: PathBuf,
     _directory: Scratch,
@@ -100,7 +100,7 @@ struct Stand {
     _server: Background,
 }
 
-impl Stand {
+impl Fixture {
     fn new(name: &str) -> Self {
         let directory = Scratch::new(&format!("proxy-{name}"));
         let authority = Authority::create(&directory).unwrap();
@@ -111,7 +111,7 @@ impl Stand {
         let router = Router::new().fallback(any(echo)).with_state(Arc::clone(&reached));
         server.spawn(async move { axum::serve(listener, router).await.unwrap() });
         let proxy = FaultProxy::start("127.0.0.1:0".parse().unwrap(), &authority, &upstream).unwrap();
-        Stand { proxy, authority: authority.certificate(), _directory: directory, reached, _server: server }
+        Fixture { proxy, authority: authority.certificate(), _directory: directory, reached, _server: server }
     }
 
     fn curl(&self, arguments: &[&str], path: &str) -> Result<String, String> {

@@ -1,6 +1,4 @@
-//! Who has which address: pure arithmetic over host numbers.
-//!
-//! Invariant: no two hosts share an address or a MAC. What it does not do: touch the kernel.
+//! The address plan. It derives unique addresses and MACs from host numbers, without IO.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::RangeInclusive;
@@ -9,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use super::BRIDGE;
 
-/// How many nodes a lab can have: routes between their pod ranges are laid for all of them beforehand.
+/// The maximum number of nodes. The routes to all their pod ranges are installed in advance.
 pub const MAX_NODES: u8 = 16;
 
 /// The numbers that routers can have. A number is also the last part of the router's address.
@@ -30,7 +28,7 @@ pub struct Host {
 enum Role {
     /// Numbered from 1.
     Node(u8),
-    /// The last part of its address on the segment, and of its address in the second range.
+    /// The last byte of the client's address on the segment, and of its address in the second range.
     Client(u8, u8),
     /// One of [`ROUTER_NUMBERS`].
     Router(u8),
@@ -40,7 +38,7 @@ impl Host {
     /// The node number `number`, counted from 1.
     ///
     /// # Errors
-    /// There are more nodes than [`MAX_NODES`].
+    /// The number is 0 or above [`MAX_NODES`].
     pub fn node(name: &str, number: u8) -> Result<Self> {
         ensure!((1..=MAX_NODES).contains(&number), "node {name} is number {number}; a lab has 1 to {MAX_NODES} nodes");
         Ok(Self { name: name.to_owned(), role: Role::Node(number) })
@@ -67,7 +65,7 @@ impl Host {
         Ipv4Addr::new(192, 168, 33, self.last())
     }
 
-    /// Its IPv6 address on the segment; the last group reads like the IPv4 address's last part.
+    /// Its IPv6 address on the segment. The last group has the same digits as the last byte of the IPv4 address.
     #[must_use]
     pub fn ipv6(&self) -> Ipv6Addr {
         ipv6_on_segment(self.last())
@@ -102,7 +100,7 @@ impl Host {
         format!("port-{}", self.name)
     }
 
-    /// What it gives its pods; only a node has some.
+    /// The pod ranges, if the host is a node.
     #[must_use]
     pub fn pods(&self) -> Option<PodRange> {
         match self.role {
@@ -116,7 +114,7 @@ impl Host {
         !matches!(self.role, Role::Client(..))
     }
 
-    /// The lines of `ip` that give `eth0` its addresses and routes.
+    /// The `ip` commands that configure the addresses and routes of `eth0`.
     pub(super) fn settings(&self) -> Vec<String> {
         let mut lines = vec![
             format!("addr add {}/24 dev eth0", self.ipv4()),
@@ -174,13 +172,13 @@ pub fn api_address_v6() -> Ipv6Addr {
     ipv6_on_segment(1)
 }
 
-/// Where the API server is reached from every host and pod.
+/// The API server's URL for all hosts and pods.
 #[must_use]
 pub fn api_url() -> String {
     format!("https://{}:{API_PORT}", api_address())
 }
 
-/// The addresses that a certificate of the API server must hold.
+/// The addresses that the API server's certificate must include.
 #[must_use]
 pub fn api_names() -> [IpAddr; 5] {
     [
@@ -192,7 +190,7 @@ pub fn api_names() -> [IpAddr; 5] {
     ]
 }
 
-/// The lines of `ip` that give the bridge its addresses.
+/// The `ip` commands that configure the bridge's addresses.
 pub(super) fn bridge_addresses() -> [String; 3] {
     [
         format!("addr add {}/24 dev {BRIDGE}", api_address()),
@@ -201,7 +199,7 @@ pub(super) fn bridge_addresses() -> [String; 3] {
     ]
 }
 
-/// The lines of `ip` that route to the pods of every node but `own`, whether that node exists or not.
+/// The `ip` commands that add routes to the pods of every possible node except `own`.
 pub(super) fn pod_routes(own: Option<PodRange>) -> Vec<String> {
     let others = (1..=MAX_NODES).map(|number| PodRange { number }).filter(|range| Some(*range) != own);
     others

@@ -5,7 +5,7 @@ fn at(second: i64) -> Timestamp {
 }
 
 #[test]
-fn a_cut_lasts_until_its_end() {
+fn finished_outage_lasts_until_its_end() {
     let outages = Outages::default();
     outages.begin(at(100));
     outages.end(at(130));
@@ -13,14 +13,14 @@ fn a_cut_lasts_until_its_end() {
 }
 
 #[test]
-fn a_cut_that_goes_on_lasts_until_now() {
+fn ongoing_outage_lasts_until_now() {
     let outages = Outages::default();
     outages.begin(at(100));
     assert_eq!(outages.spans(at(160)), [Span { from: at(100), to: at(160) }]);
 }
 
 #[test]
-fn a_second_begin_or_end_changes_nothing() {
+fn repeated_begin_or_end_is_ignored() {
     let outages = Outages::default();
     outages.end(at(90));
     outages.begin(at(100));

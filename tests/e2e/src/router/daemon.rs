@@ -1,4 +1,4 @@
-//! What the routing daemons have in common.
+//! The interface and helpers that all routing daemons share.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -22,7 +22,7 @@ const NO_FILE: &str = "--config_file=/dev/null";
 pub struct Frr {
     site: Arc<Site>,
     name: String,
-    // In this order, so that bgpd cannot tell its peers that the others have ended.
+    // Dropped first, so that bgpd cannot notify its peers when the other daemons exit.
     bgpd: Process,
     _others: Vec<Process>,
 }
@@ -45,7 +45,7 @@ impl Frr {
             fs::remove_dir_all(&sockets).context("remove the sockets of an earlier FRR")?;
         }
         fs::create_dir_all(&sockets).context("make FRR's directory")?;
-        // The daemons run as the user `frr`, whom only they know.
+        // The daemons run as the user `frr`, which exists only in their mount namespace.
         fs::set_permissions(&sockets, fs::Permissions::from_mode(0o777)).context("open FRR's directory")?;
         let start = |program: &str, more: &[&str]| {
             let mut command = daemon::command(site, netns, program);
@@ -105,7 +105,7 @@ impl Frr {
         Ok(entry["paths"].as_array().cloned().unwrap_or_default())
     }
 
-    /// What `show bgp neighbors` knows of one neighbor, by address or interface.
+    /// The entry of `show bgp neighbors` for one neighbor, by address or interface.
     ///
     /// # Errors
     /// As [`Frr::run`].

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use super::*;
 
 #[test]
-fn the_addresses_are_those_of_the_table() {
+fn addresses_match_the_documented_plan() {
     let (first, client) = (Host::node("a", 1).unwrap(), Host::client("client", 0));
     assert_eq!((first.ipv4().to_string(), first.ipv6().to_string()), ("192.168.33.21".into(), "fd00:33::21".into()));
     assert_eq!(client.ipv4().to_string(), "192.168.33.100");
@@ -27,7 +27,7 @@ fn no_two_hosts_share_an_address_or_a_mac() {
 }
 
 #[test]
-fn the_tutorials_pool_is_on_no_host() {
+fn no_host_has_an_address_of_the_tutorial_pool() {
     let pool: Vec<Ipv4Addr> = (100..104).map(|last| Ipv4Addr::new(10, 252, 252, last)).collect();
     let nodes = (1..=MAX_NODES).map(|number| Host::node("n", number).unwrap());
     for host in nodes.chain((0..9).map(|number| Host::client("c", number))) {
@@ -36,7 +36,7 @@ fn the_tutorials_pool_is_on_no_host() {
 }
 
 #[test]
-fn a_node_routes_to_all_pods_but_its_own() {
+fn node_routes_to_all_pod_ranges_except_its_own() {
     let own = PodRange { number: 2 };
     let lines = pod_routes(Some(own));
     assert_eq!(lines.len(), 2 * (usize::from(MAX_NODES) - 1));
@@ -44,7 +44,7 @@ fn a_node_routes_to_all_pods_but_its_own() {
 }
 
 #[test]
-fn a_seventeenth_node_is_refused_with_the_limit() {
+fn error_for_too_many_nodes_names_the_limit() {
     let error = Host::node("q", MAX_NODES + 1).unwrap_err().to_string();
     assert!(error.contains("16"), "{error}");
 }
