@@ -1,20 +1,20 @@
-//! A tokio runtime for something that serves in the background of a blocking test.
+//! A tokio runtime for servers and watches that run in the background of a blocking test.
 //!
-//! Invariant: dropping it never blocks, whatever hangs on it. What it does not do: report how its tasks end; they log.
+//! Dropping it never blocks. It does not report the results of its tasks, so they log their own errors.
 
 use std::future::Future;
 
 use anyhow::{Context, Result};
 use tokio::runtime::{Builder, Runtime};
 
-/// One worker thread with its reactor. What runs on it ends when this is dropped.
+/// A runtime with one worker thread. Dropping it cancels its tasks.
 pub(crate) struct Background {
     // Taken only by Drop.
     runtime: Option<Runtime>,
 }
 
 impl Background {
-    /// Starts the worker thread, named for what it does. It inherits the network namespace of the calling thread.
+    /// Starts the worker thread, which inherits the network namespace of the calling thread.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -23,12 +23,12 @@ impl Background {
         Ok(Background { runtime: Some(runtime.with_context(|| format!("starting the thread {name}"))?) })
     }
 
-    /// Runs a task to its end.
+    /// Runs a future to completion.
     pub(crate) fn block_on<F: Future>(&self, future: F) -> F::Output {
         self.runtime().block_on(future)
     }
 
-    /// Starts a task that runs beside the test.
+    /// Starts a task that runs concurrently with the test.
     pub(crate) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
         self.runtime().spawn(future);
     }

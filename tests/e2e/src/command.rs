@@ -1,15 +1,15 @@
-//! Short programs that are run to their end: one call, and an error that shows the line and what the program said.
+//! Runs short commands to completion. Errors include the command line and its output.
 //!
-//! What it does not do: long-running programs; those are a [`crate::process::Process`].
+//! For long-running programs, use [`crate::process::Process`].
 
 use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-/// Runs `program` with `arguments` and gives back its standard output.
+/// Runs `program` with `arguments` and returns its standard output.
 ///
 /// # Errors
-/// The program is missing or ends with another code than 0; the message holds the whole line and both outputs.
+/// The program is missing or fails. The error includes the command line and both outputs.
 pub fn run(program: &str, arguments: &[&str]) -> Result<String> {
     output(Command::new(program).args(arguments))
 }
@@ -24,7 +24,7 @@ pub fn run_line(line: &str) -> Result<String> {
     output(Command::new(program).args(words))
 }
 
-/// Runs a prepared command and gives back its standard output; its standard input is empty.
+/// Runs a prepared command with empty standard input and returns its standard output.
 ///
 /// # Errors
 /// As [`run`].
@@ -32,14 +32,14 @@ pub fn output(command: &mut Command) -> Result<String> {
     let line = line_of(command);
     let Output { status, stdout, stderr } =
         command.stdin(Stdio::null()).output().with_context(|| format!("start `{line}`"))?;
-    let (said, complained) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
+    let (stdout, stderr) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
     if !status.success() {
-        bail!("`{line}` ended with {status}\nstdout: {}\nstderr: {}", said.trim_end(), complained.trim_end());
+        bail!("`{line}` ended with {status}\nstdout: {}\nstderr: {}", stdout.trim_end(), stderr.trim_end());
     }
-    Ok(said.into_owned())
+    Ok(stdout.into_owned())
 }
 
-/// The command as a person would type it, for messages.
+/// Formats a command line for messages.
 #[must_use]
 pub fn line_of(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());

@@ -57,7 +57,7 @@ pub fn run(socket: &Path, words: &[&str]) -> Result<String> {
 }
 
 fn parse(words: &[&str]) -> Result<Request> {
-    let number = |word: &str| word.parse().with_context(|| format!("{word} is no router number, such as 2"));
+    let number = |word: &str| word.parse().with_context(|| format!("{word} is not a router number, such as 2"));
     let configuration = |daemon: &str, file: &[&str]| match file.first() {
         Some(file) => std::fs::read_to_string(file).with_context(|| format!("read {file}")),
         None => example(&format!("routers/{daemon}.conf")),
@@ -157,7 +157,7 @@ impl<'lab> Console<'lab> {
     fn start<D: Daemon + 'lab>(&mut self, number: u8, configuration: &str, sessions: &str) -> Result<String> {
         ensure!(
             !self.routers.contains_key(&number),
-            "router {number} runs already; `lab stop-router {number}` ends it"
+            "router {number} is already running; `lab stop-router {number}` stops it"
         );
         let mut router = Router::<D>::start(self.lab, number, configuration)?;
         let (client, host) = (router.add_client()?, router.host());

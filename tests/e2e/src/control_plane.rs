@@ -1,7 +1,7 @@
-//! The control plane: etcd, kube-apiserver, kube-controller-manager and kube-scheduler, as processes of the lab's own namespace.
+//! Runs etcd, kube-apiserver, kube-controller-manager and kube-scheduler in the lab's root network namespace.
 //!
-//! Invariant: each program has its own identity at the API server, so the audit log tells writers apart; etcd keeps the state
-//! over a restart of the API server. What it does not do: nodes.
+//! Each component has its own identity, so the audit log shows which one made a request. etcd keeps the state across a
+//! restart of the API server.
 
 mod flags;
 
@@ -23,7 +23,7 @@ pub use flags::Grace;
 #[derive(Debug)]
 pub struct ControlPlane {
     api_server: ApiServer,
-    // Held so that they run as long as the control plane; they end with it.
+    // Dropping these handles kills the processes.
     _etcd: Process,
     _controller_manager: Process,
     _scheduler: Process,
@@ -55,7 +55,7 @@ impl ControlPlane {
     }
 }
 
-/// The API server: it can be taken away and brought back while everything else goes on.
+/// The API server, which tests can stop and restart while everything else keeps running.
 #[derive(Debug)]
 pub struct ApiServer {
     flags: Vec<String>,
@@ -71,10 +71,10 @@ impl ApiServer {
         Ok(server)
     }
 
-    /// Kills it: connections break, etcd keeps the state.
+    /// Kills the API server. Its connections break, and etcd keeps the state.
     ///
     /// # Errors
-    /// It does not end.
+    /// The process does not exit.
     pub fn stop(&self) -> Result<()> {
         self.outages.begin(Timestamp::now());
         match self.lock().take() {
@@ -86,7 +86,7 @@ impl ApiServer {
     /// Starts it after [`ApiServer::stop`] and waits until it is ready.
     ///
     /// # Errors
-    /// It runs already, or is not ready in time.
+    /// It is already running, or is not ready in time.
     pub fn start_again(&self, site: &Site) -> Result<()> {
         self.launch(site)?;
         self.wait_ready(site)?;
@@ -94,29 +94,29 @@ impl ApiServer {
         Ok(())
     }
 
-    /// Stops it in its tracks (SIGSTOP): connections stay open and nothing answers.
+    /// Freezes the API server with SIGSTOP. Its connections stay open but get no responses.
     ///
     /// # Errors
-    /// It does not run.
+    /// It is not running.
     pub fn pause(&self) -> Result<()> {
         self.outages.begin(Timestamp::now());
         self.signal(Signal::SIGSTOP)
     }
 
-    /// Lets it go on after [`ApiServer::pause`].
+    /// Resumes the API server after [`ApiServer::pause`].
     ///
     /// # Errors
-    /// It does not run.
+    /// It is not running.
     pub fn resume(&self) -> Result<()> {
         self.signal(Signal::SIGCONT)?;
         self.outages.end(Timestamp::now());
         Ok(())
     }
 
-    /// Brings it back, whether it was stopped, paused or has died.
+    /// Makes the API server available again after a stop, a pause or a crash.
     ///
     /// # Errors
-    /// It does not come back.
+    /// It does not become ready.
     pub fn recover(&self, site: &Site) -> Result<()> {
         let runs = self.lock().as_ref().is_some_and(|process| process.ended().is_none());
         if runs {
@@ -127,7 +127,7 @@ impl ApiServer {
         self.start_again(site)
     }
 
-    /// When it was away, by [`ApiServer::stop`] or [`ApiServer::pause`].
+    /// The outages caused by [`ApiServer::stop`] and [`ApiServer::pause`].
     #[must_use]
     pub fn outages(&self) -> &Outages {
         &self.outages
@@ -139,7 +139,7 @@ impl ApiServer {
 
     fn launch(&self, site: &Site) -> Result<()> {
         let mut process = self.lock();
-        ensure!(process.is_none(), "the API server runs already");
+        ensure!(process.is_none(), "the API server is already running");
         *process = Some(site.spawn("kube-apiserver", site.command("kube-apiserver").args(&self.flags))?);
         Ok(())
     }

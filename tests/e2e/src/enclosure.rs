@@ -1,16 +1,17 @@
-//! The enclosure: the lab's program goes on inside its own network, mount, PID, UTS and IPC namespaces.
+//! Runs the lab inside its own network, mount, PID, UTS and IPC namespaces.
 //!
-//! Nothing of a lab is visible outside it or outlives it, and two labs can run side by side.
-//! Four processes, each the parent of the next, all forked before the program has a second thread:
+//! A lab is invisible from outside and leaves nothing behind, and two labs can run side by side. It has four processes.
+//! Each is the parent of the next, and all are forked before the program starts a second thread:
 //!
-//! 1. the *starter*, which the user runs: it passes on signals and the exit code;
-//! 2. the *guard*, in its own process group: it ends the lab when the starter dies, and removes what a namespace does
-//!    not take with it (cgroups, the directory in `/tmp`);
-//! 3. the *init*, process 1 of the PID namespace: it reaps; when it dies the kernel ends every process of the lab;
-//! 4. the program itself, to which [`enter`] returns.
+//! 1. The *starter* is the process that the user runs. It forwards signals and the exit code.
+//! 2. The *guard* has its own process group. It stops the lab when the starter dies, and removes the cgroups and the
+//!    directory in `/tmp`, which outlive the namespaces.
+//! 3. The *init* is PID 1 of the PID namespace and reaps orphans. When it dies, the kernel kills every process of the
+//!    lab.
+//! 4. The program itself, in which [`enter`] returns.
 //!
-//! Invariant: whichever of them is killed, the rest follows; what even the guard cannot remove (it was killed as well) is
-//! removed when the next lab starts, known by its free lock. What it does not do: build anything inside.
+//! Killing any of them stops the others. If the guard is killed too, the next lab finds the unlocked directory and
+//! removes the leftovers.
 
 mod guard;
 mod init;
@@ -31,31 +32,31 @@ pub(crate) use leftovers::{cgroups, remove_cgroup};
 use crate::system;
 use crate::tools::Tools;
 
-/// What every lab's directory and cgroups are called, before the lab's id.
+/// The prefix of each lab's directory and cgroup names. The lab's ID follows it.
 pub const PREFIX: &str = "lbstack-lab-";
 
-/// The place the program finds itself in after [`enter`].
+/// The environment that [`enter`] has set up.
 #[derive(Debug)]
 pub struct Enclosure {
-    /// The lab's id: six hexadecimal digits, different for any two labs that run at the same time.
+    /// Six hexadecimal digits that are unique among the running labs.
     pub id: String,
-    /// The lab's own directory, `/tmp/lbstack-lab-<id>`, a file system in memory that only the lab sees.
+    /// The lab's private tmpfs, `/tmp/lbstack-lab-<id>`.
     pub directory: PathBuf,
     /// The programs that the lab runs.
     pub tools: Tools,
 }
 
-/// Goes on inside new namespaces; must be the first thing that `main` does.
+/// Continues the program inside new namespaces. `main` must call this first.
 ///
-/// It returns inside only. Outside, the program waits for the lab's end, cleans up and exits with the lab's exit code.
-/// The same program is also a node's first process (see [`crate::node`]): then this call runs that node and exits.
-/// `tool_sets` are fetched first, because the namespaces have no internet (see [`Tools::prepare`]).
+/// Only the process inside returns. The outer processes wait for it, clean up and exit with its exit code. If the
+/// program was started as a node's PID 1 (see [`crate::node`]), this call runs that node and never returns. `tool_sets`
+/// are fetched first, because the namespaces have no internet access (see [`Tools::prepare`]).
 ///
 /// # Errors
-/// Not root, a missing program (named, with the mend), or a refusal of the kernel.
+/// The user is not root, a program is missing, or a system call fails.
 pub fn enter(tool_sets: &[&str]) -> Result<Enclosure> {
     be_node_if_asked();
-    ensure!(Uid::effective().is_root(), "the lab makes network namespaces and cgroups: run it as root");
+    ensure!(Uid::effective().is_root(), "the lab creates network namespaces and cgroups: run it as root");
     let tools = Tools::prepare(tool_sets)?;
     leftovers::sweep();
     let (id, directory, lock) = claim()?;
@@ -70,16 +71,16 @@ pub fn enter(tool_sets: &[&str]) -> Result<Enclosure> {
     Ok(Enclosure { id, directory, tools })
 }
 
-/// Where this program was started as a node's first process, is that and nothing else; otherwise does nothing.
+/// Runs a node and exits if this program was started as the node's PID 1. Otherwise it does nothing.
 ///
-/// For a `main` that must look at its arguments before it calls [`enter`].
+/// A `main` that parses its arguments before [`enter`] must call this first.
 pub fn be_node_if_asked() {
     if let Some(specification) = crate::node::boot::requested() {
         process::exit(crate::node::boot::run(&specification));
     }
 }
 
-/// What guard and init need to know of the process that the user started.
+/// The process that the user started, as the guard and init see it.
 pub(crate) struct Starter {
     pid: Pid,
     group: Pid,
@@ -88,7 +89,7 @@ pub(crate) struct Starter {
 }
 
 impl Starter {
-    /// Waits for the guard, passing on what the user asks for; the answer is the exit code.
+    /// Forwards signals to the guard until it exits, and returns its exit code.
     fn wait(&self, guard: Pid, lock: File) -> i32 {
         loop {
             match awaited_signals().wait() {
@@ -101,7 +102,7 @@ impl Starter {
             match waitpid(guard, Some(WaitPidFlag::WNOHANG)) {
                 Ok(WaitStatus::Exited(_, code)) => return code,
                 Ok(status) if code_of(status).is_some() => {
-                    // The guard was killed; the kernel has ended the lab with it, and we are the last who can clean.
+                    // The guard was killed and the lab died with it, so the starter must clean up.
                     leftovers::remove(&self.id, &self.directory);
                     drop(lock);
                     return code_of(status).unwrap_or(1);
@@ -112,7 +113,7 @@ impl Starter {
     }
 }
 
-/// The exit code that a shell would show for a process that has ended; nothing for one that has not.
+/// Returns the exit code that a shell would report, or `None` if the process has not exited.
 pub(crate) fn code_of(status: WaitStatus) -> Option<i32> {
     if let WaitStatus::Exited(_, code) = status {
         return Some(code);
@@ -134,20 +135,20 @@ fn block_signals() -> Result<SigSet> {
     Ok(before)
 }
 
-/// Makes the lab's directory with a lock in it that is held as long as the lab may live.
+/// Creates the lab's directory and takes its lock, which is held for the lifetime of the lab.
 fn claim() -> Result<(String, PathBuf, File)> {
     loop {
         let id = random_id()?;
         let directory = Path::new("/tmp").join(format!("{PREFIX}{id}"));
-        // Under its final name only once the lock is held: a lab that starts at the same moment would take it for a leftover.
-        let unborn = Path::new("/tmp").join(format!(".{PREFIX}{id}"));
-        std::fs::create_dir(&unborn).with_context(|| format!("make {}", unborn.display()))?;
+        // Lock before renaming. Otherwise a lab that starts at the same time would remove the directory as a leftover.
+        let staging = Path::new("/tmp").join(format!(".{PREFIX}{id}"));
+        std::fs::create_dir(&staging).with_context(|| format!("make {}", staging.display()))?;
         let lock =
-            File::create(unborn.join("lock")).with_context(|| format!("make the lock in {}", unborn.display()))?;
-        lock.try_lock().with_context(|| format!("lock {}", unborn.display()))?;
-        match std::fs::rename(&unborn, &directory) {
+            File::create(staging.join("lock")).with_context(|| format!("make the lock in {}", staging.display()))?;
+        lock.try_lock().with_context(|| format!("lock {}", staging.display()))?;
+        match std::fs::rename(&staging, &directory) {
             Ok(()) => return Ok((id, directory, lock)),
-            Err(_) => std::fs::remove_dir_all(&unborn).with_context(|| format!("remove {}", unborn.display()))?,
+            Err(_) => std::fs::remove_dir_all(&staging).with_context(|| format!("remove {}", staging.display()))?,
         }
     }
 }

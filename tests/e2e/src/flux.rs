@@ -1,9 +1,8 @@
-//! Real Flux: source-controller and kustomize-controller beside the control plane, delivering from the lab's git server.
+//! Runs Flux's source-controller and kustomize-controller against the lab's git server.
 //!
-//! Rule: they run as processes of the lab's own namespace with identities of their own, so that the audit log tells Flux's
-//! writes from the operator's; what they check often in production (30 s, 15 min) they check every two seconds here.
-//! Invariant: nothing here touches what Flux delivers; the test commits, Flux applies.
-//! What it does not do: notification-controller. helm-controller runs only for tests that start it.
+//! The controllers run in the lab's root network namespace. Each has its own identity, so the audit log separates
+//! Flux's writes from the operator's. They retry every two seconds instead of after 30 s or 15 min. Tests only commit,
+//! and Flux applies. helm-controller runs only if a test starts it, and notification-controller never runs.
 
 mod judge;
 
@@ -32,9 +31,9 @@ pub const NAMESPACE: &str = "flux-system";
 /// The name of the one `GitRepository`.
 pub const SOURCE: &str = "fleet";
 
-/// The user names that the API server knows the controllers by.
+/// The user name of source-controller.
 pub const SOURCE_CONTROLLER: &str = "system:serviceaccount:flux-system:source-controller";
-/// See [`SOURCE_CONTROLLER`].
+/// The user name of kustomize-controller.
 pub const KUSTOMIZE_CONTROLLER: &str = "system:serviceaccount:flux-system:kustomize-controller";
 
 /// Running Flux with one `GitRepository`.
@@ -42,27 +41,27 @@ pub struct Flux {
     kubectl: Kubectl,
     client: kube::Client,
     background: Background,
-    // They run as long as this.
+    // Dropping these handles kills the processes.
     _controllers: [Process; 2],
 }
 
-/// A `Kustomization` to be made.
+/// The settings of a `Kustomization`.
 #[derive(Clone, Debug)]
 pub struct Delivery<'a> {
     /// Its name.
     pub name: &'a str,
     /// The directory in git.
     pub path: &'a str,
-    /// Whether it is Ready only when all that it applied is (`spec.wait`).
+    /// Whether it becomes Ready only after all applied objects do (`spec.wait`).
     pub wait: bool,
-    /// Names of other Kustomizations that must be Ready before.
+    /// The names of the Kustomizations that must be Ready first.
     pub depends_on: &'a [&'a str],
     /// How long applying and waiting may take (`spec.timeout`, a Go duration; Flux takes 30 s at least).
     pub timeout: &'a str,
 }
 
 impl<'a> Delivery<'a> {
-    /// A directory that is waited for, for five minutes at most, and depends on nothing.
+    /// Returns a Kustomization without dependencies that waits up to five minutes for its objects.
     #[must_use]
     pub fn new(name: &'a str, path: &'a str) -> Self {
         Delivery { name, path, wait: true, depends_on: &[], timeout: "5m" }
@@ -106,7 +105,7 @@ impl Flux {
         Ok(flux)
     }
 
-    /// Makes or changes a `Kustomization` that delivers a directory of the repository.
+    /// Creates or updates a `Kustomization` that applies a directory of the repository.
     ///
     /// # Errors
     /// The API server refuses it.
@@ -114,10 +113,10 @@ impl Flux {
         self.kubectl.apply(&kustomization(delivery).to_string()).map(drop)
     }
 
-    /// Makes Flux look at the repository now, and waits until its artifact is of this commit.
+    /// Makes Flux fetch the repository now, and waits until its artifact is at `commit`.
     ///
     /// # Errors
-    /// It is not within the bound; the error has the source's last conditions.
+    /// `bound` expires. The error includes the last conditions.
     pub fn reconcile_source(&self, commit: &str, bound: Duration) -> Result<Timestamp> {
         self.request("GitRepository", SOURCE)?;
         self.wait("GitRepository", SOURCE, bound, |object| judge::source(object, commit))
@@ -126,32 +125,32 @@ impl Flux {
     /// Makes Flux apply a `Kustomization` now, as `flux reconcile kustomization` does, and waits until that is done and Ready.
     ///
     /// # Errors
-    /// It is not within the bound; the error has its last conditions.
+    /// `bound` expires. The error includes the last conditions.
     pub fn reconcile(&self, name: &str, bound: Duration) -> Result<Timestamp> {
         let token = self.request("Kustomization", name)?;
         self.wait("Kustomization", name, bound, |object| judge::handled(object, &token))
     }
 
-    /// Waits by a watch until a `Kustomization` is Ready at a commit. Returns when the watch told it.
+    /// Watches a `Kustomization` until it is Ready at `commit`, and returns the time of that event.
     ///
     /// # Errors
-    /// It is not within the bound; the error has its last conditions.
+    /// `bound` expires. The error includes the last conditions.
     pub fn wait_ready(&self, name: &str, commit: &str, bound: Duration) -> Result<Timestamp> {
         self.wait("Kustomization", name, bound, |object| judge::kustomization(object, commit))
     }
 
-    /// Waits by a watch until a `Kustomization` complains in these words.
+    /// Watches a `Kustomization` until its conditions contain `words`.
     ///
     /// # Errors
-    /// It has not within the bound; the error has its last conditions.
+    /// `bound` expires. The error includes the last conditions.
     pub fn wait_complaint(&self, name: &str, words: &str, bound: Duration) -> Result<Timestamp> {
-        self.wait("Kustomization", name, bound, |object| judge::complaint(object, words))
+        self.wait("Kustomization", name, bound, |object| judge::has_message(object, words))
     }
 
-    /// Waits by a watch until a `Kustomization` is gone, with all that it pruned.
+    /// Watches a `Kustomization` until it has pruned its objects and is deleted.
     ///
     /// # Errors
-    /// It is not within the bound.
+    /// `bound` expires.
     pub fn wait_gone(&self, name: &str, bound: Duration) -> Result<Timestamp> {
         self.wait("Kustomization", name, bound, |object| match object {
             None => Progress::Done,
@@ -159,10 +158,10 @@ impl Flux {
         })
     }
 
-    /// One of Flux's objects as it stands.
+    /// Reads one of Flux's objects.
     ///
     /// # Errors
-    /// There is none of that kind and name.
+    /// The object does not exist.
     pub fn get(&self, kind: &str, name: &str) -> Result<DynamicObject> {
         let object = self.background.block_on(self.api(kind)?.get(name));
         object.with_context(|| format!("reading {kind} {name}"))
@@ -171,14 +170,14 @@ impl Flux {
     /// The Events about Flux's objects, in no particular order.
     ///
     /// # Errors
-    /// The API server cannot be asked.
+    /// The request fails.
     pub fn events(&self) -> Result<Vec<FluxEvent>> {
         let api: Api<Event> = Api::namespaced(self.client.clone(), NAMESPACE);
         let events = self.background.block_on(api.list(&ListParams::default())).context("listing Flux's Events")?;
         Ok(events.into_iter().map(event).collect())
     }
 
-    /// The Warnings among them.
+    /// The Warning events about Flux's objects.
     ///
     /// # Errors
     /// As [`Flux::events`].
@@ -202,14 +201,14 @@ impl Flux {
         kind: &str,
         name: &str,
         bound: Duration,
-        judge: impl Fn(Option<&DynamicObject>) -> Progress,
+        progress: impl Fn(Option<&DynamicObject>) -> Progress,
     ) -> Result<Timestamp> {
         let api = self.api(kind)?;
         let mut last = "not seen".to_owned();
         let watch = async {
             let mut states = watch_object(api, name).boxed();
             while let Some(state) = states.next().await {
-                last = match state.map(|object| judge(object.as_ref())) {
+                last = match state.map(|object| progress(object.as_ref())) {
                     Ok(Progress::Done) => return,
                     Ok(Progress::NotYet(state)) => state,
                     Err(error) => error.to_string(),
@@ -219,7 +218,9 @@ impl Flux {
         let ended = self.background.block_on(async { tokio::time::timeout(bound, watch).await });
         match ended {
             Ok(()) => Ok(Timestamp::now()),
-            Err(_elapsed) => bail!("{kind} {name} is not as awaited after {} s: {last}", bound.as_secs()),
+            Err(_elapsed) => {
+                bail!("{kind} {name} did not reach the expected state within {} s: {last}", bound.as_secs())
+            }
         }
     }
 
@@ -227,7 +228,7 @@ impl Flux {
         let (group, version, plural) = match kind {
             "GitRepository" => ("source.toolkit.fluxcd.io", "v1", "gitrepositories"),
             "Kustomization" => ("kustomize.toolkit.fluxcd.io", "v1", "kustomizations"),
-            _ => bail!("{kind} is no kind of Flux that the lab uses"),
+            _ => bail!("the lab does not support the Flux kind {kind}"),
         };
         let resource = ApiResource {
             group: group.into(),
@@ -253,11 +254,11 @@ pub fn start_helm_controller(site: &Site) -> Result<Process> {
     Ok(process)
 }
 
-/// CRDs first: a controller that misses one of its kinds exits.
+/// Installs the CRDs. This must come first, because a controller exits if one of its kinds is missing.
 fn install(site: &Site, kubectl: &Kubectl, crds: &str) -> Result<()> {
-    // Resolved, because kubectl does not take a link to a directory for a directory.
+    // Resolve the path, because kubectl does not treat a symlink to a directory as a directory.
     let crds = site.tools.path(crds).canonicalize().context("Flux's CRDs are not among the lab's programs")?;
-    let crds = crds.to_str().context("the tools' directory is no UTF-8")?;
+    let crds = crds.to_str().context("the tools' directory is not UTF-8")?;
     kubectl.run(&["apply", "--server-side", "-f", crds])?;
     kubectl.run(&["wait", "--for=condition=Established", "-f", crds, "--timeout=300s"])?;
     kubectl.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}).to_string())?;
@@ -280,7 +281,7 @@ fn kustomize_controller(site: &Site) -> Result<Process> {
 }
 
 fn controller(site: &Site, name: &str, user: &str, health: &str) -> Result<std::process::Command> {
-    // In a cluster it has cluster-admin by a binding; the certificate's group stands for that.
+    // In a real cluster, a binding grants the controller cluster-admin. Here the certificate's group does.
     let kubeconfig: PathBuf = site.identity(name, user, "system:masters")?;
     let mut command = site.command(name);
     command.env("KUBECONFIG", kubeconfig).env("RUNTIME_NAMESPACE", NAMESPACE);

@@ -1,8 +1,7 @@
-//! A git server over HTTP with one repository, and a user's clone of it from which the test commits and pushes.
+//! A git server with one repository, and a working clone from which tests commit and push.
 //!
-//! Rule: the smart HTTP protocol is git's own (`git http-backend`, a CGI program); Flux knows no other, and takes no
-//! `file://`. Invariant: what `commit` returns is on the server, pushed over HTTP as a user pushes.
-//! What it does not do: authenticate, or serve more than the lab.
+//! Flux does not accept `file://` URLs, so the server speaks the smart HTTP protocol through `git http-backend`. It has
+//! no authentication. Every commit is pushed over HTTP before its method returns.
 
 mod backend;
 #[cfg(test)]
@@ -21,8 +20,8 @@ use crate::background::Background;
 /// The branch that the lab delivers.
 pub const BRANCH: &str = "main";
 
-/// What the clone is told, so that a plain `git commit` and `git push` in the lab's shell work whatever the user's own configuration
-/// and proxy are.
+/// The clone's configuration. It makes `git commit` and `git push` work in the lab's shell, regardless of the user's
+/// own configuration and proxy.
 const CLONE_CONFIGURATION: [(&str, &str); 5] = [
     ("user.name", "Platform Team"),
     ("user.email", "platform@example.org"),
@@ -40,11 +39,11 @@ pub struct GitServer {
 }
 
 impl GitServer {
-    /// Makes an empty repository under `directory`, serves it on `address`, and clones it. The listener belongs to the
-    /// network namespace of the calling thread. The first commit makes the branch.
+    /// Creates an empty repository under `directory`, serves it on `address` in the calling thread's network namespace,
+    /// and clones it. The first commit creates the branch.
     ///
     /// # Errors
-    /// There is no git, the directory cannot be written, or the address cannot be had.
+    /// git is missing, the directory is not writable, or the address cannot be bound.
     pub fn start(directory: &Path, address: SocketAddr) -> Result<Self> {
         let clone = directory.join("clone");
         std::fs::create_dir_all(&clone).with_context(|| format!("making {}", clone.display()))?;
@@ -69,13 +68,13 @@ impl GitServer {
         Ok(GitServer { url, clone, _background: background })
     }
 
-    /// The repository's address, as a `GitRepository` names it.
+    /// The URL for a `GitRepository`.
     #[must_use]
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// The work clone: what the user has on disk.
+    /// The directory of the working clone.
     #[must_use]
     pub fn clone_directory(&self) -> &Path {
         &self.clone
@@ -84,7 +83,7 @@ impl GitServer {
     /// Commits files (path and content; `None` deletes the file or the directory) and pushes. Returns the commit's hash.
     ///
     /// # Errors
-    /// Nothing is changed by these files, a path leaves the clone, or the push is refused.
+    /// The files change nothing, a path is outside the clone, or the push fails.
     pub fn commit(&self, message: &str, files: &[(&str, Option<&str>)]) -> Result<String> {
         for (path, content) in files {
             self.write(path, *content).with_context(|| format!("committing {path}"))?;
@@ -94,10 +93,10 @@ impl GitServer {
         self.push()
     }
 
-    /// Commits the reverse of a commit and pushes. Returns the new commit's hash.
+    /// Reverts a commit and pushes. Returns the new commit's hash.
     ///
     /// # Errors
-    /// There is no such commit, or later ones stand in the way.
+    /// The commit does not exist, or later commits conflict with the revert.
     pub fn revert(&self, commit: &str) -> Result<String> {
         git(&self.clone, &["revert", "--no-edit", commit])?;
         self.push()
@@ -134,7 +133,7 @@ impl GitServer {
     }
 }
 
-/// Runs git in a directory, untouched by the configuration of whoever runs the tests.
+/// Runs git in a directory, ignoring the user's git configuration.
 fn git(directory: &Path, arguments: &[&str]) -> Result<String> {
     let line = format!("git {}", arguments.join(" "));
     let output = isolated(Command::new("git").current_dir(directory).args(arguments))
@@ -156,11 +155,11 @@ fn isolated(command: &mut Command) -> &mut Command {
         .env("GIT_AUTHOR_EMAIL", "platform@example.org")
         .env("GIT_COMMITTER_NAME", "Platform Team")
         .env("GIT_COMMITTER_EMAIL", "platform@example.org")
-        // The server is in the lab's own network namespace; no proxy of the outside reaches it.
+        // The machine's proxy cannot reach a server inside the lab's network namespace.
         .env("NO_PROXY", "*")
         .env("no_proxy", "*")
 }
 
 fn path_text(path: &Path) -> Result<&str> {
-    path.to_str().with_context(|| format!("{} is no UTF-8", path.display()))
+    path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))
 }

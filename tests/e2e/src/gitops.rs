@@ -1,7 +1,6 @@
-//! What a platform team has: a repository, and Flux that applies what is pushed to it.
+//! A git repository, and Flux, which applies the commits that tests push to it.
 //!
-//! Invariant: started once a lab, shared by its tests; each test delivers a directory and a Kustomization of its own.
-//! What it does not do: reset the repository between tests.
+//! Both start once per lab and are not reset between tests, so each test uses its own directory and Kustomization.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use crate::flux::{Delivery, Flux};
 use crate::git::GitServer;
 use crate::site::Site;
 
-/// Where the git server listens, in the lab's own network namespace.
+/// The address of the git server, in the lab's own network namespace.
 const GIT_ADDRESS: &str = "127.0.0.1:18090";
 
 /// Repository and Flux.
@@ -21,14 +20,14 @@ pub struct GitOps {
     flux: Flux,
 }
 
-/// A commit on its way into the cluster.
+/// A commit that Flux has applied.
 #[derive(Clone, Debug)]
 pub struct Push {
     /// Its hash.
     pub commit: String,
-    /// When the push had ended.
+    /// When the push finished.
     pub pushed: Timestamp,
-    /// When the Kustomization was Ready at it.
+    /// When the Kustomization became Ready at this commit.
     pub ready: Timestamp,
 }
 
@@ -40,7 +39,7 @@ impl GitOps {
     pub fn start(site: &Site) -> Result<Self> {
         let git =
             GitServer::start(&site.directory.join("git"), GIT_ADDRESS.parse().context("the git server's address")?)?;
-        // Flux calls a source without a branch failed, and says so in a Warning.
+        // Without a first commit the branch is missing, and Flux emits a Warning.
         git.commit("Begin", &[("README.md", Some("# The fleet\n"))])?;
         let flux = Flux::start(site, &git)?;
         Ok(GitOps { git, flux })
@@ -58,7 +57,7 @@ impl GitOps {
         &self.flux
     }
 
-    /// Commits files, makes the Kustomization, and waits until it is Ready at that commit.
+    /// Commits files, creates the Kustomization, and waits until it is Ready at that commit.
     ///
     /// # Errors
     /// It is not Ready within the bound; the error has its last conditions.
@@ -71,14 +70,14 @@ impl GitOps {
     ) -> Result<Push> {
         let commit = self.git.commit(message, files)?;
         let pushed = Timestamp::now();
-        // The source first: a Kustomization that names a directory which the source does not have yet is a Warning.
+        // Fetch the source first. Flux emits a Warning if the Kustomization's directory is not in the source yet.
         self.flux.reconcile_source(&commit, bound)?;
         self.flux.deliver(delivery)?;
         let ready = self.flux.wait_ready(delivery.name, &commit, bound)?;
         Ok(Push { commit, pushed, ready })
     }
 
-    /// Waits until a commit that is pushed has come into the cluster by a Kustomization that exists.
+    /// Waits until an existing Kustomization has applied a pushed commit.
     ///
     /// # Errors
     /// As [`GitOps::deliver`].

@@ -1,8 +1,8 @@
 //! The main function of a test binary whose tests share one lab.
 //!
-//! Rule: the lab is started once, before the first test; tests run one after another in the order of their areas; the wire is
-//! recorded during each and judged after it; a failing test leaves a dump. Listing and filtering work as with cargo's own harness, and without a lab. What it does not do: undo what a test did to
-//! the cluster; each test cleans after itself, or uses names of its own.
+//! The lab starts once, and the tests run sequentially in the order of their areas. The observers check each test's
+//! recording afterwards, and a failed test leaves a dump. Listing and filtering work as in cargo's harness and start no
+//! lab. The harness does not undo changes to the cluster: each test cleans up or uses its own names.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,14 +22,14 @@ use crate::tools::repository;
 /// A test that shares the lab.
 pub type Test = fn(&Lab) -> Result<()>;
 
-/// An area's tests: a sentence each, and the function.
+/// A named group of tests, each with its name and function.
 pub type Area = (&'static str, &'static [(&'static str, Test)]);
 
 /// Runs the tests of all areas in one lab and exits.
 pub fn main(areas: &[Area], options: &LabOptions) -> ! {
     enclosure::be_node_if_asked();
     let (mut arguments, filters) = parse(std::env::args());
-    // They share a cluster, and nodes are switched off under them.
+    // Tests share one cluster and power its nodes off, so they cannot run in parallel.
     arguments.test_threads = Some(1);
     let repeat = std::env::var("LBSTACK_REPEAT").ok().and_then(|times| times.parse().ok());
     let mut trials = trials(areas, repeat.unwrap_or(1));
@@ -48,10 +48,10 @@ pub fn main(areas: &[Area], options: &LabOptions) -> ! {
     conclusion.exit();
 }
 
-/// The lab lives as long as the process; the enclosure ends whatever is left in it.
+/// The lab is never dropped. The sandbox kills its processes when this process exits.
 static LAB: OnceLock<Lab> = OnceLock::new();
 
-/// Each repetition has its number behind its name, and so a dump of its own.
+/// Appends the number of each repetition to the test's name, so that each has its own dump.
 fn trials(areas: &[Area], times: u32) -> Vec<Trial> {
     let named =
         areas.iter().flat_map(|(area, tests)| tests.iter().map(move |(name, test)| (format!("{area}::{name}"), *test)));
@@ -84,15 +84,15 @@ fn run(name: &str, test: Test) -> Result<(), Failed> {
     let began = Instant::now();
     let mark = lab.observers().begin().map_err(|error| format!("{error:#}"))?;
     let outcome = catch_unwind(AssertUnwindSafe(|| test(lab)))
-        .unwrap_or_else(|panic| Err(anyhow!("panicked: {}", said(&*panic))));
+        .unwrap_or_else(|panic| Err(anyhow!("panicked: {}", panic_message(&*panic))));
     let outcome = outcome.and_then(|()| lab.verdict(mark));
     eprint!("({:.1} s) ", began.elapsed().as_secs_f64());
     outcome.map_err(|error| failure(lab, name, mark, &error))
 }
 
-/// Keeps what there is to see, then puts the lab back in order for the tests that follow.
+/// Writes the dump, then restores the lab for the following tests.
 fn failure(lab: &Lab, name: &str, mark: Mark, error: &Error) -> Failed {
-    // At once: the summary comes when all tests are through.
+    // Log the error now, because the summary only appears after the last test.
     lab.say(format_args!("{error:#}"));
     let directory = dump_directory(name);
     let dumped = lab.dump(&directory, mark);
@@ -102,12 +102,12 @@ fn failure(lab: &Lab, name: &str, mark: Mark, error: &Error) -> Failed {
     Failed::from(format!("{error:#}\ndump: {dumped}{recovered}"))
 }
 
-fn said(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a word")
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
 }
 
-/// `target/lab/<test>`, where a failing test leaves what it saw.
+/// Returns `target/lab/<test>`, the directory for a failed test's dump.
 fn dump_directory(name: &str) -> PathBuf {
     let name: String =
         name.chars().map(|letter| if letter.is_alphanumeric() || letter == '_' { letter } else { '-' }).collect();

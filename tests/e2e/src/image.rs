@@ -1,6 +1,6 @@
-//! Container images without a registry: written here as OCI layouts, imported into every node.
+//! Writes container images as OCI layouts and imports them into the nodes, without a registry.
 //!
-//! What it does not do: build lbstack's own image; `make image` does, with the same script, and [`Images::of_lab`] takes its file.
+//! `make image` builds lbstack's own image with the same script, and [`Images::of_lab`] picks up its file.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use crate::command;
 use crate::site::Site;
 use crate::tools::{repository, scripts};
 
-/// The image of every pod's first container: a static program that sleeps.
+/// The pause image: a static program that sleeps.
 pub const PAUSE: &str = "lab.local/pause:1";
 
 /// The workload's image, under the name that its own chart and manifests use.
@@ -23,7 +23,7 @@ const LBSTACK_FILE: &str = if cfg!(debug_assertions) { "target/image/debug.tar" 
 /// The image files that each node imports.
 #[derive(Debug, Clone, Default)]
 pub struct Images {
-    /// Tar files with an OCI layout each.
+    /// Tar files, each with an OCI layout.
     pub files: Vec<PathBuf>,
 }
 
@@ -44,11 +44,11 @@ impl Images {
 /// The file of lbstack's image, when it has been built.
 ///
 /// # Errors
-/// `LBSTACK_IMAGE` names a file that is not there.
+/// `LBSTACK_IMAGE` names a file that does not exist.
 pub fn lbstack() -> Result<Option<PathBuf>> {
     if let Some(file) = std::env::var_os("LBSTACK_IMAGE") {
         let file = PathBuf::from(file);
-        ensure!(file.is_file(), "LBSTACK_IMAGE names {}, which is no file; `make image` writes one", file.display());
+        ensure!(file.is_file(), "LBSTACK_IMAGE names {}, which is not a file; `make image` writes one", file.display());
         return Ok(Some(file));
     }
     let built = repository().join(LBSTACK_FILE);

@@ -17,7 +17,7 @@ pub fn write(path: &Path, server: &str, authority: PathBuf, user: &Pair) -> Resu
     write_user(path, server, authority, &user)
 }
 
-/// The same with a token, as of a service account.
+/// Like [`write()`], with a bearer token such as that of a service account.
 ///
 /// # Errors
 /// The file cannot be written.

@@ -1,7 +1,7 @@
-//! The real `kubectl`, run as a user runs it, and a client of the same identity for what needs a watch.
+//! Runs the real `kubectl`, and builds a Kubernetes client with the same identity for watches.
 //!
-//! Invariant: an error carries the whole command line, what it printed, and how it ended.
-//! What it does not do: retry. A caller that waits for something uses [`crate::wait::until`].
+//! Errors include the command line, the output and the exit status. Nothing is retried; to wait, use
+//! [`crate::wait::until`].
 
 #[cfg(test)]
 mod tests;
@@ -18,7 +18,7 @@ use hyper::body::Frame;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use tower::util::MapResponseLayer;
 
-/// Who kubectl says it is when it applies.
+/// The field manager of kubectl's server-side apply.
 pub(crate) const FIELD_MANAGER: &str = "kubectl";
 
 /// A `kubectl` with the identity of one kubeconfig.
@@ -38,12 +38,12 @@ impl Kubectl {
     /// Runs `kubectl` with these arguments and returns what it printed on standard output.
     ///
     /// # Errors
-    /// It cannot be started or exits other than with 0; the error has command line, both outputs and exit code.
+    /// kubectl cannot be started or fails.
     pub fn run(&self, arguments: &[&str]) -> Result<String> {
         self.run_with_input(arguments, "")
     }
 
-    /// The same with a text on its standard input.
+    /// Like [`Kubectl::run`], with `input` on standard input.
     ///
     /// # Errors
     /// As [`Kubectl::run`].
@@ -52,7 +52,7 @@ impl Kubectl {
         let mut child = Command::new(&self.program)
             .args(arguments)
             .env("KUBECONFIG", &self.kubeconfig)
-            // A cache shared with other clusters of this user would hand out their API groups.
+            // The user's own cache would return the API groups of other clusters.
             .env("KUBECACHEDIR", self.kubeconfig.with_extension("cache"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -60,7 +60,7 @@ impl Kubectl {
             .spawn()
             .with_context(|| format!("starting {} for `{line}`", self.program.display()))?;
         if let Some(mut stdin) = child.stdin.take() {
-            // A kubectl that refuses its arguments ends without reading; its exit code and words tell more.
+            // kubectl exits without reading if its arguments are wrong. Its own error is more useful than EPIPE.
             let _ = stdin.write_all(input.as_bytes());
         }
         let output = child.wait_with_output().with_context(|| format!("waiting for `{line}`"))?;
@@ -75,12 +75,12 @@ impl Kubectl {
     /// Applies manifests (YAML, several documents allowed) on the server side, under kubectl's own field manager.
     ///
     /// # Errors
-    /// As [`Kubectl::run`]: what the API server refuses is in the error, word for word.
+    /// As [`Kubectl::run`]. The error includes the API server's message.
     pub fn apply(&self, manifests: &str) -> Result<String> {
         self.run_with_input(&["apply", "--server-side", "--force-conflicts", "-f", "-"], manifests)
     }
 
-    /// Deletes what the arguments name, waits until it is gone, and does not mind what is gone already.
+    /// Deletes objects and waits until they are gone. Missing objects are ignored.
     ///
     /// # Errors
     /// As [`Kubectl::run`].
@@ -89,7 +89,7 @@ impl Kubectl {
     }
 }
 
-/// A client with the identity of a kubeconfig. It belongs to the runtime that calls this.
+/// Builds a client from a kubeconfig. The client is bound to the calling runtime.
 ///
 /// # Errors
 /// The kubeconfig cannot be read or used.
@@ -99,14 +99,14 @@ pub async fn client(kubeconfig: &Path) -> Result<kube::Client> {
         .await
         .with_context(|| format!("using {}", kubeconfig.display()))?;
     let builder = kube::client::ClientBuilder::try_from(config).context("making a client of the API server")?;
-    // What a test makes unreadable must not blind those that watch the lab.
+    // Some tests store invalid UTF-8 on purpose, which must not break the lab's own watches.
     let readable = MapResponseLayer::new(|answer: Response<_>| answer.map(|body| BodyExt::map_frame(body, readable)));
     Ok(builder.with_layer(&readable).build())
 }
 
 fn readable(frame: Frame<Bytes>) -> Frame<Bytes> {
-    frame.map_data(|octets| match std::str::from_utf8(&octets) {
-        Ok(_) => octets,
-        Err(_) => String::from_utf8_lossy(&octets).into_owned().into(),
+    frame.map_data(|bytes| match std::str::from_utf8(&bytes) {
+        Ok(_) => bytes,
+        Err(_) => String::from_utf8_lossy(&bytes).into_owned().into(),
     })
 }

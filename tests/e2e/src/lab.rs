@@ -1,7 +1,6 @@
-//! The whole lab behind one handle: start it, act on its nodes, look at it, dump it.
+//! The handle through which tests start the lab, control its nodes, query the cluster and write dumps.
 //!
-//! Invariant: everything of a lab is inside its enclosure, so that dropping nothing in the right order does no harm.
-//! What it does not do: assert anything. Tests do.
+//! All of a lab's resources live inside its sandbox, so the order in which they are dropped does not matter.
 
 mod dump;
 mod objects;
@@ -48,7 +47,7 @@ pub struct Lab {
     control_plane: ControlPlane,
     client: Plug,
     images: Images,
-    /// Of the last node that was made: numbers, and so addresses, are not given out twice.
+    /// The number of the most recently added node. Numbers, and therefore addresses, are never reused.
     last_number: AtomicU8,
     nodes: Mutex<BTreeMap<String, Arc<Node>>>,
     runtime: Runtime,
@@ -57,7 +56,7 @@ pub struct Lab {
     catalogue: objects::Catalogue,
     observers: Observers,
     gitops: OnceLock<GitOps>,
-    /// A test has failed since somebody last asked.
+    /// Whether a test has failed since the last call of [`Lab::take_failure`].
     failed: AtomicBool,
 }
 
@@ -65,17 +64,17 @@ impl Lab {
     /// Builds the network, starts the control plane and the nodes, and returns when every node is `Ready`.
     ///
     /// # Errors
-    /// Anything that does not start; the message names the program and its log.
+    /// A component does not start. The error names the program and its log.
     pub fn start(enclosure: Enclosure, options: &LabOptions) -> Result<Self> {
         let started = Instant::now();
         let site = Arc::new(Site::new(enclosure, options.proxy_pause)?);
-        // The lab's directory goes with the lab; what a start that failed has logged must not.
+        // The lab's directory disappears with the lab, so copy the logs of a failed start elsewhere.
         start::build(started, &site, options).map_err(|error| {
             let directory = repository().join("target/lab/start");
             let kept = dump::logs(&site, &options.names(), &directory);
             error.context(match kept {
-                Ok(()) => format!("the lab does not start; its logs are kept in {}", directory.display()),
-                Err(error) => format!("the lab does not start, and its logs cannot be kept: {error:#}"),
+                Ok(()) => format!("the lab did not start; its logs are in {}", directory.display()),
+                Err(error) => format!("the lab did not start, and saving its logs failed: {error:#}"),
             })
         })
     }
@@ -86,10 +85,10 @@ impl Lab {
         &self.site
     }
 
-    /// The node of that name.
+    /// Returns the node called `name`.
     ///
     /// # Errors
-    /// There is none.
+    /// The node does not exist.
     pub fn node(&self, name: &str) -> Result<Arc<Node>> {
         let nodes = self.nodes();
         nodes
@@ -104,12 +103,12 @@ impl Lab {
         self.nodes().values().cloned().collect()
     }
 
-    /// One more node; returns when it is `Ready`.
+    /// Adds a node and waits until it is `Ready`.
     ///
     /// # Errors
-    /// The name is taken, there are too many, or it does not start.
+    /// The name is taken, the lab has too many nodes, or the node does not start.
     pub fn add_node(&self, options: &NodeOptions) -> Result<Arc<Node>> {
-        ensure!(!self.nodes().contains_key(&options.name), "there is a node {} already", options.name);
+        ensure!(!self.nodes().contains_key(&options.name), "node {} already exists", options.name);
         let number = self.last_number.fetch_add(1, Ordering::Relaxed) + 1;
         let node = Arc::new(Node::new(&self.site, &options.name, number)?);
         self.block_on(registration::create(&self.kube(), node.host(), options))?;
@@ -128,10 +127,10 @@ impl Lab {
         self.block_on(registration::create(&self.kube(), self.node(&options.name)?.host(), options))
     }
 
-    /// Takes a node away for good: its power, its object, its place in the lab.
+    /// Removes a node permanently: powers it off and deletes its Node object.
     ///
     /// # Errors
-    /// There is none of that name, or its object cannot be deleted.
+    /// The node does not exist, or its object cannot be deleted.
     pub fn remove_node(&self, name: &str) -> Result<()> {
         let node = self.node(name)?;
         if node.is_on() {
@@ -142,11 +141,11 @@ impl Lab {
         Ok(())
     }
 
-    /// Puts back what a failed test left switched off or cut: API server, partitions, power; returns when all is `Ready`. What it
-    /// left in the cluster is for those who know what is theirs ([`Lab::take_failure`]).
+    /// Restores the API server, the network and the nodes' power after a failed test, and waits until all nodes are
+    /// `Ready`. Objects in the cluster are left to the next test's setup, which calls [`Lab::take_failure`].
     ///
     /// # Errors
-    /// Something does not come back.
+    /// A component does not recover.
     pub fn recover(&self) -> Result<()> {
         self.failed.store(true, Ordering::Relaxed);
         self.control_plane.api_server().recover(&self.site)?;
@@ -156,7 +155,7 @@ impl Lab {
         self.wait_ready()
     }
 
-    /// Whether a test has failed since this was last asked.
+    /// Returns whether a test has failed since the last call.
     pub fn take_failure(&self) -> bool {
         self.failed.swap(false, Ordering::Relaxed)
     }
@@ -173,7 +172,7 @@ impl Lab {
         self.client.host()
     }
 
-    /// One more host on the segment that is no node; the client that every lab has is number 0.
+    /// Adds a client host to the segment. The default client has the number 0.
     ///
     /// # Errors
     /// The name or number is taken.
@@ -181,7 +180,7 @@ impl Lab {
         Plug::insert(Host::client(name, number))
     }
 
-    /// The control plane, to take the API server away and bring it back.
+    /// The control plane, for stopping and restarting the API server.
     #[must_use]
     pub fn control_plane(&self) -> &ControlPlane {
         &self.control_plane
@@ -193,12 +192,12 @@ impl Lab {
         self.kube.clone()
     }
 
-    /// Runs asynchronous work to its end on the lab's runtime.
+    /// Runs a future to completion on the lab's runtime.
     pub fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
         self.runtime.block_on(work)
     }
 
-    /// The runtime, for work that goes on beside a test.
+    /// The runtime, for tasks that run concurrently with a test.
     #[must_use]
     pub fn runtime(&self) -> &Runtime {
         &self.runtime
@@ -212,7 +211,7 @@ impl Lab {
         command
     }
 
-    /// Runs kubectl as the administrator and gives back what it printed.
+    /// Runs kubectl as the administrator and returns its standard output.
     ///
     /// # Errors
     /// kubectl fails; the message holds the command line and both outputs.
@@ -220,10 +219,11 @@ impl Lab {
         self.kubectl.run(arguments)
     }
 
-    /// What `kubectl get` with these arguments shows as JSON: `get_json(&["node", "a"])`. Cheap enough to look while waiting.
+    /// Does `kubectl get -o json` without starting a process, so it is cheap enough for polling:
+    /// `get_json(&["node", "a"])`.
     ///
     /// # Errors
-    /// There is no such object or list, or an argument is not known to `lab/objects.rs`.
+    /// The object does not exist, or `lab/objects.rs` does not support an argument.
     pub fn get_json(&self, arguments: &[&str]) -> Result<serde_json::Value> {
         self.block_on(self.catalogue.get(&self.kube, arguments))
     }
@@ -231,21 +231,21 @@ impl Lab {
     /// `kubectl apply --server-side --force-conflicts` of the manifests in a text.
     ///
     /// # Errors
-    /// The API server refuses one, or it is none.
+    /// A manifest is invalid, or the API server rejects it.
     pub fn apply(&self, manifests: &str) -> Result<()> {
         self.block_on(self.catalogue.apply(&self.kube, manifests))
     }
 
-    /// Takes a namespace away, if it is there. Its Services are gone when this returns; for the rest the API server needs more than five
-    /// seconds, for which only who applies another namespace of this name waits.
+    /// Deletes a namespace if it exists, and returns once its Services are gone. The API server needs over five seconds
+    /// for the rest, and only a later [`Lab::apply`] of the same namespace waits for that.
     ///
     /// # Errors
-    /// A Service stays.
+    /// A deletion fails.
     pub fn remove_namespace(&self, name: &str) -> Result<()> {
         self.block_on(objects::remove_namespace(&self.kube, name)).with_context(|| format!("removing namespace {name}"))
     }
 
-    /// Repository and Flux, started when they are first asked for.
+    /// Returns the repository and Flux, starting them on first use.
     ///
     /// # Errors
     /// As [`GitOps::start`].
@@ -255,10 +255,10 @@ impl Lab {
             self.say("git server and Flux ready");
             return Ok(self.gitops.get_or_init(|| started));
         }
-        self.gitops.get().context("Flux has just been seen")
+        self.gitops.get().context("Flux is not running")
     }
 
-    /// Commits files to the repository and pushes; a file without content is deleted. Answers with the commit's hash.
+    /// Commits files, pushes, and returns the commit's hash. A file without content is deleted.
     ///
     /// # Errors
     /// git refuses, or [`Lab::gitops`] does not start.
@@ -266,28 +266,29 @@ impl Lab {
         self.gitops()?.git().commit(message, files)
     }
 
-    /// What watches the lab: frames, holders of addresses, the audit log; and what a test does to them on purpose.
+    /// The recordings of frames, allocations and API requests, and the exceptions that the test declares.
     #[must_use]
     pub fn observers(&self) -> &Observers {
         &self.observers
     }
 
-    /// What the checker says of all that was seen since a mark; every partition and every stop of the API server is declared.
+    /// Runs the checker on everything recorded since a mark. Partitions and API server outages are declared
+    /// automatically.
     ///
     /// # Errors
     /// There are violations; the error lists them.
     pub fn verdict(&self, since: Mark) -> Result<()> {
         let now = Timestamp::now();
         let partitions = self.all_nodes().into_iter().flat_map(|node| node.partitions().spans(now));
-        let deaf = self.control_plane.api_server().outages().spans(now);
+        let api_outages = self.control_plane.api_server().outages().spans(now);
         self.observers.declare(|declared| {
             declared.partitions.extend(partitions);
-            declared.deaf.extend(deaf);
+            declared.deaf.extend(api_outages);
         });
         self.observers.verdict(since)
     }
 
-    /// Starts a long-running program beside the lab's own; its log is `log/NAME.log`.
+    /// Starts a long-running program that logs to `log/NAME.log`.
     ///
     /// # Errors
     /// It cannot be started.
@@ -303,22 +304,23 @@ impl Lab {
         self.all_nodes().iter().filter(|node| node.is_on()).try_for_each(|node| node.import(file))
     }
 
-    /// Waits until the API server calls the node `Ready` (or, with `ready` false, no longer does).
+    /// Waits until the node is `Ready`, or with `ready` false, until it no longer is.
     ///
     /// # Errors
-    /// It is not so within `patience`; the message holds the node's last conditions.
-    pub fn wait_node(&self, name: &str, ready: bool, patience: Duration) -> Result<()> {
-        // Its object still says `Ready` for a while after a power cut: only what a node says of its present life counts.
+    /// `timeout` expires. The error includes the node's last conditions.
+    pub fn wait_node(&self, name: &str, ready: bool, timeout: Duration) -> Result<()> {
+        // The Node object stays `Ready` for a while after a power cut, so require a heartbeat from the current boot.
         let since = self.node(name)?.on_since().filter(|_| ready);
-        self.block_on(registration::wait(&self.kube(), name, Wanted { ready, since }, patience))
+        self.block_on(registration::wait(&self.kube(), name, Wanted { ready, since }, timeout))
     }
 
-    /// Writes all objects, events and logs, and the frames since a mark, to `directory`; what cannot be had is noted there.
+    /// Writes all objects, events and logs, and the frames since a mark, to `directory`. Unavailable parts are noted
+    /// there.
     ///
     /// # Errors
     /// The directory cannot be written.
     pub fn dump(&self, directory: &Path, since: Mark) -> Result<()> {
-        // A test that failed while the API server was away would leave nothing to read.
+        // The test may have failed during an API server outage, and the dump needs the API server.
         if let Err(error) = self.control_plane.api_server().recover(&self.site) {
             self.say(format_args!("dump without the API server: {error:#}"));
         }
@@ -326,9 +328,9 @@ impl Lab {
         self.observers.dump(directory, since)
     }
 
-    /// Says a line of progress on stderr, with the time since the lab's start.
-    pub fn say(&self, what: impl Display) {
-        say(self.started, what);
+    /// Logs a line of progress to stderr, with the time since the lab started.
+    pub fn say(&self, message: impl Display) {
+        say(self.started, message);
     }
 
     fn wait_ready(&self) -> Result<()> {
@@ -343,6 +345,6 @@ impl Lab {
     }
 }
 
-fn say(started: Instant, what: impl Display) {
-    eprintln!("lab: {what} ({:.1} s)", started.elapsed().as_secs_f64());
+fn say(started: Instant, message: impl Display) {
+    eprintln!("lab: {message} ({:.1} s)", started.elapsed().as_secs_f64());
 }

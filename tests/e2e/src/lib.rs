@@ -1,8 +1,7 @@
-//! The lab: a small data centre out of one Linux machine, and what tests and demonstrations need to act in it.
+//! The lab: a Kubernetes cluster with its network and clients on one Linux machine, for tests, benchmarks and the demo.
 //!
-//! `docs/lab.md` describes it. [`enclosure`] makes the place in which nothing is seen outside; [`network`] is the segment with
-//! its switch ports; [`control_plane`] and [`node`] are the real Kubernetes; [`lab::Lab`] is all of it behind one handle.
-//! The crate is a black box's tester: it sees the vocabulary (`crds`) and binaries, never the brains or bodies.
+//! `docs/lab.md` explains how to use it, and [`lab::Lab`] is the entry point. The crate tests lbstack as a black box:
+//! it depends only on the API types (`crds`) and the binaries.
 
 pub mod audit;
 mod background;

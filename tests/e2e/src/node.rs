@@ -1,8 +1,7 @@
-//! A node: real containerd, kubelet and kube-proxy in namespaces of their own, plugged into the segment.
+//! A node: real containerd, kubelet and kube-proxy in their own namespaces, connected to the segment.
 //!
-//! Invariant: power is off or on. Off means that not one frame leaves the node and not one process of it runs; its disk
-//! stays. On means a new machine under the same name, with the same addresses and MAC, and that disk.
-//! What it does not do: the node's object at the API server; [`crate::lab`] makes it before the first power-on.
+//! A node that is powered off sends no frame and runs no process, but keeps its disk. Powering it on boots a new
+//! machine with the same name, addresses, MAC and disk. [`crate::lab`] creates the Node object before the first boot.
 
 pub(crate) mod boot;
 mod config;
@@ -43,7 +42,7 @@ pub struct Node {
 
 #[derive(Debug)]
 struct Running {
-    // Dropped in this order: the machine stops before its cable goes.
+    // Fields drop in this order, so the machine stops before its link is removed.
     machine: Process,
     plug: Plug,
     since: Timestamp,
@@ -60,7 +59,7 @@ impl Drop for KubeProxyDelay {
 }
 
 impl Node {
-    /// Lays out the node's disk and its identities; the power is still off.
+    /// Creates the node's files and identities. The node stays powered off.
     ///
     /// # Errors
     /// The number is above the limit, or a file cannot be written.
@@ -71,7 +70,7 @@ impl Node {
         Ok(Self { host, directory, site: Arc::clone(site), running: Mutex::new(None), partitions: Outages::default() })
     }
 
-    /// Its name, the same at the API server.
+    /// Its name, which is also that of its Node object.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.host.name
@@ -97,19 +96,20 @@ impl Node {
         self.lock().is_some()
     }
 
-    /// Since when the power is on, if it is.
+    /// The time of the last power-on, or `None` while the node is off.
     #[must_use]
     pub fn on_since(&self) -> Option<Timestamp> {
         self.lock().as_ref().map(|running| running.since)
     }
 
-    /// Plugs the machine in and starts containerd, with the images; kubelet and kube-proxy wait for [`Node::join`].
+    /// Connects and boots the node, starts containerd and imports the images. kubelet and kube-proxy wait for
+    /// [`Node::join`].
     ///
     /// # Errors
-    /// The power is on already, or containerd does not come up.
+    /// The node is already on, or containerd does not start.
     pub fn power_on_alone(&self, images: &Images) -> Result<()> {
         let mut running = self.lock();
-        ensure!(running.is_none(), "the power of node {} is on already", self.name());
+        ensure!(running.is_none(), "node {} is already powered on", self.name());
         for stale in [self.socket(), self.directory.join(boot::GO)] {
             let _ = std::fs::remove_file(stale);
         }
@@ -121,7 +121,7 @@ impl Node {
         images.files.iter().try_for_each(|file| image::import(&self.site, &self.socket(), file))
     }
 
-    /// Lets kubelet and kube-proxy start: the API server is there and knows the node.
+    /// Lets kubelet and kube-proxy start. Call it once the API server has the Node object.
     ///
     /// # Errors
     /// A file cannot be written.
@@ -129,7 +129,7 @@ impl Node {
         write(&self.directory.join(boot::GO), "")
     }
 
-    /// Power on, after [`Node::power_off`]; returns when containerd runs and kubelet has been started.
+    /// Boots the node after [`Node::power_off`]. Returns once containerd is running and kubelet may start.
     ///
     /// # Errors
     /// As [`Node::power_on_alone`].
@@ -147,10 +147,10 @@ impl Node {
         write(&file, "").map(|()| KubeProxyDelay(file))
     }
 
-    /// A power cut: the link goes first, then every process at once, then the network namespace.
+    /// Cuts the power: takes the link down, kills all processes at once, and deletes the network namespace.
     ///
     /// # Errors
-    /// The power is off already, or the kernel refuses.
+    /// The node is already off, or a step fails.
     pub fn power_off(&self) -> Result<()> {
         let Running { machine, plug, .. } = self.lock().take().with_context(|| self.is_off())?;
         plug.cut()?;
@@ -161,7 +161,7 @@ impl Node {
         Ok(())
     }
 
-    /// The node's switch port stops forwarding; the node itself goes on, alone.
+    /// Blocks the node's switch port. The node keeps running in isolation.
     ///
     /// # Errors
     /// The power is off.
@@ -180,13 +180,13 @@ impl Node {
         outcome
     }
 
-    /// When it was parted from the rest, by [`Node::partition`].
+    /// The partitions caused by [`Node::partition`].
     #[must_use]
     pub fn partitions(&self) -> &Outages {
         &self.partitions
     }
 
-    /// A command that will run on the node, seeing its network, mounts and processes.
+    /// Returns a command that runs in the node's network, mount, UTS and PID namespaces.
     ///
     /// # Errors
     /// The power is off.
@@ -197,7 +197,7 @@ impl Node {
         Ok(command)
     }
 
-    /// Imports one more image.
+    /// Imports an image file.
     ///
     /// # Errors
     /// containerd does not run or refuses it.
@@ -205,7 +205,7 @@ impl Node {
         image::import(&self.site, &self.socket(), file).with_context(|| format!("on node {}", self.name()))
     }
 
-    /// Where its pods' logs are, one directory a pod.
+    /// The directory of pod logs, with one subdirectory per pod.
     #[must_use]
     pub fn pod_logs(&self) -> PathBuf {
         self.directory.join("log/pods")
@@ -215,7 +215,7 @@ impl Node {
         self.directory.join("containerd.sock")
     }
 
-    /// Starts this very program again as process 1 of the node (see `boot.rs`).
+    /// Re-executes this program as the node's PID 1 (see `boot.rs`).
     fn boot(&self, netns: &Netns) -> Result<Process> {
         let mut command = self.site.command("/proc/self/exe");
         boot::request(&mut command, self.name(), &self.directory);
@@ -225,7 +225,7 @@ impl Node {
             CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC,
         );
         system::own_group(&mut command);
-        // The PID namespace is for the children of the thread that asks for it: a thread that ends with this call.
+        // A new PID namespace applies to all later children of the calling thread, so use a throwaway thread.
         let spawn = thread::spawn(move || -> Result<_> {
             unshare(CloneFlags::CLONE_NEWPID).context("make a PID namespace")?;
             command.spawn().context("start a node's first process")
@@ -251,7 +251,7 @@ impl Node {
     }
 
     fn is_off(&self) -> String {
-        format!("the power of node {} is off", self.name())
+        format!("node {} is powered off", self.name())
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Running>> {
@@ -259,12 +259,12 @@ impl Node {
     }
 }
 
-/// The cgroups that this node's pods are in, as the kubelet names them.
+/// The name of the cgroup that holds this node's pods.
 fn cgroup(site: &Site, node: &str) -> String {
     format!("{}/{node}", site.cgroup())
 }
 
-/// Every directory of a cgroup called `name`, one a hierarchy.
+/// The directories of the cgroup `name`, one per hierarchy.
 fn cgroup_directories(name: &str) -> Vec<PathBuf> {
     enclosure::cgroups(name)
 }

@@ -1,6 +1,7 @@
-//! The lab's certificate authority: one for servers and clients alike, and the key that signs service account tokens.
+//! The lab's certificate authority for servers and clients, and the key that signs service account tokens.
 //!
-//! Files, because the programs read files. What it does not do: renew; a lab lives for hours.
+//! Everything is written to files for the components to read. Nothing is renewed, because a lab lives for hours at
+//! most.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -30,10 +31,10 @@ pub struct Pair {
 }
 
 impl Authority {
-    /// Makes a new authority and the service account key in `directory`.
+    /// Creates a CA and the service account key in `directory`.
     ///
     /// # Errors
-    /// No random numbers, or a file cannot be written.
+    /// Key generation fails, or a file cannot be written.
     pub fn create(directory: &Path) -> Result<Self> {
         let mut parameters = CertificateParams::default();
         parameters.distinguished_name = name("lbstack-lab", None);
@@ -61,7 +62,7 @@ impl Authority {
         Pair { certificate: public, key: self.directory.join("service-accounts.key") }
     }
 
-    /// A client's certificate in `NAME.crt` and `NAME.key`: the API server takes `user` and `group` from it.
+    /// Issues a client certificate for `user` in `group`, as `FILE.crt` and `FILE.key`.
     ///
     /// # Errors
     /// A file cannot be written.
@@ -72,10 +73,10 @@ impl Authority {
         self.issue(file, parameters)
     }
 
-    /// A server's certificate in `NAME.crt` and `NAME.key` for the given names and addresses.
+    /// Issues a server certificate for the given names and addresses, as `FILE.crt` and `FILE.key`.
     ///
     /// # Errors
-    /// A name is no DNS name, or a file cannot be written.
+    /// A name is not a valid DNS name, or a file cannot be written.
     pub fn server(&self, file: &str, names: &[&str], addresses: &[IpAddr]) -> Result<Pair> {
         let names: Vec<String> = names.iter().map(ToString::to_string).collect();
         let mut parameters = CertificateParams::new(names).with_context(|| format!("the names of {file}"))?;

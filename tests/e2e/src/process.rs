@@ -1,7 +1,7 @@
-//! Long-running programs of the lab: started with a log file, watched, ended by their PID.
+//! Starts, watches and stops the lab's long-running programs, each with its own log file.
 //!
-//! Invariant: a signal is never sent to a PID that has been reaped, so it cannot hit a stranger that got the number next.
-//! What it does not do: restart anything. A death that nobody asked for is said on stderr, once.
+//! A reaped PID is never signalled, so a signal cannot hit another process that reuses the number. Programs are not
+//! restarted. An unexpected exit is logged once to stderr.
 
 use std::fs::OpenOptions;
 use std::os::unix::process::ExitStatusExt;
@@ -38,7 +38,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     ended: Option<ExitStatus>,
-    /// Its end was asked for: no report.
+    /// Whether the exit is expected and should not be logged.
     expected: bool,
 }
 
@@ -83,22 +83,22 @@ impl Process {
         self.pid.as_raw()
     }
 
-    /// Where both its outputs go.
+    /// The file that receives its stdout and stderr.
     #[must_use]
     pub fn log(&self) -> &Path {
         &self.log
     }
 
-    /// How it ended, if it has.
+    /// Its exit status, if it has exited.
     #[must_use]
     pub fn ended(&self) -> Option<ExitStatus> {
         self.shared.lock().ended
     }
 
-    /// Sends it a signal; nothing happens when it has ended.
+    /// Sends a signal, unless the process has exited.
     ///
     /// # Errors
-    /// The kernel refuses.
+    /// The system call fails.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         let state = self.shared.lock();
         if state.ended.is_none() {
@@ -107,23 +107,23 @@ impl Process {
         Ok(())
     }
 
-    /// Waits for its end, at most `patience`.
+    /// Waits up to `timeout` for the process to exit.
     #[must_use]
-    pub fn wait(&self, patience: Duration) -> Option<ExitStatus> {
+    pub fn wait(&self, timeout: Duration) -> Option<ExitStatus> {
         let state = self.shared.lock();
-        let waited = self.shared.changed.wait_timeout_while(state, patience, |state| state.ended.is_none());
+        let waited = self.shared.changed.wait_timeout_while(state, timeout, |state| state.ended.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.ended
     }
 
-    /// Says that its end will be no surprise.
+    /// Marks the exit as expected, so that it is not logged.
     pub fn expect_end(&self) {
         self.shared.lock().expected = true;
     }
 
-    /// SIGTERM, and SIGKILL when it still runs after `grace`; returns once it has ended.
+    /// Sends SIGTERM, then SIGKILL after `grace`, and waits for the exit.
     ///
     /// # Errors
-    /// It still runs ten seconds after SIGKILL.
+    /// As [`Process::kill`].
     pub fn stop(&self, grace: Duration) -> Result<ExitStatus> {
         self.expect_end();
         self.signal(Signal::SIGTERM)?;
@@ -133,10 +133,10 @@ impl Process {
         }
     }
 
-    /// SIGKILL; returns once it has ended.
+    /// Sends SIGKILL and waits for the exit.
     ///
     /// # Errors
-    /// It still runs when [`GENEROUS`] is over.
+    /// The process is still running after [`GENEROUS`].
     pub fn kill(&self) -> Result<ExitStatus> {
         self.expect_end();
         self.signal(Signal::SIGKILL)?;
@@ -162,7 +162,7 @@ impl Shared {
     }
 }
 
-/// Waits for the end first and reaps under the lock, so that [`Process::signal`] never meets a number that is free again.
+/// Waits for the exit, then reaps under the lock, so that [`Process::signal`] never uses a freed PID.
 fn reap(name: &str, mut child: Child, log: &Path, shared: &Shared) {
     let pid = Pid::from_raw(child.id().cast_signed());
     while let Err(nix::errno::Errno::EINTR) = waitid(Id::Pid(pid), WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT) {}
@@ -170,7 +170,7 @@ fn reap(name: &str, mut child: Child, log: &Path, shared: &Shared) {
     let status = child.wait().unwrap_or_else(|_| ExitStatus::from_raw(0));
     state.ended = Some(status);
     if !state.expected {
-        eprintln!("lab: {name} ended by itself with {status}; its log is {}", log.display());
+        eprintln!("lab: {name} exited unexpectedly with {status}; its log is {}", log.display());
     }
     drop(state);
     shared.changed.notify_all();

@@ -3,11 +3,11 @@
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-/// The directory; dropping it removes it with all that is in it.
+/// A temporary directory that is removed on drop.
 pub(crate) struct Scratch(PathBuf);
 
 impl Scratch {
-    /// Makes an empty directory whose name no other test and no other process has.
+    /// Creates an empty directory. `name` must be unique among the tests.
     pub(crate) fn new(name: &str) -> Self {
         let directory = std::env::temp_dir().join(format!("lbstack-e2e-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
@@ -25,7 +25,7 @@ impl Deref for Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // What is left of it is in the directory for temporary files.
+        // A failure only leaves files in the temporary directory.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }

@@ -1,6 +1,4 @@
-//! The ground that every part of the lab stands on: its id, its directory and its programs.
-//!
-//! What it does not do: start anything by itself.
+//! The resources that all parts of a lab share: its ID, directory, programs and certificate authority.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -27,12 +25,12 @@ pub struct Site {
     pub tools: Tools,
     /// The lab's certificate authority.
     pub authority: Authority,
-    /// Between two changes that a kube-proxy makes to its node's rules.
+    /// kube-proxy's `minSyncPeriod`.
     pub proxy_pause: Duration,
 }
 
 impl Site {
-    /// Lays out the lab's directory.
+    /// Creates the lab's subdirectories and certificate authority.
     ///
     /// # Errors
     /// A directory or certificate cannot be made.
@@ -52,9 +50,9 @@ impl Site {
         let built = self.tools.path(program);
         let mut command = if built.exists() { Command::new(built) } else { Command::new(program) };
         command.env("PATH", self.tools.search_path()).env("TMPDIR", self.directory.join("tmp"));
-        // kubectl's cache of API groups lies in the user's home otherwise: seen outside, and wrong in the next lab.
+        // Otherwise kubectl caches API groups in the user's home, where they would leak into the next lab.
         command.env("KUBECACHEDIR", self.directory.join("tmp/kubectl"));
-        // Nearly all of them are Go's, which collects garbage so often that it takes a seventh of the API server's time.
+        // Most programs are written in Go. By default, garbage collection takes a seventh of the API server's CPU time.
         command.env("GOGC", "400");
         command
     }
@@ -73,7 +71,7 @@ impl Site {
         self.directory.join("log").join(format!("{name}.log"))
     }
 
-    /// The API server's audit log: one JSON object a line, at the level `Metadata`.
+    /// The API server's audit log, with one JSON object per line at the level `Metadata`.
     #[must_use]
     pub fn audit_log(&self) -> PathBuf {
         self.directory.join("log/audit.log")
@@ -85,7 +83,7 @@ impl Site {
         self.kubeconfig_path("admin")
     }
 
-    /// Makes a kubeconfig `kubeconfig/NAME` whose user the API server knows as `user` in `group`.
+    /// Writes `kubeconfig/NAME` with a client certificate for `user` in `group`.
     ///
     /// # Errors
     /// A certificate or file cannot be made.
@@ -96,7 +94,7 @@ impl Site {
         Ok(path)
     }
 
-    /// What the lab's cgroups are called, at the top of each hierarchy.
+    /// The name of the lab's top-level cgroup in each hierarchy.
     #[must_use]
     pub fn cgroup(&self) -> String {
         format!("{PREFIX}{}", self.id)
@@ -115,7 +113,7 @@ pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
     fs::write(path, content).with_context(|| format!("write {}", path.display()))
 }
 
-/// Writes a script that can be started.
+/// Writes an executable script.
 ///
 /// # Errors
 /// The file cannot be written.

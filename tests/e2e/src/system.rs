@@ -1,7 +1,6 @@
-//! The few calls that need `unsafe`: a fork while the program has one thread, and what a child does between fork and exec.
+//! The calls that need `unsafe`: forking a single-threaded program, and setting up a child between fork and exec.
 //!
-//! Invariant: nothing here allocates or locks between fork and exec, so it is safe in a child of a program with threads.
-//! What it does not do: decide anything. Callers say which namespace, which signal, which process.
+//! Nothing here allocates or locks between fork and exec, so those hooks are safe in multi-threaded programs.
 #![allow(unsafe_code)]
 
 use std::fs::File;
@@ -16,12 +15,12 @@ use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{SigSet, SigmaskHow, sigprocmask};
 use nix::unistd::{ForkResult, Pid, fork};
 
-/// Forks a program that has a single thread: the child may then go on as an ordinary program.
+/// Forks a single-threaded program, so that the child can continue without exec. Returns `None` in the child.
 ///
 /// # Errors
-/// The program already runs threads, or the kernel refuses.
+/// The program has several threads, or the fork fails.
 pub fn fork_alone(what: &str) -> Result<Option<Pid>> {
-    ensure_alone(&format!("{what} must be forked"))?;
+    ensure_single_threaded(&format!("{what} must be forked"))?;
     // SAFETY: there is one thread, so no lock can be held by a thread that the child lacks.
     match unsafe { fork() }.with_context(|| format!("fork {what}"))? {
         ForkResult::Parent { child } => Ok(Some(child)),
@@ -77,7 +76,7 @@ pub fn own_terminal(command: &mut Command, terminal: RawFd) {
 /// Asks the kernel to send this process `signal` when its parent dies.
 ///
 /// # Errors
-/// The kernel refuses, or the parent `parent` (if given) is dead already.
+/// The system call fails, or `parent` has already exited.
 pub fn die_with_parent(signal: nix::sys::signal::Signal, parent: Option<Pid>) -> Result<()> {
     // SAFETY: PR_SET_PDEATHSIG takes one integer and touches no memory.
     let outcome = unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, signal as libc::c_ulong) };
@@ -88,22 +87,22 @@ pub fn die_with_parent(signal: nix::sys::signal::Signal, parent: Option<Pid>) ->
     Ok(())
 }
 
-/// Forgets the machine's proxies: nothing outside of the lab can be reached from inside, and nothing inside by a proxy.
+/// Removes the proxy variables from the environment, because no proxy is reachable from inside the lab.
 ///
 /// # Errors
-/// The program already runs threads, which might be reading the environment.
+/// The program has several threads, which might be reading the environment.
 pub fn forget_proxies() -> Result<()> {
-    ensure_alone("the proxies must be forgotten")?;
+    ensure_single_threaded("the proxy variables must be removed")?;
     for name in ["http_proxy", "https_proxy", "all_proxy", "no_proxy"] {
         for name in [name.to_owned(), name.to_uppercase()] {
-            // SAFETY: there is one thread, so nobody reads the environment meanwhile.
+            // SAFETY: there is one thread, so nothing reads the environment concurrently.
             unsafe { std::env::remove_var(name) };
         }
     }
     Ok(())
 }
 
-fn ensure_alone(what: &str) -> Result<()> {
+fn ensure_single_threaded(what: &str) -> Result<()> {
     let threads = std::fs::read_dir("/proc/self/task").context("read /proc/self/task")?.count();
     ensure!(threads == 1, "{what} before any thread is started; {threads} are running");
     Ok(())

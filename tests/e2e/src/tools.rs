@@ -1,14 +1,14 @@
-//! The programs that the lab runs: from conda-forge, the distribution or their Go modules.
+//! Locates the programs that the lab runs, which come from conda-forge, the distribution or Go modules.
 //!
-//! Invariant: inside the enclosure there is no internet, so all of this happens before. What it does not do: build anything
-//! itself; the scripts in `tests/e2e/tools` do.
+//! The scripts in `tests/e2e/tools` fetch and build them. They run before the sandbox is entered, because it has no
+//! internet access.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 
-/// Where the programs are.
+/// The directories of the lab's programs.
 #[derive(Debug, Clone)]
 pub struct Tools {
     /// The directory with `kubectl`, `kubelet`, `containerd`, `podinfo`, the Flux controllers, …
@@ -38,7 +38,7 @@ impl Tools {
             None => PathBuf::from(script("build", &[sets, current.as_slice()].concat())?.trim_end()),
         };
         let routers = current.map_or_else(|| bin.clone(), |name| bin.join(name));
-        ensure!(routers.is_dir(), "the lab's programs should be in {}, which is no directory", routers.display());
+        ensure!(routers.is_dir(), "the lab's programs should be in {}, which is not a directory", routers.display());
         Ok(Self { bin, routers })
     }
 
@@ -48,7 +48,7 @@ impl Tools {
         Some(self.routers.join(program)).filter(|path| path.exists()).unwrap_or_else(|| self.bin.join(program))
     }
 
-    /// What `PATH` must be for the lab's programs to find each other. It includes the `lbstack` of `make debug-image`.
+    /// The `PATH` under which the lab's programs find each other. It includes the `lbstack` of `make debug-image`.
     #[must_use]
     pub fn search_path(&self) -> String {
         let inherited = std::env::var("PATH").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Waiting for something to become true, with a bound, and with the last thing seen in the error.
+//! Polls a condition until it holds or a timeout expires.
 
 #[cfg(test)]
 mod tests;
@@ -7,23 +7,25 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-/// Longer than any step takes on a machine that is busy with other things: an order of magnitude above what a quiet one needs.
+/// The default timeout. It is ten times what any step needs on an idle machine, so that a busy one also passes.
 pub const GENEROUS: Duration = Duration::from_secs(300);
 
-/// How often a condition is looked at.
+/// The polling interval.
 pub const POLL: Duration = Duration::from_millis(50);
 
-/// Looks every [`POLL`] until `look` returns a value, which is handed on. What it says until then is "not yet, because".
+/// Calls `check` every [`POLL`] until it succeeds, and returns its value. An error from `check` explains why the
+/// condition does not hold yet.
 ///
 /// # Errors
-/// The bound has passed: the error says what was waited for, how long, and the last "not yet".
-pub fn until<T>(what: &str, bound: Duration, mut look: impl FnMut() -> Result<T>) -> Result<T> {
+/// `bound` expires. The error includes `what`, the timeout and the last error from `check`.
+pub fn until<T>(what: &str, bound: Duration, mut check: impl FnMut() -> Result<T>) -> Result<T> {
     let started = Instant::now();
     loop {
-        match look() {
+        match check() {
             Ok(value) => return Ok(value),
-            Err(not_yet) if started.elapsed() >= bound => {
-                return Err(not_yet).with_context(|| format!("waited {} s in vain for {what}", bound.as_secs_f64()));
+            Err(error) if started.elapsed() >= bound => {
+                return Err(error)
+                    .with_context(|| format!("timed out after {} s waiting for {what}", bound.as_secs_f64()));
             }
             Err(_) => std::thread::sleep(POLL),
         }

@@ -1,6 +1,4 @@
-//! The flags of the control plane's programs.
-//!
-//! What it does not do: start anything.
+//! The command-line flags of the control plane's components.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,18 +8,18 @@ use anyhow::Result;
 use crate::network::{API_PORT, api_address, api_names};
 use crate::site::Site;
 
-/// After how long a silent node counts as dead. Kubernetes' default is 50 s: too long for tests that wait for it.
+/// The node monitor grace period. Kubernetes' default of 50 s is too long for tests that wait for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Grace(pub Duration);
 
 impl Default for Grace {
-    /// Eight times the interval of the kubelet's signs of life, so that a busy machine loses no node.
+    /// Eight kubelet heartbeats, so that a busy machine does not lose a node.
     fn default() -> Self {
         Self(Duration::from_secs(8))
     }
 }
 
-/// Every request once, when it is answered, without its body.
+/// Logs each request once, on completion, without its body.
 pub(super) const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived, ResponseStarted]
@@ -58,7 +56,7 @@ pub(super) fn api_server(site: &Site) -> Result<Vec<String>> {
     let tokens = site.authority.service_accounts();
     Ok(vec![
         format!("--etcd-servers={ETCD}"),
-        // All addresses: tests reach it at the bridge's IPv6 address as well.
+        // Listen on all addresses, because tests also use the bridge's IPv6 address.
         "--bind-address=::".into(),
         format!("--secure-port={API_PORT}"),
         format!("--advertise-address={}", api_address()),
@@ -77,12 +75,12 @@ pub(super) fn api_server(site: &Site) -> Result<Vec<String>> {
         flag("kubelet-client-key", &kubelet.key),
         flag("audit-policy-file", &site.directory.join("audit.yaml")),
         flag("audit-log-path", &site.audit_log()),
-        // In MiB. What was written before a rotation would be missing in every count.
+        // In MiB. The log must never rotate, or tests would miss the earlier requests.
         "--audit-log-maxsize=100000".into(),
-        // The limits are per priority level and meant for clusters of thousands; bursts of 1,000 Services are a test here.
+        // The default limits apply per priority level and would throttle tests that create 1,000 Services at once.
         "--max-requests-inflight=2000".into(),
         "--max-mutating-requests-inflight=1000".into(),
-        // One after the other, the Services of a test that makes a thousand take half a minute to go.
+        // With one worker, deleting 1,000 Services takes half a minute.
         "--delete-collection-workers=16".into(),
         "--profiling=false".into(),
         "--v=1".into(),
@@ -97,7 +95,7 @@ pub(super) fn controller_manager(site: &Site, kubeconfig: &Path, grace: Grace) -
         "--use-service-account-credentials=true".into(),
         flag("service-account-private-key-file", &site.authority.service_accounts().key),
         flag("root-ca-file", &site.authority.certificate()),
-        // The lab gives each node its pod ranges itself: they follow from the node's number.
+        // The lab derives each node's pod ranges from its number.
         "--allocate-node-cidrs=false".into(),
         "--node-monitor-period=1s".into(),
         format!("--node-monitor-grace-period={}s", grace.0.as_secs_f64()),

@@ -1,7 +1,6 @@
-//! The guard: it stays outside the namespaces and cleans after the lab, however the lab ends.
+//! The guard process stays outside the namespaces and cleans up, however the lab exits.
 //!
-//! Invariant: it outlives init, and init does not outlive it (the kernel sees to the second).
-//! What it does not do: talk to the lab, or touch anything without the lab's id in its name.
+//! The kernel kills init when the guard dies. The guard only removes files and cgroups with the lab's ID in their name.
 
 use std::fs::File;
 use std::process;
@@ -18,7 +17,7 @@ use crate::system;
 /// Forks init and returns only in the program inside; the guard itself exits with the lab's exit code.
 pub(super) fn run(starter: &Starter, lock: File) -> Result<()> {
     system::die_with_parent(Signal::SIGTERM, Some(starter.pid))?;
-    // A group of its own: a SIGKILL or Ctrl-C for the whole group of the starter must leave someone who cleans.
+    // Use a separate process group, so that the guard survives a SIGKILL or Ctrl-C for the starter's group.
     setpgid(Pid::from_raw(0), Pid::from_raw(0)).context("give the guard its own process group")?;
     unshare(CloneFlags::CLONE_NEWPID).context("make the lab's PID namespace")?;
     match system::fork_alone("the lab's init")? {
@@ -35,14 +34,14 @@ pub(super) fn run(starter: &Starter, lock: File) -> Result<()> {
     }
 }
 
-/// Waits until init is gone, and with it every process of the lab; a signal to the guard ends it at once.
+/// Waits until init exits, which kills every process of the lab. A signal to the guard kills init immediately.
 fn wait(init: Pid) -> i32 {
-    let mut asked = None;
+    let mut signal_code = None;
     loop {
         match awaited_signals().wait() {
             Ok(Signal::SIGCHLD) => {}
             Ok(signal) => {
-                asked = Some(128 + signal as i32);
+                signal_code = Some(128 + signal as i32);
                 let _ = kill(init, Signal::SIGKILL);
             }
             Err(_) => continue,
@@ -50,7 +49,7 @@ fn wait(init: Pid) -> i32 {
         if let Ok(status) = waitpid(init, Some(WaitPidFlag::WNOHANG))
             && let Some(code) = code_of(status)
         {
-            return asked.unwrap_or(code);
+            return signal_code.unwrap_or(code);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Process 1 of the lab's PID namespace: it makes the other namespaces, then reaps until the program ends.
+//! PID 1 of the lab's PID namespace. It creates the other namespaces, then reaps orphans until the program exits.
 //!
-//! Invariant: mounts made here are seen in the lab alone. What it does not do: run anything of the lab itself.
+//! Its mounts are visible only inside the lab.
 
 use std::path::Path;
 use std::process;
@@ -18,8 +18,8 @@ use crate::system;
 /// Returns in the program inside; init itself exits with that program's exit code.
 pub(super) fn run(starter: &Starter) -> Result<()> {
     system::die_with_parent(Signal::SIGKILL, None)?;
-    // Back in the starter's group, so that the terminal treats the program inside as the foreground job that it is.
-    // Where the starter is in another session there is no terminal to share, and the group stays as it is.
+    // Rejoin the starter's process group, so that the terminal treats the program as the foreground job. This fails
+    // harmlessly if the starter is in another session, where there is no terminal to share.
     let _ = setpgid(Pid::from_raw(0), starter.group);
     let kinds =
         CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC;
@@ -32,7 +32,7 @@ pub(super) fn run(starter: &Starter) -> Result<()> {
     }
 }
 
-/// The lab's own `/proc`, `/run` (network namespaces are named there) and directory.
+/// Mounts a private `/proc`, `/run` (which holds the named network namespaces) and lab directory.
 fn mount_private(directory: &Path) -> Result<()> {
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
         .context("make the lab's mounts private")?;
@@ -48,7 +48,7 @@ fn mount_private(directory: &Path) -> Result<()> {
 /// Mounts a new file system of `kind` on `target`.
 ///
 /// # Errors
-/// The kernel refuses; the message names kind and target.
+/// The mount fails.
 pub(crate) fn mount_fresh(kind: &str, target: &Path) -> Result<()> {
     mount(Some(kind), target, Some(kind), MsFlags::empty(), None::<&str>)
         .with_context(|| format!("mount a {kind} on {}", target.display()))

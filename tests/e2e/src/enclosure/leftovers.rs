@@ -1,7 +1,7 @@
-//! What a namespace does not take with it: the lab's cgroups and its directory in `/tmp`.
+//! Removes the lab's cgroups and its directory in `/tmp`, which outlive the namespaces.
 //!
-//! Invariant: only names with a lab's id are touched, and only of a lab whose lock nobody holds or whose guard asks.
-//! What it does not do: end processes. The lab's PID namespace has ended them before.
+//! Only names with a lab's ID are removed, and only if that lab's lock is free or its guard requests it. The lab's
+//! processes have already died with its PID namespace.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use super::PREFIX;
 
-/// Processes in a cgroup are gone a moment before the kernel lets the cgroup be removed.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// A cgroup stays busy for a moment after its last process has exited.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Removes what labs left behind whose every process, guard included, was killed: their lock is free.
+/// Cleans up after labs whose guard was killed too. Their lock is free.
 pub(super) fn sweep() {
     for directory in children(Path::new("/tmp")) {
         let Some(id) = directory.file_name().and_then(|name| name.to_str()).and_then(|name| name.strip_prefix(PREFIX))
@@ -22,15 +22,15 @@ pub(super) fn sweep() {
         };
         let Ok(lock) = File::open(directory.join("lock")) else { continue };
         if lock.try_lock().is_ok() {
-            eprintln!("lab: removing what lab {id} left behind");
+            eprintln!("lab: removing the leftovers of lab {id}");
             remove(id, &directory);
         }
     }
 }
 
-/// Removes cgroups and directory of the lab `id`, and says what it could not remove.
+/// Removes the cgroups and the directory of the lab `id`, and logs any failure.
 pub(super) fn remove(id: &str, directory: &Path) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + REMOVAL_TIMEOUT;
     for cgroup in cgroups(&format!("{PREFIX}{id}")) {
         while !remove_cgroup(&cgroup) {
             if Instant::now() > deadline {
@@ -45,14 +45,14 @@ pub(super) fn remove(id: &str, directory: &Path) {
     }
 }
 
-/// The directories called `name` at the top of every cgroup hierarchy: one on version 2, one a controller on version 1.
+/// Finds `name` at the top of each cgroup hierarchy. cgroup v2 has one hierarchy, and v1 has one per controller.
 pub(crate) fn cgroups(name: &str) -> Vec<PathBuf> {
     let root = Path::new("/sys/fs/cgroup");
     let nested = children(root).into_iter().map(|controller| controller.join(name));
     std::iter::once(root.join(name)).chain(nested).filter(|path| path.is_dir() && !path.is_symlink()).collect()
 }
 
-/// Removes a cgroup and all below it; false while the kernel still holds one of them.
+/// Removes a cgroup and its descendants. Returns false while one of them is still busy.
 pub(crate) fn remove_cgroup(cgroup: &Path) -> bool {
     let below = children(cgroup).iter().filter(|path| path.is_dir()).all(|path| remove_cgroup(path));
     below && (std::fs::remove_dir(cgroup).is_ok() || !cgroup.exists())

@@ -1,7 +1,6 @@
-//! When an object of Flux is as a test awaits it.
+//! Decides whether a Flux object has reached the state that a test waits for.
 //!
-//! Rule: kstatus, as Flux itself uses it: the status speaks of the present generation, and `Ready` is True.
-//! Invariant: pure. What it does not do: wait.
+//! Readiness follows kstatus, as in Flux itself: the status is for the current generation, and `Ready` is True.
 
 #[cfg(test)]
 mod tests;
@@ -9,48 +8,48 @@ mod tests;
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-/// Whether what is awaited has come.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// It has.
+    /// The object is in the expected state.
     Done,
-    /// It has not; this is how it stands.
+    /// The object is in another state, which the text describes.
     NotYet(String),
 }
 
-/// A `GitRepository` whose artifact is of a commit.
+/// Checks that a `GitRepository` has an artifact of `commit`.
 pub(super) fn source(object: Option<&DynamicObject>, commit: &str) -> Progress {
     at_commit(object, commit, "/status/artifact/revision")
 }
 
-/// A `Kustomization` that has applied a commit, and all of it is healthy.
+/// Checks that a `Kustomization` has applied `commit` and is healthy.
 pub(super) fn kustomization(object: Option<&DynamicObject>, commit: &str) -> Progress {
     at_commit(object, commit, "/status/lastAppliedRevision")
 }
 
-/// An object that has handled a request to reconcile, and is Ready.
+/// Checks that an object has handled a reconcile request and is Ready.
 pub(super) fn handled(object: Option<&DynamicObject>, token: &str) -> Progress {
-    let Some(object) = object else { return Progress::NotYet("there is none".into()) };
+    let Some(object) = object else { return Progress::NotYet("it does not exist".into()) };
     if text(object, "/status/lastHandledReconcileAt") == token && ready(object) {
         return Progress::Done;
     }
     conditions(object)
 }
 
-/// A `Kustomization` that was tried and says these words of it.
-pub(super) fn complaint(object: Option<&DynamicObject>, words: &str) -> Progress {
+/// Checks that the conditions of a `Kustomization` contain `words`.
+pub(super) fn has_message(object: Option<&DynamicObject>, words: &str) -> Progress {
     match object.map(conditions) {
-        Some(Progress::NotYet(told)) if told.contains(words) => Progress::Done,
+        Some(Progress::NotYet(summary)) if summary.contains(words) => Progress::Done,
         Some(progress) => progress,
-        None => Progress::NotYet("there is none".into()),
+        None => Progress::NotYet("it does not exist".into()),
     }
 }
 
-/// "Not yet", with the conditions of the object in words.
+/// Returns [`Progress::NotYet`] with a summary of the object's conditions.
 pub(super) fn conditions(object: &DynamicObject) -> Progress {
     let conditions = object.data.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
     let field = |condition: &Value, name: &str| condition[name].as_str().unwrap_or_default().to_owned();
-    let told: Vec<String> = conditions
+    let summary: Vec<String> = conditions
         .map(|condition| {
             let [kind, status, reason, message] =
                 ["type", "status", "reason", "message"].map(|name| field(condition, name));
@@ -58,11 +57,11 @@ pub(super) fn conditions(object: &DynamicObject) -> Progress {
         })
         .collect();
     let revision = text(object, "/status/lastAttemptedRevision");
-    Progress::NotYet(format!("attempted {revision:?}; {}", told.join("; ")))
+    Progress::NotYet(format!("attempted {revision:?}; {}", summary.join("; ")))
 }
 
 fn at_commit(object: Option<&DynamicObject>, commit: &str, revision: &str) -> Progress {
-    let Some(object) = object else { return Progress::NotYet("there is none".into()) };
+    let Some(object) = object else { return Progress::NotYet("it does not exist".into()) };
     if !commit.is_empty() && text(object, revision).ends_with(commit) && ready(object) {
         return Progress::Done;
     }

@@ -1,7 +1,6 @@
-//! `git http-backend` behind an HTTP server: one CGI process (RFC 3875) a request.
+//! Serves `git http-backend` over HTTP, with one CGI process (RFC 3875) per request.
 //!
-//! Invariant: the whole request is read before the process starts and the whole answer before it is sent, so neither
-//! side can wait for the other. What it does not do: stream; the lab's repositories are small.
+//! Requests and responses are buffered completely, which rules out deadlocks. The lab's repositories are small.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -13,7 +12,7 @@ use axum::http::{Response, StatusCode, header, request};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-/// Where the repositories are, and the CGI program that serves them.
+/// The directory of the repositories, and the CGI program that serves them.
 #[derive(Clone)]
 pub(super) struct Root {
     directory: PathBuf,
@@ -67,15 +66,16 @@ async fn run(root: &Root, head: &request::Parts, body: Body) -> Result<Response<
         .spawn()
         .with_context(|| format!("starting {}", root.program.display()))?;
     let mut stdin = child.stdin.take().context("the CGI program has no input")?;
-    // Both at once: a pack that is larger than a pipe must not wait for an answer that is larger than a pipe.
+    // Write and read concurrently, because both the request and the response can exceed a pipe's buffer.
     let (_, output) = tokio::join!(async move { stdin.write_all(&body).await }, child.wait_with_output());
     respond(&output.context("reading the CGI program's answer")?.stdout)
 }
 
-/// Takes a CGI answer apart (RFC 3875 §6): header lines, of which `Status` is the status line, an empty line, the body.
+/// Parses a CGI response (RFC 3875 §6): header lines, an empty line and the body. The header `Status` sets the status
+/// code.
 pub(super) fn respond(answer: &[u8]) -> Result<Response<Body>> {
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n").context("the CGI answer has no header")?;
-    let head = std::str::from_utf8(&answer[..end]).context("the CGI header is no text")?;
+    let head = std::str::from_utf8(&answer[..end]).context("the CGI header is not UTF-8")?;
     let mut response = Response::builder();
     for line in head.lines() {
         let (name, value) = line.split_once(": ").with_context(|| format!("CGI header line {line:?}"))?;
@@ -85,5 +85,5 @@ pub(super) fn respond(answer: &[u8]) -> Result<Response<Body>> {
             response.header(name, value)
         };
     }
-    response.body(Body::from(Bytes::copy_from_slice(&answer[end + 4..]))).context("an impossible CGI header")
+    response.body(Body::from(Bytes::copy_from_slice(&answer[end + 4..]))).context("invalid CGI header")
 }

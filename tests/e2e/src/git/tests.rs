@@ -1,11 +1,11 @@
-//! The server against the real git client, and CGI answers.
+//! Tests the server with the real git client, and the parser of CGI responses.
 
 use super::*;
 use crate::scratch::Scratch;
 use axum::http::StatusCode;
 
 #[test]
-fn a_commit_is_pushed_over_http_and_a_shallow_clone_has_it() {
+fn pushed_commit_appears_in_a_shallow_clone() {
     let directory = Scratch::new("git-push");
     let server = GitServer::start(&directory, local()).unwrap();
     let first = server.commit("Add the stack", &[("clusters/lab/stack.yaml", Some("a: 1\n"))]).unwrap();
@@ -19,7 +19,7 @@ fn a_commit_is_pushed_over_http_and_a_shallow_clone_has_it() {
 }
 
 #[test]
-fn whoever_works_in_the_clone_commits_and_pushes_without_any_configuration_or_flag() {
+fn plain_commit_and_push_work_without_configuration() {
     let directory = Scratch::new("git-plain-push");
     let server = GitServer::start(&directory, local()).unwrap();
     server.commit("Add", &[("a.yaml", Some("a: 1\n"))]).unwrap();
@@ -27,7 +27,7 @@ fn whoever_works_in_the_clone_commits_and_pushes_without_any_configuration_or_fl
     for arguments in [["commit", "--quiet", "--all", "--message=Change"].as_slice(), &["push", "--quiet"]] {
         let mut command = Command::new("git");
         command.current_dir(server.clone_directory()).args(arguments);
-        // Of the surroundings only what finds the programs; nobody's configuration, and a proxy that leads nowhere.
+        // Keep only PATH. There is no git configuration, and the proxy is unreachable.
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", directory.as_os_str());
         command.env("GIT_CONFIG_NOSYSTEM", "1").env("http_proxy", "http://127.0.0.1:9");
         let output = command.output().unwrap();
@@ -38,7 +38,7 @@ fn whoever_works_in_the_clone_commits_and_pushes_without_any_configuration_or_fl
 }
 
 #[test]
-fn a_deleted_directory_comes_back_by_a_revert() {
+fn revert_restores_a_deleted_directory() {
     let directory = Scratch::new("git-revert");
     let server = GitServer::start(&directory, local()).unwrap();
     server.commit("Add", &[("lab/a.yaml", Some("a\n")), ("lab/b.yaml", Some("b\n")), ("c.yaml", Some("c\n"))]).unwrap();
@@ -50,7 +50,7 @@ fn a_deleted_directory_comes_back_by_a_revert() {
 }
 
 #[test]
-fn a_push_larger_than_any_pipe_or_buffer_arrives() {
+fn push_larger_than_a_pipe_buffer_succeeds() {
     let directory = Scratch::new("git-large");
     let server = GitServer::start(&directory, local()).unwrap();
     let mut state = 1_u32;
@@ -62,11 +62,11 @@ fn a_push_larger_than_any_pipe_or_buffer_arrives() {
     .collect();
     server.commit("Add noise", &[("noise", Some(&noise))]).unwrap();
     git(&directory, &["clone", "--quiet", server.url(), "copy"]).unwrap();
-    assert!(std::fs::read_to_string(directory.join("copy/noise")).unwrap() == noise, "another content came back");
+    assert!(std::fs::read_to_string(directory.join("copy/noise")).unwrap() == noise, "the clone has different content");
 }
 
 #[test]
-fn a_path_outside_the_repository_and_a_commit_of_nothing_are_errors() {
+fn path_outside_the_repository_and_empty_commit_are_errors() {
     let directory = Scratch::new("git-errors");
     let server = GitServer::start(&directory, local()).unwrap();
     for path in ["../outside", "/etc/outside"] {
@@ -79,7 +79,7 @@ fn a_path_outside_the_repository_and_a_commit_of_nothing_are_errors() {
 }
 
 #[test]
-fn a_cgi_answer_has_status_headers_and_body() {
+fn cgi_response_is_parsed_or_rejected() {
     let response = backend::respond(b"Status: 404 Not Found\r\nContent-Type: text/plain\r\n\r\nno\r\n\r\n").unwrap();
     assert_eq!(response.status(), StatusCode::NOT_FOUND);
     assert_eq!(response.headers()["content-type"], "text/plain");

@@ -2,28 +2,28 @@ use super::*;
 
 fn is_selected(words: &[&str]) -> bool {
     let (arguments, filters) = parse(["lab"].iter().chain(words).map(ToString::to_string));
-    selected(&arguments, &filters, &Trial::test("machinery::a_sentence", || Ok(())))
+    selected(&arguments, &filters, &Trial::test("machinery::some_test", || Ok(())))
 }
 
 #[test]
-fn the_lab_is_started_only_for_a_test_that_will_run() {
-    for words in [&[][..], &["other", "sentence"], &["--exact", "machinery::a_sentence"], &["--skip", "other"]] {
+fn filters_and_skips_select_tests() {
+    for words in [&[][..], &["other", "some"], &["--exact", "machinery::some_test"], &["--skip", "other"]] {
         assert!(is_selected(words), "{words:?}");
     }
-    for words in [&["other"][..], &["--exact", "sentence"], &["--skip", "sentence"]] {
+    for words in [&["other"][..], &["--exact", "some"], &["--skip", "some"]] {
         assert!(!is_selected(words), "{words:?}");
     }
 }
 
 #[test]
-fn a_dump_has_the_tests_name_in_a_form_that_shells_like() {
-    let directory = dump_directory("machinery::a_sentence");
-    assert!(directory.ends_with("target/lab/machinery--a_sentence"), "{}", directory.display());
+fn dump_directory_has_a_shell_safe_test_name() {
+    let directory = dump_directory("machinery::some_test");
+    assert!(directory.ends_with("target/lab/machinery--some_test"), "{}", directory.display());
 }
 
 #[test]
-fn a_panic_is_told_in_its_own_words() {
+fn panic_message_is_extracted_from_both_payload_types() {
     for panic in [catch_unwind(|| panic!("a {}", "word")), catch_unwind(|| panic!("a word"))] {
-        assert_eq!(said(&*panic.unwrap_err()), "a word");
+        assert_eq!(panic_message(&*panic.unwrap_err()), "a word");
     }
 }

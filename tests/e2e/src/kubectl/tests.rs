@@ -1,11 +1,11 @@
-//! What a failing kubectl leaves in the error; a shell script stands for the program.
+//! Tests the wrapper with a shell script in place of kubectl.
 
 use super::*;
 use crate::scratch::Scratch;
 use std::process::Command;
 
 #[test]
-fn a_failure_tells_command_line_exit_code_and_both_outputs() {
+fn error_includes_command_line_exit_code_and_both_outputs() {
     let directory = Scratch::new("kubectl-failure");
     let kubectl = fake(&directory, "echo partly done; echo no such thing >&2; exit 3");
     let error = format!("{:#}", kubectl.run(&["get", "lbs"]).unwrap_err());
@@ -15,7 +15,7 @@ fn a_failure_tells_command_line_exit_code_and_both_outputs() {
 }
 
 #[test]
-fn manifests_arrive_on_standard_input_and_the_kubeconfig_in_the_environment() {
+fn apply_passes_manifests_on_stdin_and_the_kubeconfig_in_the_environment() {
     let directory = Scratch::new("kubectl-input");
     let kubectl = fake(&directory, "echo $KUBECONFIG $*; cat");
     let output = kubectl.apply("kind: Service\n").unwrap();
@@ -26,7 +26,8 @@ fn manifests_arrive_on_standard_input_and_the_kubeconfig_in_the_environment() {
 
 fn fake(directory: &Path, script: &str) -> Kubectl {
     let program = directory.join("kubectl");
-    // Written by a child: what this process has open for writing a child of another test may still have, and then it cannot be run.
+    // A child process writes the script. If this process opened it, a fork in another test could inherit the
+    // descriptor, and executing the script would fail with ETXTBSY.
     let write = "printf '#!/bin/sh\\n%s\\n' \"$1\" > \"$2\" && chmod 755 \"$2\"";
     let written = Command::new("sh").args(["-c", write, "sh", script]).arg(&program).status().unwrap();
     assert!(written.success());

@@ -1,6 +1,7 @@
-//! What a failed test leaves for a person to read.
+//! Writes the dump of a failed test: objects, events, logs and network state.
 //!
-//! Invariant: no Secret is written. What cannot be read (the API server may be what failed) is noted and skipped.
+//! Secrets are never written. Parts that cannot be read, for example because the API server is down, are noted and
+//! skipped.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +12,7 @@ use super::Lab;
 use crate::site::Site;
 use crate::{command, site};
 
-/// Kinds that are left out of the dump of all objects: secret, or said elsewhere.
+/// The kinds that the object dump skips, because they are secret or appear in another file.
 const LEFT_OUT: &[&str] = &["secrets", "events", "events.events.k8s.io", "componentstatuses"];
 
 pub(super) fn write(lab: &Lab, directory: &Path) -> Result<()> {
@@ -49,15 +50,15 @@ fn network(lab: &Lab) -> Result<String> {
         let own = command::run_line(&format!("ip {what}"))?;
         text += &format!("### lab: ip {what}\n{own}");
         for name in &names {
-            let said = command::run_line(&format!("ip -n {name} {what}"))?;
-            text += &format!("### {name}: ip {what}\n{said}");
+            let output = command::run_line(&format!("ip -n {name} {what}"))?;
+            text += &format!("### {name}: ip {what}\n{output}");
         }
     }
     Ok(text)
 }
 
 fn note(directory: &Path, file: &str, content: Result<String>) -> Result<()> {
-    site::write(&directory.join(file), content.unwrap_or_else(|error| format!("could not be had: {error:#}\n")))
+    site::write(&directory.join(file), content.unwrap_or_else(|error| format!("unavailable: {error:#}\n")))
 }
 
 /// Copies a directory tree, as far as it can be read.

@@ -1,8 +1,8 @@
-//! What `kubectl get … -o json` and `kubectl apply --server-side` do, done by this process.
+//! In-process versions of `kubectl get -o json` and `kubectl apply --server-side`.
 //!
-//! Why: who waits for something looks every 50 ms, and a kubectl for each look would keep one of the machine's processors busy that the lab needs.
-//! Rule: arguments and manifests are kubectl's, and so are the answers: managed fields only on request, lists whose items say what they are.
-//! Not here: what users type and see ([`super::Lab::kubectl`]).
+//! Tests poll every 50 ms, and starting kubectl that often would occupy a CPU. Arguments and results match kubectl's:
+//! managed fields appear only on request, and list items have `kind` and `apiVersion`. For commands that users type,
+//! use [`super::Lab::kubectl`].
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -19,58 +19,58 @@ use serde_json::Value;
 use crate::kubectl::FIELD_MANAGER;
 use crate::wait::{GENEROUS, POLL};
 
-/// Where each kind of object is found, by every word that kubectl knows for it. Learnt from the API server when a word is new.
+/// A discovery cache that maps every name of a kind to its API resource. An unknown name refreshes it.
 #[derive(Debug, Default)]
-pub(super) struct Catalogue(Mutex<BTreeMap<String, Place>>);
+pub(super) struct Catalogue(Mutex<BTreeMap<String, Resource>>);
 
-/// Where the objects of a kind are.
+/// The API location of a kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Place {
+struct Resource {
     /// `/api/v1` or `/apis/GROUP/VERSION`.
     root: String,
     plural: String,
     namespaced: bool,
 }
 
-/// What is asked for.
+/// The parsed arguments of a request.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Query<'a> {
     kind: &'a str,
     name: Option<&'a str>,
     scope: Scope<'a>,
-    /// As in a URL.
+    /// URL query parameters.
     selectors: Vec<String>,
     managed_fields: bool,
 }
 
-/// In which namespaces.
+/// The namespaces that a request covers.
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Scope<'a> {
     #[default]
-    Unsaid,
+    Unspecified,
     One(&'a str),
     All,
 }
 
 impl Catalogue {
-    /// The object or list that `kubectl get` with these arguments shows.
+    /// Returns the object or list that `kubectl get` would show for these arguments.
     ///
     /// # Errors
-    /// There is none, the API server does not answer, or an argument is not known here.
+    /// The object does not exist, the request fails, or an argument is not supported.
     pub(super) async fn get(&self, client: &kube::Client, arguments: &[&str]) -> Result<Value> {
         let line = || format!("kubectl get {}", arguments.join(" "));
         let query = Query::parse(arguments).with_context(line)?;
-        let place = self.place(client, query.kind).await.with_context(line)?;
-        let request = Request::get(query.path(&place)).body(Vec::new()).with_context(line)?;
+        let resource = self.resource(client, query.kind).await.with_context(line)?;
+        let request = Request::get(query.path(&resource)).body(Vec::new()).with_context(line)?;
         let mut shown: Value = client.request(request).await.with_context(line)?;
         complete(&mut shown, query.managed_fields);
         Ok(shown)
     }
 
-    /// Applies each object of a text, in their order, as its own.
+    /// Applies each object in `manifests`, in order.
     ///
     /// # Errors
-    /// The text is no manifest, or the API server refuses an object; what stands before it is applied.
+    /// The text is not a valid manifest, or the API server rejects an object. Earlier objects stay applied.
     pub(super) async fn apply(&self, client: &kube::Client, manifests: &str) -> Result<()> {
         let objects: Vec<Value> = serde_yaml::from_multiple(manifests).context("reading manifests")?;
         for object in objects.iter().filter(|object| !object.is_null()) {
@@ -83,50 +83,50 @@ impl Catalogue {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let (version, kind) = (text(&object["apiVersion"]), text(&object["kind"]));
         let (version, kind) = (version.context("it has no apiVersion")?, kind.context("it has no kind")?);
-        let place = self.place(client, &format!("{version}/{kind}")).await?;
+        let resource = self.resource(client, &format!("{version}/{kind}")).await?;
         let metadata = &object["metadata"];
         if kind == "Namespace" {
             wait_until_free(client, metadata["name"].as_str().unwrap_or_default()).await?;
         }
-        let scope = metadata["namespace"].as_str().map_or(Scope::Unsaid, Scope::One);
+        let scope = metadata["namespace"].as_str().map_or(Scope::Unspecified, Scope::One);
         let selectors = vec![format!("fieldManager={FIELD_MANAGER}"), "force=true".to_owned()];
         let query = Query { name: metadata["name"].as_str(), scope, selectors, ..Query::default() };
-        let request = Request::patch(query.path(&place)).header("content-type", "application/apply-patch+yaml");
+        let request = Request::patch(query.path(&resource)).header("content-type", "application/apply-patch+yaml");
         client.request::<Value>(request.body(serde_json::to_vec(object)?)?).await?;
         Ok(())
     }
 
-    async fn place(&self, client: &kube::Client, kind: &str) -> Result<Place> {
-        let word = kind.to_lowercase();
-        if let Some(place) = self.known(&word) {
-            return Ok(place);
+    async fn resource(&self, client: &kube::Client, kind: &str) -> Result<Resource> {
+        let alias = kind.to_lowercase();
+        if let Some(resource) = self.known(&alias) {
+            return Ok(resource);
         }
         self.learn(&client.list_core_api_resources("v1").await?, "/api");
         for group in client.list_api_groups().await?.groups {
             let version = group.preferred_version.context("a group without a preferred version")?.group_version;
-            // A group whose server is gone must not hide the others.
+            // An unavailable API group must not hide the others.
             if let Ok(resources) = client.list_api_group_resources(&version).await {
                 self.learn(&resources, "/apis");
             }
         }
-        self.known(&word).with_context(|| format!("the server doesn't have a resource type \"{kind}\""))
+        self.known(&alias).with_context(|| format!("the server doesn't have a resource type \"{kind}\""))
     }
 
-    fn known(&self, kind: &str) -> Option<Place> {
+    fn known(&self, kind: &str) -> Option<Resource> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(kind).cloned()
     }
 
-    /// The first to use a word keeps it, as with kubectl.
+    /// Adds resources to the cache. As in kubectl, the first resource with a given name wins.
     fn learn(&self, list: &APIResourceList, prefix: &str) {
-        let mut places = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for resource in list.resources.iter().filter(|resource| !resource.name.contains('/')) {
-            let place = Place {
+        let mut resources = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for listed in list.resources.iter().filter(|listed| !listed.name.contains('/')) {
+            let resource = Resource {
                 root: format!("{prefix}/{}", list.group_version),
-                plural: resource.name.clone(),
-                namespaced: resource.namespaced,
+                plural: listed.name.clone(),
+                namespaced: listed.namespaced,
             };
-            for word in words(resource, &list.group_version) {
-                places.entry(word.to_lowercase()).or_insert_with(|| place.clone());
+            for alias in aliases(listed, &list.group_version) {
+                resources.entry(alias.to_lowercase()).or_insert_with(|| resource.clone());
             }
         }
     }
@@ -137,37 +137,38 @@ pub(super) async fn remove_namespace(client: &kube::Client, name: &str) -> Resul
     let (services, namespaces) =
         (Api::<Service>::namespaced(client.clone(), name), Api::<Namespace>::all(client.clone()));
     let (now, all) = (DeleteParams::default(), ListParams::default());
-    // The API server ends any request after a minute, in which a slow machine does not delete thousands.
-    const AT_ONCE: usize = 200;
-    for service in services.list_metadata(&all).await?.iter().skip(AT_ONCE) {
-        gone(services.delete(&service.name_any(), &now).await)?;
+    // The API server times requests out after a minute, too soon for a slow machine to delete thousands of Services.
+    const BATCH: usize = 200;
+    for service in services.list_metadata(&all).await?.iter().skip(BATCH) {
+        ignore_not_found(services.delete(&service.name_any(), &now).await)?;
     }
     services.delete_collection(&now, &all).await?;
-    gone(namespaces.delete(name, &now).await)
+    ignore_not_found(namespaces.delete(name, &now).await)
 }
 
-/// What was not there to be deleted is gone as well.
-fn gone<T>(deletion: kube::Result<T>) -> Result<()> {
+/// Treats 404 as a successful deletion.
+fn ignore_not_found<T>(deletion: kube::Result<T>) -> Result<()> {
     match deletion {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         outcome => outcome.map(drop).map_err(Into::into),
     }
 }
 
-/// A namespace that is being deleted takes nothing new; another of its name can be made when it is gone.
+/// Waits until a terminating namespace of this name is gone, because it accepts no new objects.
 async fn wait_until_free(client: &kube::Client, name: &str) -> Result<()> {
     let namespaces: Api<Namespace> = Api::all(client.clone());
-    let leaves = |namespace: Option<Namespace>| namespace.is_some_and(|it| it.metadata.deletion_timestamp.is_some());
+    let is_terminating =
+        |namespace: Option<Namespace>| namespace.is_some_and(|it| it.metadata.deletion_timestamp.is_some());
     let began = Instant::now();
-    while leaves(namespaces.get_opt(name).await?) {
-        ensure!(began.elapsed() < GENEROUS, "the namespace {name} of before is still being deleted");
+    while is_terminating(namespaces.get_opt(name).await?) {
+        ensure!(began.elapsed() < GENEROUS, "the previous namespace {name} is still terminating");
         tokio::time::sleep(POLL).await;
     }
     Ok(())
 }
 
-/// `pods`, `pod`, `po`; with a group `deployment.apps`; and what a manifest says, `apps/v1/Deployment`.
-fn words(resource: &APIResource, version: &str) -> impl Iterator<Item = String> {
+/// Returns every name of a resource: `pods`, `pod`, `po`, `deployment.apps` and `apps/v1/Deployment`.
+fn aliases(resource: &APIResource, version: &str) -> impl Iterator<Item = String> {
     let short = resource.short_names.iter().flatten().cloned();
     let kind = &resource.kind;
     let in_group = version.split_once('/').map(|(group, _)| format!("{kind}.{group}"));
@@ -193,7 +194,7 @@ impl<'a> Query<'a> {
                         1,
                     ));
                 }
-                _ if argument.starts_with('-') => bail!("{argument} is not known here"),
+                _ if argument.starts_with('-') => bail!("{argument} is not supported"),
                 _ if query.kind.is_empty() => {
                     let parts = argument.split_once('/');
                     (query.kind, query.name) = parts.map_or((argument, None), |(kind, name)| (kind, Some(name)));
@@ -205,18 +206,18 @@ impl<'a> Query<'a> {
         Ok(query)
     }
 
-    fn path(&self, place: &Place) -> String {
+    fn path(&self, resource: &Resource) -> String {
         let namespace = match self.scope {
-            Scope::One(namespace) if place.namespaced => format!("/namespaces/{namespace}"),
-            Scope::Unsaid if place.namespaced => "/namespaces/default".to_owned(),
-            Scope::One(_) | Scope::Unsaid | Scope::All => String::new(),
+            Scope::One(namespace) if resource.namespaced => format!("/namespaces/{namespace}"),
+            Scope::Unspecified if resource.namespaced => "/namespaces/default".to_owned(),
+            Scope::One(_) | Scope::Unspecified | Scope::All => String::new(),
         };
         let name = self.name.map(|name| format!("/{name}")).unwrap_or_default();
-        format!("{}{namespace}/{}{name}?{}", place.root, place.plural, self.selectors.join("&"))
+        format!("{}{namespace}/{}{name}?{}", resource.root, resource.plural, self.selectors.join("&"))
     }
 }
 
-/// Adds and takes away what kubectl does.
+/// Adjusts a response as kubectl does: adds the type to list items, and removes managed fields unless requested.
 fn complete(shown: &mut Value, managed_fields: bool) {
     let (kind, version) = (shown["kind"].clone(), shown["apiVersion"].clone());
     if let Some(items) = shown.get_mut("items").and_then(Value::as_array_mut) {

@@ -1,19 +1,19 @@
-//! What a lab consists of, said before it starts.
+//! The options with which a lab starts.
 
 use std::time::Duration;
 
 use crate::control_plane::Grace;
 use crate::node::NodeOptions;
 
-/// What the lab consists of.
+/// The configuration of a lab.
 #[derive(Debug, Clone)]
 pub struct LabOptions {
     /// The nodes, in the order of their addresses.
     pub nodes: Vec<NodeOptions>,
-    /// After how long a silent node counts as dead.
+    /// How long a silent node stays `Ready`.
     pub grace: Grace,
-    /// Between two changes that a kube-proxy makes to its node's rules. Kubernetes' default of a second would be the largest part of
-    /// what tests measure; with thousands of Services, anything less takes the machine from everybody else.
+    /// kube-proxy's `minSyncPeriod`. The default of one second would dominate most measurements, but with thousands of
+    /// Services a shorter period starves the other processes.
     pub proxy_pause: Duration,
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
     pub tool_sets: &'static [&'static str],
@@ -28,7 +28,7 @@ impl Default for LabOptions {
 }
 
 impl LabOptions {
-    /// So many workers: `a`, `b`, `c`, …
+    /// Returns options for `count` workers called `a`, `b`, `c` and so on.
     #[must_use]
     pub fn with_nodes(count: u8) -> Self {
         let names = (b'a'..=b'z').take(usize::from(count)).map(|letter| char::from(letter).to_string());

@@ -1,7 +1,7 @@
-//! The processes of a pod, as the lab's own PID namespace sees them: to stop, kill and weigh them. And those of programs that nodes run themselves.
+//! Finds the processes of pods and node components, so that tests can signal them and measure their memory.
 //!
-//! A pod's are found by their cgroup, which holds its uid, so no container runtime has to be asked.
-//! What it does not do: reach processes of another lab; its own PID namespace holds none.
+//! A pod's processes are identified by the pod's UID in their cgroup path, without the container runtime. Other labs'
+//! processes are in another PID namespace and are never found.
 
 use std::fs;
 use std::path::PathBuf;
@@ -25,13 +25,13 @@ impl PodProcess {
     /// Sends it a signal.
     ///
     /// # Errors
-    /// It is gone.
+    /// The process has exited.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         kill(Pid::from_raw(self.pid), signal)
             .with_context(|| format!("send {signal} to {} ({})", self.program, self.pid))
     }
 
-    /// Whether it runs still; one that nobody has waited for yet does not.
+    /// Whether the process is still running. A zombie is not.
     #[must_use]
     pub fn is_alive(&self) -> bool {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap_or_default();
@@ -39,10 +39,10 @@ impl PodProcess {
         line("Name:") == Some(&self.program) && line("State:").is_some_and(|state| !state.starts_with(['Z', 'X']))
     }
 
-    /// Its resident memory (`VmRSS`) and the highest that it was (`VmHWM`), in bytes.
+    /// Returns the current (`VmRSS`) and peak (`VmHWM`) resident memory, in bytes.
     ///
     /// # Errors
-    /// It is gone.
+    /// The process has exited.
     pub fn memory(&self) -> Result<(u64, u64)> {
         let path = format!("/proc/{}/status", self.pid);
         let status = fs::read_to_string(&path).with_context(|| format!("read {path}"))?;
@@ -51,7 +51,7 @@ impl PodProcess {
 }
 
 impl Lab {
-    /// The processes of a pod whose program is called `program`, without the sandbox's own.
+    /// Returns a pod's processes that are called `program`.
     ///
     /// # Errors
     /// There is no such pod, or it has no such process.
@@ -67,10 +67,10 @@ impl Lab {
         Ok(processes)
     }
 
-    /// Sends a signal to a program that each node runs itself, as `kube-proxy`: on all that have power.
+    /// Sends a signal to a node component, such as `kube-proxy`, on every running node.
     ///
     /// # Errors
-    /// No node runs it, or one has ended meanwhile.
+    /// No node runs the program, or a process has just exited.
     pub fn signal_on_nodes(&self, program: &str, signal: Signal) -> Result<()> {
         let processes = all().into_iter().map(|(process, _)| process).filter(|process| process.program == program);
         let processes: Vec<_> = processes.collect();
@@ -79,18 +79,18 @@ impl Lab {
     }
 }
 
-/// Every process with its cgroups; one that ends meanwhile is left out.
+/// Lists all processes with their cgroups, skipping those that exit during the scan.
 fn all() -> Vec<(PodProcess, String)> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let look = |path: PathBuf| {
+    let read = |path: PathBuf| {
         let pid = path.file_name()?.to_str()?.parse().ok()?;
         let program = fs::read_to_string(path.join("comm")).ok()?.trim_end().to_owned();
         Some((PodProcess { pid, program }, fs::read_to_string(path.join("cgroup")).ok()?))
     };
-    entries.filter_map(|entry| look(entry.path())).collect()
+    entries.filter_map(|entry| read(entry.path())).collect()
 }
 
-/// The kubelet calls a pod's cgroup `pod` and its uid.
+/// The kubelet names a pod's cgroup `pod<uid>`.
 fn belongs(cgroups: &str, uid: &str) -> bool {
     !uid.is_empty() && cgroups.contains(&format!("/pod{uid}/"))
 }
@@ -99,7 +99,7 @@ fn kibibytes(status: &str, key: &str) -> Result<u64> {
     let line =
         status.lines().find_map(|line| line.strip_prefix(key)).with_context(|| format!("no {key} in a status"))?;
     let number = line.trim().trim_end_matches(" kB");
-    number.parse().with_context(|| format!("{key} {number:?} is no number"))
+    number.parse().with_context(|| format!("{key} {number:?} is not a number"))
 }
 
 #[cfg(test)]

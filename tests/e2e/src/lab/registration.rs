@@ -1,7 +1,7 @@
-//! The nodes at the API server: made before the machine joins, watched until they are `Ready`.
+//! Creates Node objects before their nodes join, and waits for them to become `Ready`.
 //!
-//! Made beforehand because labels like `node-role.kubernetes.io/…` are not for a kubelet to claim, taints must hold from the
-//! first moment, and the pod ranges follow from the node's number.
+//! The lab creates them itself because a kubelet may not set labels such as `node-role.kubernetes.io/…`, taints must
+//! apply from the start, and the pod ranges derive from the node's number.
 
 use std::time::{Duration, Instant};
 
@@ -17,9 +17,9 @@ use crate::node::NodeOptions;
 
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// Makes the node's object.
+/// Creates the Node object.
 pub(super) async fn create(client: &kube::Client, host: &Host, options: &NodeOptions) -> Result<()> {
-    let pods = host.pods().context("a client is no node")?;
+    let pods = host.pods().context("the host is not a node")?;
     let taints: Vec<_> = options.taints.iter().map(|taint| json!({"key": taint.key, "effect": taint.effect})).collect();
     let node: Node = serde_json::from_value(json!({
         "apiVersion": "v1",
@@ -32,21 +32,21 @@ pub(super) async fn create(client: &kube::Client, host: &Host, options: &NodeOpt
     nodes.create(&PostParams::default(), &node).await.with_context(|| format!("create node {}", options.name)).map(drop)
 }
 
-/// What is waited for.
+/// The node state to wait for.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Wanted {
-    /// Whether the node's condition `Ready` is to be `True`.
+    /// Whether the condition `Ready` must be `True`.
     pub(super) ready: bool,
-    /// Said by the kubelet not before this moment.
+    /// The earliest heartbeat that counts.
     pub(super) since: Option<Timestamp>,
 }
 
 /// Waits until the node's condition `Ready` is as wanted.
-pub(super) async fn wait(client: &kube::Client, name: &str, wanted: Wanted, patience: Duration) -> Result<()> {
+pub(super) async fn wait(client: &kube::Client, name: &str, wanted: Wanted, timeout: Duration) -> Result<()> {
     let nodes: Api<Node> = Api::all(client.clone());
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     loop {
-        // A failed read counts as "not yet": the API server may be busy starting.
+        // Keep waiting after a failed read, because the API server may still be starting.
         let node = nodes.get(name).await;
         if node.as_ref().is_ok_and(|node| meets(node, wanted)) {
             return Ok(());
@@ -54,7 +54,7 @@ pub(super) async fn wait(client: &kube::Client, name: &str, wanted: Wanted, pati
         if Instant::now() > deadline {
             let wanted = if wanted.ready { "Ready" } else { "no longer Ready" };
             let seen = node.map(|node| node.status.and_then(|status| status.conditions));
-            bail!("node {name} is not {wanted} after {patience:?}; last seen: {seen:?}");
+            bail!("node {name} is not {wanted} after {timeout:?}; last seen: {seen:?}");
         }
         tokio::time::sleep(INTERVAL).await;
     }
@@ -65,19 +65,19 @@ fn meets(node: &Node, wanted: Wanted) -> bool {
     let ready = conditions.filter(|condition| condition.type_ == "Ready").find(|condition| condition.status == "True");
     let fresh = |condition: &NodeCondition| {
         // Heartbeats are in whole seconds.
-        let said = condition.last_heartbeat_time.as_ref().map(|time| time.0.as_second());
-        wanted.since.is_none_or(|since| said.is_some_and(|said| said >= since.as_second()))
+        let heartbeat = condition.last_heartbeat_time.as_ref().map(|time| time.0.as_second());
+        wanted.since.is_none_or(|since| heartbeat.is_some_and(|heartbeat| heartbeat >= since.as_second()))
     };
     ready.is_some_and(fresh) == wanted.ready
 }
 
-/// Waits until pods can be made in the namespace `default`: the controller manager has given it its account.
-pub(super) async fn wait_service_account(client: &kube::Client, patience: Duration) -> Result<()> {
+/// Waits until the namespace `default` has its service account, without which no pod can be created.
+pub(super) async fn wait_service_account(client: &kube::Client, timeout: Duration) -> Result<()> {
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     while let Err(error) = accounts.get("default").await {
         if Instant::now() > deadline {
-            return Err(error).context(format!("the service account `default` is not there after {patience:?}"));
+            return Err(error).context(format!("the service account `default` does not exist after {timeout:?}"));
         }
         tokio::time::sleep(INTERVAL).await;
     }

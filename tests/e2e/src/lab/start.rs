@@ -1,7 +1,7 @@
-//! From nothing to a lab whose every node is `Ready`.
+//! Starts a lab and waits until every node is `Ready`.
 //!
-//! Rule: what does not depend on each other goes on at once. The API server takes longest to start; meanwhile the machines boot and
-//! load their images, and only their kubelets wait for it.
+//! The API server takes longest to start, so the nodes boot and load their images in parallel with it. Only their
+//! kubelets wait for it.
 
 use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -25,7 +25,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
     say(started, format_args!("lab {} in {}", site.id, site.directory.display()));
     network::create_segment()?;
     let client = Plug::insert(Host::client("client", 0))?;
-    // While the API server starts, which takes longest, the machines boot and load the images.
+    // The nodes boot and load their images while the API server starts.
     let numbered = options.nodes.iter().zip(1..);
     let nodes = numbered
         .map(|(node, number)| Ok(Arc::new(Node::new(site, &node.name, number)?)))
@@ -65,7 +65,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
     Ok(lab)
 }
 
-/// Writes the images, then boots all nodes at once.
+/// Writes the images, then boots all nodes in parallel.
 fn boot(site: Arc<Site>, nodes: Vec<Arc<Node>>) -> Result<thread::JoinHandle<Result<Images>>> {
     let work = move || {
         let images = Images::of_lab(&site)?;

@@ -1,7 +1,7 @@
-//! Process 1 of a node: it mounts what a machine has of its own, starts containerd, then kubelet and kube-proxy, and reaps.
+//! PID 1 of a node. It mounts private file systems, starts containerd, kubelet and kube-proxy, and reaps orphans.
 //!
-//! Invariant: it ends only when it is killed, and the kernel then ends every process of the node. A program of the node that
-//! ends is said on stderr and started again, as on a real machine. What it does not do: decide flags; they were written to files before.
+//! It runs until it is killed, which kills every process of the node. If a component exits, it logs that and restarts
+//! it. The components' arguments come from the files that `config.rs` has written.
 
 use std::collections::HashMap;
 use std::fs::OpenOptions;
@@ -23,38 +23,38 @@ pub(super) const GO: &str = "go";
 /// The file that keeps kube-proxy from starting.
 pub(super) const DELAY_KUBE_PROXY: &str = "delay-kube-proxy";
 
-/// Before a program that has ended is started again.
+/// The delay before a component is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
-/// How the program is told that it is a node: its own name, which no command line has by accident.
-const MARK: &str = "lbstack-lab-node";
+/// The `argv[0]` that makes the program run as a node.
+const NODE_ARGV0: &str = "lbstack-lab-node";
 
-/// What the node is and where its files are.
+/// The node's name and directory.
 #[derive(Debug)]
 pub(crate) struct Specification {
     name: String,
     directory: PathBuf,
 }
 
-/// Prepares `command` (this very program) to be the node `name`.
+/// Makes `command`, which re-executes this program, run as the node `name`.
 pub(super) fn request(command: &mut Command, name: &str, directory: &Path) {
-    command.arg0(MARK).arg(name).arg(directory).stdin(Stdio::null());
+    command.arg0(NODE_ARGV0).arg(name).arg(directory).stdin(Stdio::null());
 }
 
-/// Whether this program was started as a node, and as which.
+/// Returns the node to run, if this program was started as one.
 #[must_use]
 pub(crate) fn requested() -> Option<Specification> {
     let mut arguments = std::env::args();
-    if arguments.next()? != MARK {
+    if arguments.next()? != NODE_ARGV0 {
         return None;
     }
     Some(Specification { name: arguments.next()?, directory: arguments.next()?.into() })
 }
 
-/// Is the node; the answer is an exit code, when it cannot be one.
+/// Runs the node. Returns an exit code only if that fails.
 #[must_use]
 pub(crate) fn run(specification: &Specification) -> i32 {
-    match live(specification) {
+    match boot(specification) {
         Ok(never) => match never {},
         Err(error) => {
             eprintln!("lab: node {}: {error:#}", specification.name);
@@ -63,28 +63,28 @@ pub(crate) fn run(specification: &Specification) -> i32 {
     }
 }
 
-fn live(node: &Specification) -> Result<std::convert::Infallible> {
+fn boot(node: &Specification) -> Result<std::convert::Infallible> {
     sethostname(&node.name).context("set the host name")?;
-    mount_own()?;
+    mount_private()?;
     let mut programs = HashMap::new();
     start(node, "containerd", &mut programs)?;
     while !node.directory.join(GO).exists() {
-        tend(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
+        supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));
     }
     start(node, "kubelet", &mut programs)?;
     while node.directory.join(DELAY_KUBE_PROXY).exists() {
-        tend(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
+        supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));
     }
     start(node, "kube-proxy", &mut programs)?;
     loop {
-        tend(node, &mut programs, None)?;
+        supervise(node, &mut programs, None)?;
     }
 }
 
-/// A machine's own `/proc` and `/run`, and an empty `/var`: what programs leave there by habit must not reach the outside.
-fn mount_own() -> Result<()> {
+/// Mounts a private `/proc`, `/run`, `/var/lib` and `/var/log`, so that the components write nothing to the host.
+fn mount_private() -> Result<()> {
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
         .context("make the node's mounts private")?;
     mount_fresh("proc", Path::new("/proc"))?;
@@ -94,7 +94,7 @@ fn mount_own() -> Result<()> {
     std::fs::create_dir("/run/lock").context("make /run/lock")
 }
 
-/// Starts the program whose command line is in `NAME.args`, one argument a line.
+/// Starts the program whose command line is in `NAME.args`, with one argument per line.
 fn start(node: &Specification, name: &str, programs: &mut HashMap<Pid, String>) -> Result<()> {
     let arguments = node.directory.join(format!("{name}.args"));
     let arguments = std::fs::read_to_string(&arguments).with_context(|| format!("read {}", arguments.display()))?;
@@ -111,18 +111,18 @@ fn start(node: &Specification, name: &str, programs: &mut HashMap<Pid, String>) 
     Ok(())
 }
 
-/// Reaps what has ended. If it is one of the node's own programs, says so and starts it again, as systemd does: containerd listens a moment
-/// before it serves kubelet, and kubelet ends when it is not served.
-fn tend(node: &Specification, programs: &mut HashMap<Pid, String>, how: Option<WaitPidFlag>) -> Result<()> {
+/// Reaps one child, and restarts it like systemd if it was a component. This is needed at boot: containerd listens
+/// shortly before it can serve kubelet, and kubelet exits if its first request fails.
+fn supervise(node: &Specification, programs: &mut HashMap<Pid, String>, how: Option<WaitPidFlag>) -> Result<()> {
     let Ok(status) = waitpid(None, how) else {
-        // No child at all: nothing to reap until the next start.
+        // There are no children to reap.
         sleep(Duration::from_millis(10));
         return Ok(());
     };
     let ended = status.pid().filter(|_| status != WaitStatus::StillAlive);
     let Some(name) = ended.and_then(|pid| programs.remove(&pid)) else { return Ok(()) };
     let log = log(node, &name);
-    eprintln!("lab: node {}: {name} ended by itself ({status:?}); its log is {}", node.name, log.display());
+    eprintln!("lab: node {}: {name} exited unexpectedly ({status:?}); its log is {}", node.name, log.display());
     sleep(RESTART_AFTER);
     start(node, &name, programs)
 }

@@ -1,6 +1,5 @@
-//! The configuration files of a node's programs: containerd, kubelet, kube-proxy and the CNI plugin `ptp`.
-//!
-//! What it does not do: start anything.
+//! Writes the configuration of containerd, kubelet, kube-proxy and the CNI plugin `ptp`, and manages the node's
+//! cgroups.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +14,7 @@ use crate::image::PAUSE;
 use crate::network::Host;
 use crate::site::{self, Site};
 
-/// All pods' ranges, for kube-proxy to tell cluster traffic from the rest.
+/// All pod ranges, by which kube-proxy recognizes cluster traffic.
 const CLUSTER_RANGES: &str = "10.244.0.0/16,fd00:10:244::/48";
 
 /// Writes the files of the node into `directory`.
@@ -71,12 +70,12 @@ state = "/run/containerd"
     )
 }
 
-/// The plugin `ptp`, after it was said in the pod's namespace that no address needs a second of duplicate address detection, and that
-/// no connection lingers in TIME_WAIT.
+/// Wraps the plugin `ptp` to disable duplicate address detection, which takes a second, and TIME_WAIT in each pod.
 ///
-/// A probe uses its ports again within a minute. Conntrack then forgets the earlier connection, and masquerading may give that one's port to
-/// another while the pod still remembers it. The pod answers such a SYN with an old ACK, and when that happens twice in a row the client waits
-/// a second: an outage that no load balancer has caused. FIN_WAIT2 takes the same buckets unless it may last over a minute.
+/// A probe reuses its ports within a minute. Conntrack then drops the earlier connection, and masquerading may reassign
+/// its port while the pod still has it in TIME_WAIT. The pod answers that SYN with an old ACK. If this happens twice in
+/// a row, the client waits a second, which looks like an outage. FIN_WAIT2 uses the same buckets unless its timeout
+/// exceeds a minute.
 const PTP: &str = r#"#!/bin/sh
 if [ "$CNI_COMMAND" = ADD ]; then
   nsenter --net="$CNI_NETNS" sh -ec 'cd /proc/sys/net
@@ -87,8 +86,8 @@ fi
 exec /usr/lib/cni/ptp
 "#;
 
-/// `ptp`, not `bridge`: with a bridge the answer from one pod to another of the same node does not pass the node's
-/// address translation, unless the host's kernel filters bridged packets, and that is the host's affair.
+/// Uses `ptp` instead of `bridge`. With a bridge, replies between pods on one node bypass the node's NAT unless the
+/// host's kernel filters bridged packets, and the lab does not change host settings.
 fn cni(host: &Host) -> Value {
     let (ipv4, ipv6) = host.pods().map(|pods| (pods.ipv4(), pods.ipv6())).unwrap_or_default();
     json!({
@@ -101,7 +100,7 @@ fn cni(host: &Host) -> Value {
                 "type": "host-local",
                 "ranges": [[{"subnet": ipv4}], [{"subnet": ipv6}]],
                 "routes": [{"dst": "0.0.0.0/0"}, {"dst": "::/0"}],
-                // On /run: a machine that has lost its power has no pods whose addresses it must remember.
+                // This is on /run, so that a power cut releases all pod addresses.
                 "dataDir": "/run/cni",
             },
         }],
@@ -119,7 +118,7 @@ fn kube_proxy(site: &Site, host: &Host) -> Result<Value> {
         "clusterCIDR": CLUSTER_RANGES,
         "detectLocalMode": "ClusterCIDR",
         "nftables": {"minSyncPeriod": format!("{}ms", site.proxy_pause.as_millis())},
-        // A namespace may not write the machine-wide limits; 0 leaves each of them alone.
+        // A namespace may not change these host-wide limits, and 0 leaves them unchanged.
         "conntrack": {
             "maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s",
             "udpTimeout": "0s", "udpStreamTimeout": "0s",
@@ -157,17 +156,17 @@ fn kubelet(site: &Site, host: &Host, directory: &Path) -> Result<Value> {
         "localStorageCapacityIsolation": false,
         "podLogsDir": directory.join("log/pods"),
         "volumePluginDir": directory.join("volume-plugins"),
-        // A sign of life every second (a quarter of the lease), so that a grace of eight seconds is eight chances.
+        // The kubelet sends a heartbeat every quarter lease, so eight fit into the grace period.
         "nodeLeaseDurationSeconds": 4,
         "nodeStatusUpdateFrequency": "2s",
-        // Changes at once; the same again only as often as this, so that the audit log is about what tests do.
+        // Changes are reported immediately. An unchanged status is reported rarely, to keep the audit log small.
         "nodeStatusReportFrequency": "1m",
-        // Secrets and ConfigMaps that have changed reach the pods that mount them this late, not after a minute or more.
+        // Changed Secrets and ConfigMaps reach their pods within this time, instead of a minute or more.
         "syncFrequency": "20s",
         "kubeAPIQPS": 200,
         "kubeAPIBurst": 400,
         "resolvConf": "",
-        // No DNS server runs; without an address each pod would get a Warning event about that.
+        // No DNS server runs, but without an address every pod would get a Warning event.
         "clusterDNS": ["10.96.0.10"],
         "clusterDomain": "cluster.local",
     }))
@@ -188,15 +187,15 @@ fn kubelet_flags(host: &Host, directory: &Path, kubeconfig: &Path) -> Vec<String
 /// control plane, while in a real cluster pods have their nodes' CPUs to themselves.
 const POD_WEIGHT: u32 = 8;
 
-/// Makes the cgroups that the node's pods will be in: in every hierarchy on version 1, one directory on version 2.
+/// Creates the cgroups for the node's pods: one per hierarchy on cgroup v1, and a single one on v2.
 pub(super) fn make_cgroups(site: &Site, node: &str) -> Result<()> {
     let name = cgroup(site, node);
     let root = Path::new("/sys/fs/cgroup");
     if root.join("cgroup.controllers").exists() {
         let path = root.join(&name);
         fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
-        hand_down(root)?;
-        hand_down(&root.join(site.cgroup()))?;
+        delegate_controllers(root)?;
+        delegate_controllers(&root.join(site.cgroup()))?;
     } else {
         for hierarchy in hierarchies(root)? {
             let path = hierarchy.join(&name);
@@ -220,9 +219,9 @@ pub fn set_pod_weight(site: &Site, threads: u32) -> Result<()> {
     fs::write(&path, (threads * one).to_string()).with_context(|| format!("write {}", path.display()))
 }
 
-/// Version 2: a cgroup has the controllers that its parent hands down, and the kubelet wants all that there are. One
-/// that cannot be handed down is passed over; should the kubelet miss it, its log says so.
-fn hand_down(parent: &Path) -> Result<()> {
+/// On cgroup v2, enables all available controllers for the children of `parent`, as the kubelet expects. Failures are
+/// ignored, because the kubelet logs any controller that it misses.
+fn delegate_controllers(parent: &Path) -> Result<()> {
     let path = parent.join("cgroup.controllers");
     let available = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
     for controller in available.split_whitespace() {
@@ -231,14 +230,14 @@ fn hand_down(parent: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Version 1: one mounted hierarchy a controller. An empty version 2 hierarchy may be mounted beside them; it is left alone.
+/// Lists the cgroup v1 hierarchies, one per controller. An empty v2 hierarchy beside them is skipped.
 fn hierarchies(root: &Path) -> Result<Vec<PathBuf>> {
     let entries = fs::read_dir(root).context("read /sys/fs/cgroup")?;
     let directories = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir() && !path.is_symlink());
     Ok(directories.filter(|path| !path.join("cgroup.controllers").exists()).collect())
 }
 
-/// Version 1: a new cpuset is empty, and no process may enter it until it has processors and memory.
+/// On cgroup v1, copies the CPUs and memory nodes into a new cpuset. No process can enter an empty one.
 fn copy_cpuset(hierarchy: &Path, name: &str) -> Result<()> {
     for setting in ["cpuset.cpus", "cpuset.mems"] {
         let Ok(value) = fs::read_to_string(hierarchy.join(setting)) else { continue };
@@ -251,7 +250,7 @@ fn copy_cpuset(hierarchy: &Path, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Removes the node's cgroups, as far as the kernel lets go of them within a few seconds; the guard takes the rest.
+/// Removes the node's cgroups, retrying for a few seconds. The guard removes any that remain.
 pub(super) fn remove_cgroups(site: &Site, node: &str) {
     let deadline = Instant::now() + Duration::from_secs(5);
     for directory in cgroup_directories(&cgroup(site, node)) {

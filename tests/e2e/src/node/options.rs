@@ -1,19 +1,19 @@
-//! What a test may ask of a node before it is there.
+//! The options with which a node is created.
 
 use std::collections::BTreeMap;
 
-/// A node to be: its name, and the labels and taints of its object.
+/// The name, labels and taints of a new node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeOptions {
     /// At most 10 characters, a DNS label.
     pub name: String,
-    /// Labels beside those that the kubelet sets.
+    /// Labels in addition to those that the kubelet sets.
     pub labels: BTreeMap<String, String>,
-    /// Taints from the first moment on.
+    /// Taints that apply from the start.
     pub taints: Vec<Taint>,
 }
 
-/// A taint, in the words of the API.
+/// A Kubernetes taint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Taint {
     /// The key, `node-role.kubernetes.io/control-plane`.
@@ -36,14 +36,14 @@ impl NodeOptions {
         Self::worker(name).label(ROLE, "").taint(ROLE, "NoSchedule")
     }
 
-    /// With one more label.
+    /// Adds a label.
     #[must_use]
     pub fn label(mut self, key: &str, value: &str) -> Self {
         self.labels.insert(key.to_owned(), value.to_owned());
         self
     }
 
-    /// With one more taint.
+    /// Adds a taint.
     #[must_use]
     pub fn taint(mut self, key: &str, effect: &str) -> Self {
         self.taints.push(Taint { key: key.to_owned(), effect: effect.to_owned() });

@@ -8,7 +8,7 @@ fn start(script: &str) -> (Process, PathBuf) {
 }
 
 #[test]
-fn both_outputs_go_to_the_log_and_the_end_is_seen() {
+fn both_outputs_are_logged_and_the_exit_code_is_reported() {
     let (process, log) = start("echo out; echo err >&2; exit 4");
     assert_eq!(process.wait(GENEROUS).and_then(|status| status.code()), Some(4));
     assert_eq!(std::fs::read_to_string(&log).unwrap(), "out\nerr\n");
@@ -16,7 +16,7 @@ fn both_outputs_go_to_the_log_and_the_end_is_seen() {
 }
 
 #[test]
-fn a_program_that_ignores_sigterm_is_killed_after_its_grace() {
+fn process_that_ignores_sigterm_is_killed_after_the_grace_period() {
     let (process, log) = start("trap '' TERM; echo ready; while :; do sleep 0.05; done");
     while std::fs::read_to_string(&log).unwrap().is_empty() {
         thread::sleep(Duration::from_millis(5));
@@ -27,7 +27,7 @@ fn a_program_that_ignores_sigterm_is_killed_after_its_grace() {
 }
 
 #[test]
-fn a_signal_to_a_program_that_has_ended_does_nothing() {
+fn signal_to_an_exited_process_is_ignored() {
     let (process, log) = start("exit 0");
     assert!(process.wait(GENEROUS).is_some());
     process.signal(Signal::SIGKILL).unwrap();

@@ -7,17 +7,17 @@ fn directory(name: &str) -> PathBuf {
 }
 
 #[test]
-fn a_cgroup_is_removed_with_all_below_it() {
+fn cgroup_is_removed_with_its_descendants() {
     let top = directory("nested");
     std::fs::create_dir_all(top.join("node/pod")).unwrap();
     std::fs::create_dir_all(top.join("node/other")).unwrap();
     assert!(remove_cgroup(&top));
     assert!(!top.exists());
-    assert!(remove_cgroup(&top), "what is gone already counts as removed");
+    assert!(remove_cgroup(&top), "a missing cgroup counts as removed");
 }
 
 #[test]
-fn a_cgroup_that_the_kernel_holds_is_reported_and_its_siblings_go() {
+fn busy_cgroup_is_reported_and_kept() {
     // An ordinary file stands in for a process: it keeps `rmdir` from succeeding.
     let top = directory("held");
     std::fs::create_dir_all(top.join("busy")).unwrap();
@@ -28,7 +28,7 @@ fn a_cgroup_that_the_kernel_holds_is_reported_and_its_siblings_go() {
 }
 
 #[test]
-fn a_lab_that_runs_is_known_by_its_lock() {
+fn running_lab_holds_its_lock() {
     let (id, path, lock) = super::super::claim().unwrap();
     assert_eq!(path, Path::new("/tmp").join(format!("{PREFIX}{id}")));
     assert!(File::open(path.join("lock")).unwrap().try_lock().is_err(), "its lock is free");

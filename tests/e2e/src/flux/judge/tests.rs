@@ -6,9 +6,9 @@ use serde_json::json;
 const COMMIT: &str = "0123456789abcdef0123456789abcdef01234567";
 
 #[test]
-fn a_kustomization_is_ready_at_a_commit_when_that_is_applied_and_the_status_is_of_this_generation() {
+fn kustomization_is_ready_only_at_the_applied_commit_and_current_generation() {
     let cases = [
-        ("as awaited", 2, "True", COMMIT, true),
+        ("ready", 2, "True", COMMIT, true),
         ("not healthy yet", 2, "Unknown", COMMIT, false),
         ("failed", 2, "False", COMMIT, false),
         ("of an older spec", 1, "True", COMMIT, false),
@@ -21,29 +21,29 @@ fn a_kustomization_is_ready_at_a_commit_when_that_is_applied_and_the_status_is_o
 }
 
 #[test]
-fn an_empty_commit_is_never_reached() {
+fn empty_commit_never_matches() {
     assert_ne!(kustomization(Some(&object(2, "True", "")), ""), Progress::Done);
 }
 
 #[test]
-fn a_request_is_handled_when_its_token_is_echoed_and_the_object_is_ready() {
+fn request_is_handled_once_its_token_is_echoed_and_the_object_is_ready() {
     assert_eq!(handled(Some(&object(2, "True", COMMIT)), "17"), Progress::Done);
     assert_ne!(handled(Some(&object(2, "True", COMMIT)), "18"), Progress::Done);
     assert_ne!(handled(Some(&object(2, "False", COMMIT)), "17"), Progress::Done);
 }
 
 #[test]
-fn a_complaint_is_one_when_a_condition_has_its_words() {
-    assert_eq!(complaint(Some(&object(2, "False", COMMIT)), "timeout"), Progress::Done);
-    assert_ne!(complaint(Some(&object(2, "False", COMMIT)), "no matches for kind"), Progress::Done);
-    assert_ne!(complaint(None, ""), Progress::Done);
+fn has_message_searches_the_conditions() {
+    assert_eq!(has_message(Some(&object(2, "False", COMMIT)), "timeout"), Progress::Done);
+    assert_ne!(has_message(Some(&object(2, "False", COMMIT)), "no matches for kind"), Progress::Done);
+    assert_ne!(has_message(None, ""), Progress::Done);
 }
 
 #[test]
-fn what_is_not_there_yet_is_told_in_words() {
-    assert_eq!(source(None, COMMIT), Progress::NotYet("there is none".into()));
-    let Progress::NotYet(told) = kustomization(Some(&object(2, "False", "other")), COMMIT) else { panic!("done") };
-    assert_eq!(told, "attempted \"main@sha1:other\"; Ready=False (HealthCheckFailed: timeout waiting)");
+fn pending_state_is_described() {
+    assert_eq!(source(None, COMMIT), Progress::NotYet("it does not exist".into()));
+    let Progress::NotYet(summary) = kustomization(Some(&object(2, "False", "other")), COMMIT) else { panic!("done") };
+    assert_eq!(summary, "attempted \"main@sha1:other\"; Ready=False (HealthCheckFailed: timeout waiting)");
 }
 
 fn object(observed: i64, ready: &str, commit: &str) -> DynamicObject {

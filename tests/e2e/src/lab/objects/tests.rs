@@ -1,12 +1,12 @@
-//! Arguments into paths, and answers as kubectl shows them. That the API server understands the paths is shown by every lab test.
+//! Tests the mapping from arguments to paths, and the kubectl-style results. Every lab test exercises the paths.
 
 use super::*;
 use serde_json::json;
 
 #[test]
-fn arguments_are_kubectls() {
-    let (pods, nodes) = (place("/api/v1", "pods", true), place("/api/v1", "nodes", false));
-    for (place, arguments, wanted) in [
+fn kubectl_arguments_map_to_api_paths() {
+    let (pods, nodes) = (resource("/api/v1", "pods", true), resource("/api/v1", "nodes", false));
+    for (resource, arguments, wanted) in [
         (&nodes, &["nodes"][..], "/api/v1/nodes?"),
         (&nodes, &["node", "a"], "/api/v1/nodes/a?"),
         (&nodes, &["node/a"], "/api/v1/nodes/a?"),
@@ -15,12 +15,12 @@ fn arguments_are_kubectls() {
         (&pods, &["pods", "-n", "served", "-l", "app=web"], "/api/v1/namespaces/served/pods?labelSelector=app=web"),
         (&pods, &["pods", "-A", "--field-selector=type=Warning"], "/api/v1/pods?fieldSelector=type=Warning"),
     ] {
-        assert_eq!(Query::parse(arguments).unwrap().path(place), wanted, "{arguments:?}");
+        assert_eq!(Query::parse(arguments).unwrap().path(resource), wanted, "{arguments:?}");
     }
 }
 
 #[test]
-fn what_is_not_known_is_refused_by_name() {
+fn invalid_arguments_are_named_in_the_error() {
     for (arguments, words) in [
         (&["pods", "--watch"][..], "--watch"),
         (&["pods", "-n"], "-n needs a value"),
@@ -33,7 +33,7 @@ fn what_is_not_known_is_refused_by_name() {
 }
 
 #[test]
-fn the_first_to_use_a_word_keeps_it() {
+fn first_resource_with_a_name_wins() {
     let catalogue = Catalogue::default();
     for (version, group) in [("v1", "/api"), ("metrics.k8s.io/v1beta1", "/apis")] {
         let list = json!({"groupVersion": version, "resources": [
@@ -42,15 +42,15 @@ fn the_first_to_use_a_word_keeps_it() {
         ]});
         catalogue.learn(&serde_json::from_value(list).unwrap(), group);
     }
-    for word in ["pods", "pod", "po", "v1/pod"] {
-        assert_eq!(catalogue.known(word), Some(place("/api/v1", "pods", true)), "{word}");
+    for alias in ["pods", "pod", "po", "v1/pod"] {
+        assert_eq!(catalogue.known(alias), Some(resource("/api/v1", "pods", true)), "{alias}");
     }
-    assert_eq!(catalogue.known("pod.metrics.k8s.io"), Some(place("/apis/metrics.k8s.io/v1beta1", "pods", true)));
+    assert_eq!(catalogue.known("pod.metrics.k8s.io"), Some(resource("/apis/metrics.k8s.io/v1beta1", "pods", true)));
     assert_eq!(catalogue.known("pods/status"), None);
 }
 
 #[test]
-fn items_say_what_they_are_and_managed_fields_are_shown_on_request() {
+fn list_items_get_their_type_and_managed_fields_only_on_request() {
     let metadata = json!({"name": "a", "managedFields": []});
     let list = json!({"kind": "NodeList", "apiVersion": "v1", "metadata": {}, "items": [{"metadata": metadata}]});
     let (mut plain, mut whole) = (list.clone(), list);
@@ -60,6 +60,6 @@ fn items_say_what_they_are_and_managed_fields_are_shown_on_request() {
     assert_eq!(whole["items"][0]["metadata"], metadata);
 }
 
-fn place(root: &str, plural: &str, namespaced: bool) -> Place {
-    Place { root: root.to_owned(), plural: plural.to_owned(), namespaced }
+fn resource(root: &str, plural: &str, namespaced: bool) -> Resource {
+    Resource { root: root.to_owned(), plural: plural.to_owned(), namespaced }
 }

@@ -12,7 +12,7 @@ fn node(status: &str, heartbeat: &str) -> Node {
 }
 
 #[test]
-fn a_ready_that_was_said_before_the_power_cut_does_not_count() {
+fn heartbeat_from_before_the_power_cut_does_not_count() {
     let since = Some("2026-01-01T00:00:10.5Z".parse().unwrap());
     let wanted = Wanted { ready: true, since };
     assert!(!meets(&node("True", "2026-01-01T00:00:09Z"), wanted));
@@ -21,7 +21,7 @@ fn a_ready_that_was_said_before_the_power_cut_does_not_count() {
 }
 
 #[test]
-fn no_longer_ready_is_any_other_status_or_none() {
+fn any_other_status_or_none_counts_as_not_ready() {
     let wanted = Wanted { ready: false, since: None };
     assert!(meets(&node("Unknown", "2026-01-01T00:00:00Z"), wanted));
     assert!(meets(&node("False", "2026-01-01T00:00:00Z"), wanted));
