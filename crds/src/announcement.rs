@@ -98,6 +98,8 @@ reasons! {
         "to end a drain, remove lbstack.dev/drain from the node, or the taint or cordon that speakers.drainOn names";
     KubeProxyUnhealthy = "KubeProxySick", Error, "kube-proxy on this node is unhealthy",
         "repair kube-proxy; see `curl http://127.0.0.1:10256/healthz` on the node";
+    ApiServerNotReady = "APIServerNotReady", Warning, "the API server on a node fails its readiness check",
+        "repair that API server; `kubectl get --raw '/readyz?verbose' --server https://NODE:6443` shows the failing check";
     NotOwner = "NotOwner", Error, "another node was elected";
     AddressInUse = "AddressInUse", Warning, "a host without a speaker uses the address",
         "remove the address from that host, or exclude it from the pool (if the host is a node, set kube-proxy's \
@@ -139,6 +141,10 @@ reasons! {
         "correct the peer or the router; `lbstack status` shows each session's last error";
     RolloutStuck = "RolloutStuck", Warning, "new speaker pods do not start, so the old ones keep running",
         "remove the cause, or roll the change back";
+    AddressNotInCertificate = "AddressNotInCertificate", Warning,
+        "an API server's certificate lacks the address of spec.apiServer, so clients that use the address reject it",
+        "add the address to the certificate on every control-plane node (k3s and RKE2: tls-san; kubeadm: \
+         apiServer.certSANs; Talos: cluster.apiServer.certSANs)";
     OffSubnet = "OffSubnet", Info, "the address is in no subnet of the interface that answers for it",
         "if clients cannot connect, route the pool to that segment, or name the right interface in an L2Advertisement";
 }

@@ -16,6 +16,7 @@ use crate::l2_advertisement::L2AdvertisementSpec;
 use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// The default of `drainFor`: how long a renumbered Service has both its old and its new address.
@@ -78,6 +79,9 @@ pub struct Content {
     /// A change that takes something away from this configuration needs an approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub require_approval: bool,
+    /// The address of the Kubernetes API, if the stack has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_server: Option<ApiServerSettings>,
 }
 
 impl Content {
@@ -189,6 +193,34 @@ pub struct SpeakerSettings {
     /// The Node states that start a drain, in addition to the drain annotation and label.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_on: Option<DrainOn>,
+}
+
+/// The stack's `apiServer` section.
+///
+/// Its addresses are also the pool [`ApiServerSettings::POOL`]. A pool that lists one of them has it at the end of its
+/// `exclude`, so that every release finds each address in one pool.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ApiServerSettings {
+    /// The namespace of the Service [`crate::names::object::API_SERVER`], which is the operator's.
+    pub namespace: String,
+    /// At most one address of each family. The first has the Service's primary family.
+    pub addresses: Vec<IpAddr>,
+    /// The TCP ports in addition to the API server's, ascending.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub extra_ports: Vec<u16>,
+}
+
+impl ApiServerSettings {
+    /// The name of the pool of these addresses. It is not a valid object name, so no other pool can have it.
+    pub const POOL: &str = "apiServer";
+
+    /// Creates the settings.
+    #[must_use]
+    pub const fn new(namespace: String, addresses: Vec<IpAddr>, extra_ports: Vec<u16>) -> Self {
+        Self { namespace, addresses, extra_ports }
+    }
 }
 
 /// The stack's `fastFailover` section, with defaults applied.

@@ -30,6 +30,12 @@ pub mod object {
     pub const SPEAKER: &str = "lbstack-speaker";
     /// The headless Service of the speakers. Its EndpointSlices show which speakers are Ready.
     pub const SPEAKERS_SERVICE: &str = "lbstack-speakers";
+    /// The Service that holds the addresses of `spec.apiServer`.
+    pub const API_SERVER: &str = "lbstack-api-server";
+    /// The EndpointSlices of [`API_SERVER`], for IPv4 and for IPv6.
+    pub const API_SERVER_SLICES: [&str; 2] = ["lbstack-api-server-ipv4", "lbstack-api-server-ipv6"];
+    /// The name of the API server's port in [`API_SERVER`], and in Kubernetes' Service `default/kubernetes`.
+    pub const API_SERVER_PORT: &str = "https";
     /// Deployment and ServiceAccount of the operator.
     pub const OPERATOR: &str = "lbstack-operator";
     /// The Lease for the operator's leader election.

@@ -330,6 +330,9 @@ pub struct MemberRecord {
     /// healthy.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
+    /// Whether the API server on this node fails its readiness check. It is set only with `spec.apiServer`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub api_server_not_ready: bool,
     /// The interfaces on which the node could answer ARP and NDP.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interfaces: Vec<MemberInterface>,

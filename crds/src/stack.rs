@@ -100,6 +100,24 @@ pub struct LoadBalancerStackSpec {
     /// condition `Stalled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<String>,
+    /// Gives the Kubernetes API a highly available address. Kubelets must not depend on it, so it cannot be kubeadm's
+    /// `controlPlaneEndpoint`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_server: Option<ApiServer>,
+}
+
+/// The address of the Kubernetes API. The nodes whose API server is ready announce it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ApiServer {
+    /// One address, or one of each family. They need not be in a pool, and no other Service gets them. They form the
+    /// pool `apiServer`, which advertisements can name. To change the family of the first one, remove `apiServer` first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<String>,
+    /// Further TCP ports to forward to the nodes of the API servers, such as 9345 for RKE2 or 50000 for Talos.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub extra_ports: Vec<u16>,
 }
 
 /// What lbstack does when the speakers detect the death of a node, in addition to moving its layer-2 addresses.

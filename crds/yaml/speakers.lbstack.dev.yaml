@@ -264,6 +264,11 @@ spec:
               member:
                 description: The facts about this node that all speakers use in elections.
                 properties:
+                  apiServerNotReady:
+                    description: >-
+                      Whether the API server on this node fails its readiness check. It is set only
+                      with `spec.apiServer`.
+                    type: boolean
                   draining:
                     default: false
                     description: >-

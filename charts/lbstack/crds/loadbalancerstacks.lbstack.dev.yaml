@@ -48,6 +48,44 @@ spec:
           spec:
             description: The desired state of a cluster's load balancer.
             properties:
+              apiServer:
+                description: >-
+                  Gives the Kubernetes API a highly available address. Kubelets must not depend
+                  on it, so it cannot be kubeadm's `controlPlaneEndpoint`.
+                properties:
+                  addresses:
+                    description: >-
+                      One address, or one of each family. They need not be in a pool, and no other
+                      Service gets them. They form the pool `apiServer`, which advertisements can name.
+                      To change the family of the first one, remove `apiServer` first.
+                    items:
+                      maxLength: 39
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10
+                        reason: FieldValueInvalid
+                        rule: isIP(self)
+                    maxItems: 2
+                    type: array
+                    x-kubernetes-validations:
+                    - message: "a Service has at most one address per family: one IPv4 and one IPv6 address"
+                      reason: FieldValueInvalid
+                      rule: >-
+                        self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() !=
+                        ip(self[1]).family()
+                  extraPorts:
+                    description: >-
+                      Further TCP ports to forward to the nodes of the API servers, such as 9345 for
+                      RKE2 or 50000 for Talos.
+                    items:
+                      format: int32
+                      maximum: 65535.0
+                      minimum: 1.0
+                      type: integer
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
               approved:
                 description: >-
                   The ID of the one change that `requireApproval` lets through. `lbstack plan`

@@ -51,7 +51,7 @@ fn sets(part: Part) -> &'static [&'static str] {
         Part::Pool => &["serviceAllocation.namespaces"],
         Part::L2Advertisement => &["ipAddressPools", "interfaces"],
         Part::BGPAdvertisement => &["ipAddressPools", "peers", "communities"],
-        Part::Stack => &["speakers.drainOn.taints"],
+        Part::Stack => &["speakers.drainOn.taints", "apiServer.extraPorts"],
         Part::BGPPeer | Part::BFDProfile | Part::Communities | Part::Speaker => &[],
     }
 }

@@ -74,6 +74,14 @@ fn address() -> ValidationRule {
     rule("isIP(self)", "must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10")
 }
 
+/// Requires the two addresses of one Service to differ in family.
+fn one_per_family() -> ValidationRule {
+    rule(
+        "self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() != ip(self[1]).family()",
+        "a Service has at most one address per family: one IPv4 and one IPv6 address",
+    )
+}
+
 /// Requires a Go duration. Every rule that converts a duration must guard itself with [`is_duration`].
 fn duration() -> ValidationRule {
     rule(is_duration("self"), "must be a duration, such as 90s or 1m30s")

@@ -211,6 +211,7 @@ const STACK: &[Row] = &[
         Proven("operator-core: a_stack_with_a_class_serves_that_class_and_ours_but_no_services_without"),
     ),
     ("communities[].*", ALIASES),
+    ("apiServer.*", Proven("operator-core: service_and_slices_follow_the_api_servers")),
     ("requireApproval", Proven("operator-core: a_guarded_removal_is_held_until_its_id_is_approved")),
     ("approved", Proven("operator-core: a_guarded_removal_is_held_until_its_id_is_approved")),
     ("fastFailover.*", Proven("operator-core: fast_failover_reaches_the_configuration_only_when_switched_on")),

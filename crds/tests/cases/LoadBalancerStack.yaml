@@ -146,6 +146,17 @@
 - name: a malformed regular expression is refused
   spec: {speakers: {excludeInterfaces: ["^tun[0-9"]}}
   refused: {field: "speakers.excludeInterfaces[0]", message: must be a regular expression}
+- name: an API server address of each family is accepted
+  spec: {apiServer: {addresses: [192.0.2.240, "2001:db8::240"], extraPorts: [9345]}}
+- name: a range as the API server's address is refused
+  spec: {apiServer: {addresses: [192.0.2.240/30]}}
+  refused: {field: "apiServer.addresses[0]", message: must be an IPv4 or IPv6 address}
+- name: two API server addresses of one family are refused
+  spec: {apiServer: {addresses: [192.0.2.240, 192.0.2.241]}}
+  refused: {field: apiServer.addresses, message: at most one address per family}
+- name: an extra port of 0 is refused
+  spec: {apiServer: {addresses: [192.0.2.240], extraPorts: [0]}}
+  refused: {field: "apiServer.extraPorts[0]", message: should be greater than or equal to 1}
 - name: a taint with its effect is refused
   spec: {speakers: {drainOn: {taints: ["example.com/leaves:NoSchedule"]}}}
   refused: {field: "speakers.drainOn.taints[0]", message: must be a taint key without value or effect}

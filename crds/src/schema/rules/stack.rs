@@ -1,6 +1,6 @@
 //! Rules of the stack's own fields.
 
-use super::{add_rules, duration, is_duration, object_name, rule};
+use super::{add_rules, address, duration, is_duration, object_name, one_per_family, rule};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, ValidationRule};
 
 /// The pattern that Flux uses for durations.
@@ -11,6 +11,8 @@ pub(super) fn add(spec: &mut JSONSchemaProps) {
     add_rules(spec, "interval", [duration()]);
     super::at(spec, "drainFor").pattern = Some(DURATION.to_owned());
     add_rules(spec, "drainFor", [duration(), drain_for()]);
+    add_rules(spec, "apiServer.addresses[]", [address()]);
+    add_rules(spec, "apiServer.addresses", [one_per_family()]);
     add_rules(spec, "valuesFrom[].name", [object_name()]);
     add_rules(
         spec,

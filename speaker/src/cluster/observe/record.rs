@@ -33,6 +33,7 @@ pub(crate) fn own_record(facts: &OwnFacts<'_>) -> Written {
         rule: ELECTION_RULE,
         draining: facts.draining,
         kube_proxy: facts.kube_proxy,
+        api_server_not_ready: false,
         interfaces: interfaces.collect(),
     }
 }
