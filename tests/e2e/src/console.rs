@@ -157,7 +157,7 @@ impl<'lab> Console<'lab> {
     fn start<D: Daemon + 'lab>(&mut self, number: u8, configuration: &str, sessions: &str) -> Result<String> {
         ensure!(
             !self.routers.contains_key(&number),
-            "router {number} is already running; `lab stop-router {number}` stops it"
+            "router {number} runs already; `lab stop-router {number}` stops it"
         );
         let mut router = Router::<D>::start(self.lab, number, configuration)?;
         let (client, host) = (router.add_client()?, router.host());
