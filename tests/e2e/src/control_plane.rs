@@ -4,6 +4,7 @@
 //! restart of the API server.
 
 mod flags;
+pub mod on_nodes;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -34,10 +35,11 @@ impl ControlPlane {
     ///
     /// # Errors
     /// A program cannot be started, ends early, or is not ready within [`GENEROUS`].
-    pub fn start(site: &Site, grace: Grace) -> Result<Self> {
+    pub fn start(site: &Site, grace: Grace, api_servers_on_nodes: bool) -> Result<Self> {
         site.identity("admin", "admin", "system:masters")?;
-        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)))?;
-        let api_server = ApiServer::start(site)?;
+        let on_segment = api_servers_on_nodes.then(on_nodes::etcd_on_segment);
+        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)).args(on_segment))?;
+        let api_server = ApiServer::start(site, api_servers_on_nodes.then_some(on_nodes::NO_ENDPOINT))?;
         api_server.wait_ready(site)?;
         let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
         let mut command = site.command("kube-controller-manager");
@@ -64,9 +66,11 @@ pub struct ApiServer {
 }
 
 impl ApiServer {
-    fn start(site: &Site) -> Result<Self> {
+    fn start(site: &Site, extra_flag: Option<&str>) -> Result<Self> {
         write(&site.directory.join("audit.yaml"), flags::AUDIT_POLICY)?;
-        let server = Self { flags: flags::api_server(site)?, process: Mutex::new(None), outages: Outages::default() };
+        let mut flags = flags::api_server(site, "apiserver", &[])?;
+        flags.extend(extra_flag.map(str::to_owned));
+        let server = Self { flags, process: Mutex::new(None), outages: Outages::default() };
         server.launch(site)?;
         Ok(server)
     }

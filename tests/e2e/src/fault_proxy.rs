@@ -4,7 +4,7 @@
 //! token. It streams watches over HTTP/1.1 and HTTP/2, and forwards unchanged every request that no rule matches.
 //! Client certificates, `exec` and `port-forward` are not supported.
 
-mod relay;
+pub(crate) mod relay;
 mod rules;
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 //!
 //! All of a lab's resources live inside its sandbox, so the order in which they are dropped does not matter.
 
+mod api_servers;
 mod dump;
 mod objects;
 mod options;
@@ -337,6 +338,7 @@ impl Lab {
         for node in self.all_nodes() {
             self.wait_node(node.name(), true, GENEROUS)?;
         }
+        self.restore_api_servers()?;
         self.block_on(registration::wait_service_account(&self.kube(), GENEROUS))
     }
 

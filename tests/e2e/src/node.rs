@@ -3,13 +3,14 @@
 //! A node that is powered off sends no frame and runs no process, but keeps its disk. Powering it on boots a new
 //! machine with the same name, addresses, MAC and disk. [`crate::lab`] creates the Node object before the first boot.
 
+mod api_server;
 pub(crate) mod boot;
 mod config;
 mod options;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -38,12 +39,14 @@ pub struct Node {
     site: Arc<Site>,
     running: Mutex<Option<Running>>,
     partitions: Outages,
+    api_server_flags: OnceLock<Vec<String>>,
 }
 
 #[derive(Debug)]
 struct Running {
     // Fields drop in this order, so the machine stops before its link is removed.
     machine: Process,
+    api_server: Option<Process>,
     plug: Plug,
     since: Timestamp,
 }
@@ -67,7 +70,14 @@ impl Node {
         let host = Host::node(name, number)?;
         let directory = site.directory.join("nodes").join(name);
         config::write(site, &host, &directory)?;
-        Ok(Self { host, directory, site: Arc::clone(site), running: Mutex::new(None), partitions: Outages::default() })
+        Ok(Self {
+            host,
+            directory,
+            site: Arc::clone(site),
+            running: Mutex::new(None),
+            partitions: Outages::default(),
+            api_server_flags: OnceLock::new(),
+        })
     }
 
     /// Its name, which is also that of its Node object.
@@ -116,7 +126,7 @@ impl Node {
         config::make_cgroups(&self.site, self.name())?;
         let plug = Plug::insert(self.host.clone())?;
         let machine = self.boot(plug.netns())?;
-        let on = running.insert(Running { machine, plug, since: Timestamp::now() });
+        let on = running.insert(Running { machine, api_server: None, plug, since: Timestamp::now() });
         self.wait_for_containerd(&on.machine)?;
         images.files.iter().try_for_each(|file| image::import(&self.site, &self.socket(), file))
     }
@@ -126,6 +136,7 @@ impl Node {
     /// # Errors
     /// A file cannot be written.
     pub fn join(&self) -> Result<()> {
+        self.start_api_server()?;
         write(&self.directory.join(boot::GO), "")
     }
 
@@ -152,10 +163,11 @@ impl Node {
     /// # Errors
     /// The node is already off, or a step fails.
     pub fn power_off(&self) -> Result<()> {
-        let Running { machine, plug, .. } = self.lock().take().with_context(|| self.is_off())?;
+        let Running { machine, api_server, plug, .. } = self.lock().take().with_context(|| self.is_off())?;
         plug.cut()?;
         self.partitions.end(Timestamp::now());
         machine.kill()?;
+        drop(api_server);
         plug.remove()?;
         config::remove_cgroups(&self.site, self.name());
         Ok(())

@@ -2,6 +2,7 @@
 //!
 //! The operator and the speakers run with the service accounts from the shipped manifests.
 
+pub mod api_server;
 pub mod bystander;
 pub mod dead_pods;
 pub mod definitions;

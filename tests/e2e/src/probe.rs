@@ -9,6 +9,7 @@ mod tests;
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
@@ -17,12 +18,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use hyper::Uri;
 use jiff::Timestamp;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio_rustls::TlsConnector;
 
+use crate::fault_proxy::relay::client_tls;
 use crate::netns::Netns;
 use report::{Answer, Attempt, Failure, Report};
 
@@ -46,7 +49,20 @@ impl Probe {
     /// # Errors
     /// The URL is not of that form, or the thread cannot be started.
     pub fn start(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
-        let target = Target::parse(url)?;
+        Self::spawn(netns, Target::parse(url)?, every)
+    }
+
+    /// Like [`Probe::start`] for an `https://` URL. It trusts the certificate authority in the file `authority`.
+    ///
+    /// # Errors
+    /// As [`Probe::start`], or the file cannot be read.
+    pub fn start_tls(netns: &Netns, url: &str, authority: &Path, every: Duration) -> Result<Self> {
+        let plain = Target::parse(&url.replacen("https://", "http://", 1))?;
+        let tls = TlsConnector::from(Arc::new(client_tls(authority)?));
+        Self::spawn(netns, Target { tls: Some(tls), ..plain }, every)
+    }
+
+    fn spawn(netns: &Netns, target: Target, every: Duration) -> Result<Self> {
         let (stop, stopped) = oneshot::channel();
         let answered = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&answered);
@@ -75,6 +91,7 @@ impl Probe {
 struct Target {
     address: SocketAddr,
     request: String,
+    tls: Option<TlsConnector>,
 }
 
 impl Target {
@@ -86,7 +103,7 @@ impl Target {
             host.trim_matches(['[', ']']).parse().with_context(|| format!("URL {url}: {host} is not an IP address"))?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nAccept: */*\r\n\r\n");
-        Ok(Target { address: SocketAddr::new(ip, uri.port_u16().unwrap_or(80)), request })
+        Ok(Target { address: SocketAddr::new(ip, uri.port_u16().unwrap_or(80)), request, tls: None })
     }
 }
 
@@ -132,14 +149,25 @@ async fn attempt(target: Arc<Target>) -> Attempt {
 }
 
 async fn fetch(target: &Target) -> Result<Vec<u8>, Failure> {
-    let mut stream = within(CONNECT_TIMEOUT, TcpStream::connect(target.address)).await?;
+    let stream = within(CONNECT_TIMEOUT, TcpStream::connect(target.address)).await?;
     within(PAGE_TIMEOUT, async {
-        stream.write_all(target.request.as_bytes()).await?;
-        let mut page = Vec::new();
-        stream.read_to_end(&mut page).await?;
-        Ok(page)
+        match &target.tls {
+            Some(tls) => {
+                // Nagle's algorithm would hold the request until the server acknowledges the end of the handshake.
+                stream.set_nodelay(true)?;
+                exchange(tls.connect(target.address.ip().into(), stream).await?, &target.request).await
+            }
+            None => exchange(stream, &target.request).await,
+        }
     })
     .await
+}
+
+async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin, request: &str) -> io::Result<Vec<u8>> {
+    stream.write_all(request.as_bytes()).await?;
+    let mut page = Vec::new();
+    stream.read_to_end(&mut page).await?;
+    Ok(page)
 }
 
 async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -> Result<T, Failure> {

@@ -1,5 +1,6 @@
 //! The command-line flags of the control plane's components.
 
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ omitStages: [RequestReceived, ResponseStarted]
 rules: [{level: Metadata}]
 ";
 
-const ETCD: &str = "http://127.0.0.1:2379";
+pub(super) const ETCD: &str = "http://127.0.0.1:2379";
 
 pub(super) fn etcd(site: &Site) -> Vec<String> {
     let peers = "http://127.0.0.1:2380";
@@ -43,7 +44,8 @@ pub(super) fn etcd(site: &Site) -> Vec<String> {
     ]
 }
 
-pub(super) fn api_server(site: &Site) -> Result<Vec<String>> {
+/// Issues certificates in files called `name`, valid for `addresses` as well as the usual ones.
+pub(super) fn api_server(site: &Site, name: &str, addresses: &[IpAddr]) -> Result<Vec<String>> {
     let names = [
         "localhost",
         "kubernetes",
@@ -51,8 +53,9 @@ pub(super) fn api_server(site: &Site) -> Result<Vec<String>> {
         "kubernetes.default.svc",
         "kubernetes.default.svc.cluster.local",
     ];
-    let serving = site.authority.server("apiserver", &names, &api_names())?;
-    let kubelet = site.authority.client("apiserver-kubelet", "kube-apiserver-kubelet-client", "system:masters")?;
+    let serving = site.authority.server(name, &names, &[&api_names(), addresses].concat())?;
+    let kubelet =
+        site.authority.client(&format!("{name}-kubelet"), "kube-apiserver-kubelet-client", "system:masters")?;
     let tokens = site.authority.service_accounts();
     Ok(vec![
         format!("--etcd-servers={ETCD}"),

@@ -158,7 +158,7 @@ fn server_tls(pair: &Pair) -> Result<ServerConfig> {
     Ok(config)
 }
 
-pub(super) fn client_tls(authority: &Path) -> Result<ClientConfig> {
+pub(crate) fn client_tls(authority: &Path) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(authority)? {
         roots.add(certificate).with_context(|| format!("trusting {}", authority.display()))?;

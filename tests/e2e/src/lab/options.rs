@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crds::names::label;
+
 use crate::control_plane::Grace;
 use crate::node::NodeOptions;
 
@@ -33,6 +35,16 @@ impl LabOptions {
     pub fn with_nodes(count: u8) -> Self {
         let names = (b'a'..=b'z').take(usize::from(count)).map(|letter| char::from(letter).to_string());
         Self { nodes: names.map(|name| NodeOptions::worker(&name)).collect(), ..Self::default() }
+    }
+
+    /// The control-plane nodes `a`, `b` and `c`, which run an API server and have the exclude label, and the worker `d`.
+    #[must_use]
+    pub fn with_api_servers() -> Self {
+        let server = |name| NodeOptions {
+            runs_api_server: true,
+            ..NodeOptions::worker(name).label(label::EXCLUDE_FROM_LOAD_BALANCERS, "")
+        };
+        Self { nodes: vec![server("a"), server("b"), server("c"), NodeOptions::worker("d")], ..Self::default() }
     }
 
     /// The nodes' names.

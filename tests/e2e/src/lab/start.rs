@@ -31,7 +31,9 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         .map(|(node, number)| Ok(Arc::new(Node::new(site, &node.name, number)?)))
         .collect::<Result<Vec<_>>>()?;
     let booting = boot(Arc::clone(site), nodes.clone())?;
-    let control_plane = ControlPlane::start(site, options.grace)?;
+    let mut servers = nodes.iter().zip(&options.nodes).filter(|(_, options)| options.runs_api_server).peekable();
+    let control_plane = ControlPlane::start(site, options.grace, servers.peek().is_some())?;
+    servers.try_for_each(|(node, _)| node.install_api_server())?;
     say(started, "API server ready");
     let runtime = Runtime::new().context("start the asynchronous runtime")?;
     let kube = runtime.block_on(kubectl::client(&site.admin_kubeconfig()))?;
