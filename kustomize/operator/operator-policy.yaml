@@ -85,3 +85,69 @@ metadata:
 spec:
   policyName: lbstack-operator-secret
   validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lbstack-operator-services
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [services]
+  matchConditions:
+    - name: by-the-operator
+      expression: >-
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':lbstack-operator'
+  validations:
+    # With externalIPs, a Service captures the nodes' traffic to any address (CVE-2020-8554).
+    - expression: >-
+        object.metadata.name in ['lbstack-speakers', 'lbstack-api-server']
+        && (!has(object.spec.externalIPs)
+          || (oldObject != null && has(oldObject.spec.externalIPs) && object.spec.externalIPs == oldObject.spec.externalIPs))
+      message: the operator may make two Services, lbstack-speakers and lbstack-api-server, without externalIPs
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lbstack-operator-services
+spec:
+  policyName: lbstack-operator-services
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lbstack-operator-endpoints
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [discovery.k8s.io]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [endpointslices]
+  matchConditions:
+    - name: by-the-operator
+      expression: >-
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':lbstack-operator'
+  validations:
+    # The label decides which Service gets the endpoints.
+    - expression: >-
+        object.metadata.name in ['lbstack-api-server-ipv4', 'lbstack-api-server-ipv6']
+        && has(object.metadata.labels) && 'kubernetes.io/service-name' in object.metadata.labels
+        && object.metadata.labels['kubernetes.io/service-name'] == 'lbstack-api-server'
+      message: the operator may make only the two EndpointSlices of the Service lbstack-api-server
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lbstack-operator-endpoints
+spec:
+  policyName: lbstack-operator-endpoints
+  validationActions: [Deny]

@@ -15,6 +15,7 @@ mod supervisor;
 mod tests;
 mod transport;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
@@ -47,6 +48,7 @@ pub(crate) struct Setup {
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
+    pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
     /// Set once the routes are known.
     pub(crate) ready: Part,
     pub(crate) metrics: Metrics,
@@ -62,7 +64,8 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, ready, metrics } = setup;
+    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, metrics } =
+        setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
@@ -77,6 +80,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         sessions: driver.sessions(),
         ending,
         med,
+        api_servers_not_ready,
     };
     let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
     let passwords = PasswordGate::new(move || passwords::watch(client.clone(), &namespace));

@@ -8,6 +8,7 @@ pub(crate) mod announcer;
 pub(crate) mod driver;
 pub(crate) mod membership;
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -16,11 +17,13 @@ use std::time::Duration;
 use anyhow::Context;
 use runtime::health::{Health, Part};
 use runtime::memory;
+use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{self, Instant};
 use tokio_util::sync::CancellationToken;
 
+use crate::api_server::LocalServer;
 use crate::args::Args;
 use crate::cluster::snapshot::Snapshots;
 use crate::handover::shutdown::Ending;
@@ -57,6 +60,8 @@ pub(crate) struct Setup<'a> {
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med_counter: SharedCounter,
+    pub(crate) api_server: watch::Receiver<LocalServer>,
+    pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
     pub(crate) health: &'a Health,
     /// Set once the announcer has a snapshot.
     pub(crate) watches_ready: Part,
@@ -103,6 +108,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         snapshots: setup.snapshots,
         links: setup.host.links.clone(),
         kube_proxy: setup.host.kube_proxy.clone(),
+        api_server: setup.api_server,
         host: setup.host.settings.clone(),
         membership: state,
         leaving: setup.leaving,
@@ -119,6 +125,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         takeovers: setup.takeovers,
         membership_config: input_tx,
         answered: answered_tx,
+        api_servers_not_ready: setup.api_servers_not_ready,
     };
     let announcer = Announcer::new(args.node(), driver, inputs, outputs);
 

@@ -6,9 +6,10 @@
 //! ```
 //!
 //! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
-//! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `handover`,
-//! `med_counter`, `bfd`, `bgp`, `layer2`, `status`, `metrics`.
+//! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `api_server`,
+//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `status`, `metrics`.
 
+mod api_server;
 mod args;
 mod bfd;
 mod bgp;
@@ -69,7 +70,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let mut registry = runtime::metrics::Metrics::new("speaker");
     let metrics = Metrics::new(registry.registry());
     let responders = start_responders(args, &metrics, &health).await?;
-    let client = cluster::client::new().await?;
+    let (client, config) = cluster::client::new().await?;
     let mut tasks = JoinSet::new();
 
     // Probes are served until the process exits. A leaving speaker that failed them would look dead too early.
@@ -79,10 +80,12 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     // Inputs.
     let host = host::start(&mut tasks, args.host_ip, args.kube_proxy_healthz).await?;
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone());
+    let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
 
     // Protocols.
     let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
+    let api_servers_not_ready = tokio::sync::watch::Sender::default();
     let setup = bgp::Setup {
         client: client.clone(),
         snapshots: snapshots.clone(),
@@ -90,6 +93,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         kube_proxy_answers: host.kube_proxy_answers.clone(),
         leaving: shutdown.leaving(),
         med: med_counter.subscribe(),
+        api_servers_not_ready: api_servers_not_ready.subscribe(),
         ready: routes_ready,
         metrics: metrics.bgp.clone(),
     };
@@ -100,6 +104,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         snapshots,
         leaving: shutdown.leaving(),
         med_counter,
+        api_server,
+        api_servers_not_ready,
         health: &health,
         watches_ready,
         responders_ready,
@@ -137,7 +143,7 @@ async fn start_responders(args: &Args, metrics: &Metrics, health: &Health) -> Re
     let started = Responders::start(args, Arc::clone(&metrics.layer2), health);
     if let Err(StartError::Capability(error)) = &started
         && let Some(finding) = host::preflight::missing_capability(error)
-        && let Ok(client) = cluster::client::new().await
+        && let Ok((client, _)) = cluster::client::new().await
         && let Err(error) = status_writer(args, client, metrics).report_startup_failure(&args.node(), finding).await
     {
         let error: &(dyn std::error::Error + 'static) = &error;

@@ -66,6 +66,7 @@ pub(crate) fn link(byte: u8) -> Link {
 /// The record that a node with this interface publishes.
 pub(crate) fn record_of(link: &Link) -> crds::speaker::MemberRecord {
     observe::own_record(&observe::OwnFacts {
+        api_server_not_ready: false,
         links: std::slice::from_ref(link),
         filter: &view::InterfaceFilter::default(),
         draining: false,

@@ -1,5 +1,5 @@
 # The operator's permissions. It creates no RBAC, and no rule has a wildcard. RBAC cannot limit `create` to names, so
-# operator-policy.yaml restricts the DaemonSets and Secrets that it may create.
+# operator-policy.yaml restricts the DaemonSets, Secrets, Services and EndpointSlices that it may create.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -116,13 +116,20 @@ rules:
     resources: [secrets]
     resourceNames: [lbstack-membership, lbstack-bgp-passwords]
     verbs: [get, patch, delete]
-  # The headless Service over the speakers.
+  # The headless Service over the speakers, and the Service of spec.apiServer with its endpoints.
   - apiGroups: [""]
     resources: [services]
     verbs: [create]
   - apiGroups: [""]
     resources: [services]
-    resourceNames: [lbstack-speakers]
+    resourceNames: [lbstack-speakers, lbstack-api-server]
+    verbs: [patch, delete]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [create]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [lbstack-api-server-ipv4, lbstack-api-server-ipv6]
     verbs: [patch, delete]
   - apiGroups: [apps]
     resources: [daemonsets]

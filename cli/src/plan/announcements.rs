@@ -12,6 +12,7 @@ use crds::names::label;
 use crds::selector::any_matches;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use operator_core::decision::{Decision, Outcome};
+use operator_core::stack::api_server::service_key;
 use serde::Serialize;
 
 use super::services::is_served;
@@ -46,11 +47,11 @@ impl<'a> Speakers<'a> {
     }
 
     /// Whether some node may announce and matches all these lists of selectors and one of the interfaces.
-    fn any(&self, content: &Content, selectors: &[&[LabelSelector]], interfaces: &[String]) -> bool {
+    fn any(&self, ignores_exclude_label: bool, selectors: &[&[LabelSelector]], interfaces: &[String]) -> bool {
         let fits = |node: &&Node| {
             let has_interface =
                 |own: &Vec<String>| interfaces.is_empty() || own.iter().any(|name| interfaces.contains(name));
-            (content.speakers.ignore_exclude_label || !node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS))
+            (ignores_exclude_label || !node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS))
                 && selectors.iter().all(|selectors| any_matches(selectors, &node.labels))
                 && node.interfaces.as_ref().is_none_or(has_interface)
         };
@@ -128,7 +129,9 @@ fn ways<'a>(
     let mut ways: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     // Whether any node fits depends only on the advertisement and the way, and there may be many nodes and Services.
     let mut fitting = BTreeMap::new();
-    for outcome in decision.services.values().filter(|outcome| is_served(outcome)) {
+    let api_server = content.api_server.as_ref().map(|settings| service_key(&settings.namespace));
+    for (key, outcome) in decision.services.iter().filter(|(_, outcome)| is_served(outcome)) {
+        let ignores_label = content.speakers.ignore_exclude_label || api_server.as_ref() == Some(key);
         for address in outcome.addresses.iter().copied() {
             let layer2 = coverage.layer2(address, &outcome.labels).into_iter();
             let layer2 = layer2.map(|found| {
@@ -146,7 +149,9 @@ fn ways<'a>(
                 })
             });
             for (advertisement, way, selectors, interfaces) in layer2.chain(bgp) {
-                if *fitting.entry((advertisement, way)).or_insert_with(|| speakers.any(content, &selectors, interfaces))
+                if *fitting
+                    .entry((advertisement, way, ignores_label))
+                    .or_insert_with(|| speakers.any(ignores_label, &selectors, interfaces))
                 {
                     ways.entry(address).or_default().insert(way);
                 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use crds::configuration::Content;
 use operator_core::decision::Decision;
+use operator_core::stack::approval::api_server_losses;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
@@ -91,12 +92,15 @@ impl Plan {
         if !is_suspended {
             self.sessions = sessions::compare((before, &speakers_before), (after, &speakers_after));
         }
-        let is_disruptive = self.services.iter().any(|change| change.action.is_disruptive())
+        let none = Content::default();
+        let (former, next) = (content_of(before).unwrap_or(&none), content_of(after).unwrap_or(&none));
+        let api_server_losses = api_server_losses(former, next);
+        self.notes.extend(api_server_losses.iter().map(|loss| format!("The change {loss}.")));
+        let is_disruptive = !api_server_losses.is_empty()
+            || self.services.iter().any(|change| change.action.is_disruptive())
             || self.sessions.iter().any(|change| change.action.is_disruptive())
             || !self.withdrawn.is_empty();
         services::name_inferred(&mut self.services, &mut self.withdrawn, [old, new]);
-        let none = Content::default();
-        let (former, next) = (content_of(before).unwrap_or(&none), content_of(after).unwrap_or(&none));
         if self.services_from == Source::Repository && (unknown::removes(former, next) || (had_stack && !has_stack)) {
             self.unknown.add_removal(old);
         }

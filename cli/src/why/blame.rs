@@ -41,6 +41,9 @@ impl Blamer {
     fn place(&self, rule: &Rule) -> Option<Place> {
         match rule {
             Rule::Service(key) => Some(self.desired.services.get(key)?.place.clone()),
+            Rule::Object { name, .. } if name == crds::configuration::ApiServerSettings::POOL => {
+                Some(self.desired.stack()?.place_of("spec.apiServer.addresses"))
+            }
             Rule::Object { kind: (_, list), name, origin: Origin::Stack, field } => {
                 let (stack, item) = (self.desired.stack()?, format!("spec.{list}[{name}]"));
                 stack.has(&item).then(|| stack.place_of(&format!("{item}{field}")))

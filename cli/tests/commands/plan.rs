@@ -166,3 +166,20 @@ fn shipped_example_gives_the_output_in_the_manual() {
     run.expect(0, &["1 Service drains, 1 Service gains an address, 2 Services keep"]);
     assert!(fs::read_to_string(root.join("docs/cli.md")).unwrap().contains(&run.text), "{}", run.text);
 }
+
+#[test]
+fn api_server_address_is_safe_to_add_and_disruptive_to_change() {
+    let clone = running("");
+    let set = |fields: &str| clone.write("stack.yaml", &stack(&format!("{}, {fields}", pool(1, 2))));
+    set("apiServer: {addresses: [192.0.2.240], extraPorts: [9345]}");
+    clone.run("plan --offline").expect(0, &["lbstack-api-server", "192.0.2.240"]);
+    set("apiServer: {addresses: [192.0.2.240], extraPorts: [9345]}").commit();
+    for (fields, effect) in [
+        ("", "takes 192.0.2.240 from the API server"),
+        ("apiServer: {addresses: [192.0.2.241], extraPorts: [9345]}", "takes 192.0.2.240 from the API server"),
+        ("apiServer: {addresses: [192.0.2.240]}", "closes port 9345"),
+    ] {
+        set(fields);
+        clone.run("plan --offline").expect(3, &["Disruptive", effect]);
+    }
+}

@@ -7,6 +7,7 @@ use crate::address::settle::Settle;
 use crate::address::view::NodeView;
 use crate::address::{Allocation, Allocator, Blocker, Ledger, ServiceFacts, ServiceKey};
 use crate::stack::active::next;
+use crate::stack::api_server::{service_facts, service_key};
 use crate::stack::evaluate::{Evaluation, Settings, StackPresence, empty_configuration, evaluate};
 use crate::stack::manifests::Stack;
 use crds::names::field_manager;
@@ -171,9 +172,23 @@ impl Simulation {
                 return Evaluation { approval, ..evaluation };
             }
             self.allocator.configure(wanted.as_ref().unwrap_or(&empty_configuration(active, "")));
-            self.configuration = wanted;
+            let former = std::mem::replace(&mut self.configuration, wanted);
+            self.follow_api_server(former.as_ref());
             self.settle(self.now);
             round += 1;
+        }
+    }
+
+    /// Creates, changes or deletes the API server's Service, as the stack controller does.
+    fn follow_api_server(&mut self, former: Option<&Configuration>) {
+        let wanted = self.configuration.as_ref().and_then(|it| it.content.api_server.as_ref()).map(service_facts);
+        let former = former.and_then(|it| it.content.api_server.as_ref()).map(|it| service_key(&it.namespace));
+        if let Some(key) = former.filter(|key| wanted.as_ref().is_none_or(|facts| facts.key != *key)) {
+            self.allocations.remove(&key);
+            self.allocator.forget(&key);
+        }
+        if let Some(facts) = wanted {
+            self.apply_service(facts);
         }
     }
 

@@ -2,6 +2,7 @@
 
 pub mod accept;
 pub mod active;
+pub mod api_server;
 pub mod approval;
 pub mod children;
 pub mod conclude;

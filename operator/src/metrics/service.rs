@@ -86,7 +86,7 @@ impl Metrics {
     pub(crate) fn pools(&self, holdings: &Holdings) {
         for (family, (_, _, value)) in self.pools.iter().zip(POOL_GAUGES) {
             family.clear();
-            for (pool, counters) in &holdings.pools {
+            for (pool, counters) in holdings.user_pools() {
                 family.get_or_create(&PoolLabel { pool: pool.clone() }).set(value(counters));
             }
         }

@@ -25,6 +25,8 @@ pub(crate) enum Watched {
     Nodes,
     /// The EndpointSlices of the speakers' headless Service.
     Slices,
+    /// The EndpointSlices of `default/kubernetes`.
+    ApiServers,
     /// The Secrets that peers may name in `passwordSecret`.
     PasswordSources,
     /// The Secret in which the operator collects the passwords.
@@ -150,6 +152,7 @@ fn differs(watched: Watched, was: &Value, is: &Value) -> bool {
         | Watched::Speakers
         | Watched::Nodes
         | Watched::Slices
+        | Watched::ApiServers
         | Watched::PasswordSources
         | Watched::Passwords => false,
     };
@@ -172,9 +175,12 @@ fn reduce(watched: Watched, mut object: Value) -> Value {
         metadata.remove("managedFields");
     }
     match watched {
-        Watched::Stacks | Watched::Objects(_) | Watched::Slices | Watched::PasswordSources | Watched::Passwords => {
-            object
-        }
+        Watched::Stacks
+        | Watched::Objects(_)
+        | Watched::Slices
+        | Watched::ApiServers
+        | Watched::PasswordSources
+        | Watched::Passwords => object,
         Watched::Definitions => {
             json!({"metadata": pick(&object["metadata"], &["name", "uid", "resourceVersion", "deletionTimestamp"])})
         }
@@ -190,7 +196,7 @@ fn reduce(watched: Watched, mut object: Value) -> Value {
 /// Drops the address lists, which change with every Service. Of the conditions, the stack's status needs only the
 /// presence of `MembershipPartial`.
 fn reduced_speaker(object: &Value) -> Value {
-    let mut status = pick(&object["status"], &["configuration", "sessions"]);
+    let mut status = pick(&object["status"], &["configuration", "sessions", "nodeAddresses"]);
     if let Some(sessions) = object["status"]["bgp"]["sessions"].as_array() {
         let sessions: Vec<_> = sessions.iter().map(|session| pick(session, &["peer", "state", "lastError"])).collect();
         status["bgp"] = json!({"sessions": sessions});

@@ -144,6 +144,8 @@ impl Controller {
             done = self.configure(presence, &ownership, &mut applied, &mut wake).await;
             self.context.metrics.stack.config_stale.set(i64::from(!applied.errors.is_empty()));
             has_written |= done.has_written;
+        } else if may_configure {
+            self.follow_api_servers(&ownership, &mut applied).await;
         }
         self.retry_later(&applied, &mut wake, now);
         let holdings = self.links.holdings.borrow().clone();

@@ -3,6 +3,7 @@
 use crate::stack::cache::{Cache, Watched};
 use crds::condition::ConditionType;
 use crds::names::object;
+use operator_core::stack::api_server::ApiServers;
 use operator_core::stack::diff::Observed;
 use operator_core::stack::election::Candidate;
 use operator_core::stack::manifests::Manifests;
@@ -47,6 +48,9 @@ pub(crate) fn observed(cache: &Cache, namespace: &str) -> Observed {
         (Kind::Secret, object::BGP_PASSWORDS),
         (Kind::ConfigMap, object::CONFIGURATION),
         (Kind::Service, object::SPEAKERS_SERVICE),
+        (Kind::Service, object::API_SERVER),
+        (Kind::EndpointSlice, object::API_SERVER_SLICES[0]),
+        (Kind::EndpointSlice, object::API_SERVER_SLICES[1]),
         (Kind::DaemonSet, object::SPEAKER),
     ];
     for (kind, name) in named {
@@ -56,6 +60,13 @@ pub(crate) fn observed(cache: &Cache, namespace: &str) -> Observed {
         }
     }
     observed
+}
+
+/// The API servers and the Nodes that run them.
+pub(crate) fn api_servers(cache: &Cache) -> ApiServers {
+    let all = |watched| cache.all(watched).collect::<Vec<_>>();
+    let slices = [all(Watched::ApiServers), all(Watched::Objects(Kind::EndpointSlice))].concat();
+    ApiServers::find(&slices, &all(Watched::Nodes), &all(Watched::Speakers))
 }
 
 /// Above any real configuration number, and far below the API's limit (int64).

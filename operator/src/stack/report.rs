@@ -165,6 +165,7 @@ impl Reporter {
             sessions: &sessions,
             acting: &acting,
             partly_connected: &partly_connected,
+            api_servers: &observe::api_servers(cache),
             gossip_port: daemonset.map_or(GOSSIP_PORT, gossip_port),
             holdings: outcome.holdings.as_deref(),
             policy: policy(stack, outcome),

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 mod api;
+mod api_server;
 mod approval;
 mod bgp;
 mod cluster;

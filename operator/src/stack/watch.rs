@@ -4,7 +4,8 @@
 
 use crate::stack::cache::{WatchEvent, Watched};
 use crate::watch::{self, MAX_BACKOFF, SharedWatches, Slim};
-use crds::names::object::BGP_PASSWORDS;
+use crds::names::label;
+use crds::names::object::{API_SERVER, BGP_PASSWORDS};
 use crds::{LoadBalancerStack, Speaker};
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
@@ -13,6 +14,7 @@ use kube::Api;
 use kube::api::{ApiResource, GroupVersionKind};
 use kube::core::PartialObjectMeta;
 use kube::runtime::watcher::{self, Event, watcher};
+use operator_core::stack::api_server::KUBERNETES;
 use operator_core::stack::object::Kind;
 use operator_core::stack::password;
 use runtime::backoff::after_errors;
@@ -27,14 +29,16 @@ const QUEUE: usize = 256;
 const PAGE: u32 = 200;
 
 /// The collections that are watched from the start. They must be listed before the first reconcile.
-pub(crate) const FROM_START: [Watched; 9] = [
+pub(crate) const FROM_START: [Watched; 11] = [
     Watched::Stacks,
     Watched::Definitions,
     Watched::Objects(Kind::ConfigMap),
     Watched::Objects(Kind::Service),
+    Watched::Objects(Kind::EndpointSlice),
     Watched::Objects(Kind::DaemonSet),
     Watched::Nodes,
     Watched::Slices,
+    Watched::ApiServers,
     Watched::PasswordSources,
     Watched::Passwords,
 ];
@@ -89,6 +93,7 @@ impl Watches {
         let own = |resource| Api::<Slim>::namespaced_with(self.client.clone(), &self.namespace, &resource);
         let all = watch::config();
         let only = |fields: String| watch::config().fields(&fields);
+        let of_service = |name: &str| watch::config().labels(&format!("{}={name}", label::SERVICE_NAME));
         let events = match watched {
             Watched::Nodes => as_json(self.shared.nodes.subscribe()),
             Watched::Slices => as_json(self.shared.slices.subscribe()),
@@ -98,6 +103,14 @@ impl Watches {
             }
             Watched::Stacks => events(everywhere(stacks()), all, watched),
             Watched::Speakers => events(own(ApiResource::erase::<Speaker>(&())), all, watched),
+            Watched::ApiServers => {
+                let api =
+                    Api::<Slim>::namespaced_with(self.client.clone(), "default", &resource_of(Kind::EndpointSlice));
+                events(api, of_service(KUBERNETES), watched)
+            }
+            Watched::Objects(kind @ Kind::EndpointSlice) => {
+                events(own(resource_of(kind)), of_service(API_SERVER), watched)
+            }
             Watched::Objects(kind) => events(own(resource_of(kind)), all, watched),
             Watched::Elsewhere(kind) => {
                 events(everywhere(resource_of(kind)), only(format!("metadata.namespace!={}", self.namespace)), watched)

@@ -68,6 +68,11 @@ impl<'a> Holding<'a> {
         self.services.iter().map(|service| service.name.clone()).collect()
     }
 
+    /// Whether the API server's Service alone holds the address. Only the operator's configuration can name that Service.
+    pub(crate) fn is_api_server(&self, settings: &Settings) -> bool {
+        settings.api_server.as_ref().is_some_and(|name| self.services().all(|service| service.name == *name))
+    }
+
     /// The Services, whether or not they have endpoints.
     pub(crate) fn services(&self) -> impl Iterator<Item = &'a Service> + Clone {
         self.services.iter().copied()

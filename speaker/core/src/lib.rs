@@ -21,6 +21,7 @@
 //!
 //! The same inputs and seed give the same outputs, and the output queue is bounded.
 
+pub mod api_server;
 pub mod bfd;
 pub mod bgp;
 pub mod eligibility;

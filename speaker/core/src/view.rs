@@ -87,7 +87,7 @@ impl Configuration {
     /// Whether the speakers must run the membership protocol.
     #[must_use]
     pub fn needs_membership(&self) -> bool {
-        !self.l2_advertisements.is_empty() || self.settings.fast_failover.is_on()
+        !self.l2_advertisements.is_empty() || self.settings.watches_all_speakers()
     }
 }
 
@@ -130,6 +130,16 @@ pub struct Settings {
     pub interface_filter: InterfaceFilter,
     /// What the speakers do about a dead node, besides moving its layer-2 addresses.
     pub fast_failover: FastFailover,
+    /// The Service that holds the addresses of `spec.apiServer`.
+    pub api_server: Option<ServiceName>,
+}
+
+impl Settings {
+    /// Whether membership must cover every speaker, also with BGP alone.
+    #[must_use]
+    pub fn watches_all_speakers(&self) -> bool {
+        self.fast_failover.is_on() || self.api_server.is_some()
+    }
 }
 
 /// The switches of `spec.fastFailover`.

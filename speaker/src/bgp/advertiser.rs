@@ -1,8 +1,9 @@
 //! The BGP counterpart of `announcer`: computes every peer's routes after each change and hands them to the driver.
 //!
-//! This task reads the snapshot, and from membership only the MED counter. It publishes nothing before it has a
-//! configuration, so the driver never takes an incomplete state for a request to withdraw.
+//! This task reads the snapshot, and from membership only the MED counter and the API servers' readiness. It publishes
+//! nothing before it has a configuration, so the driver never takes an incomplete state for a request to withdraw.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +51,8 @@ pub(crate) struct Inputs {
     /// True once this pod ends without a successor.
     pub(crate) ending: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
+    /// See [`speaker_core::api_server::not_ready`].
+    pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
 }
 
 /// The channels that the advertiser writes.
@@ -93,6 +96,7 @@ impl Advertiser {
                 Ok(()) = inputs.sessions.changed() => {}
                 Ok(()) = inputs.ending.changed() => {}
                 Ok(()) = inputs.med.changed() => {}
+                Ok(()) = inputs.api_servers_not_ready.changed() => {}
                 () = self.passwords.changed() => {}
                 () = sleep_until(timeouts.into_iter().flatten().min().map(Instant::from_std)) => {}
             }
@@ -121,6 +125,7 @@ impl Advertiser {
         let node_addresses = observe::node_addresses(&snapshot, &self.node, &self.inputs.links.borrow_and_update());
         let (nodes, serving) = (observe::nodes(&snapshot), speakers::serving(&snapshot));
         let (established, arriving) = (speakers::sessions(&snapshot), self.arrivals.nodes());
+        let api_servers_not_ready = self.inputs.api_servers_not_ready.borrow_and_update().clone();
         let routes = routes(&Input {
             node: &self.node,
             configuration: &accepted.facts,
@@ -131,6 +136,7 @@ impl Advertiser {
             sessions: &established,
             arriving: &arriving,
             node_addresses: &node_addresses,
+            api_servers_not_ready: &api_servers_not_ready,
             phase,
             med_counter: med.counter(),
         });

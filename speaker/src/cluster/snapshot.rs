@@ -3,6 +3,7 @@
 //! A snapshot is immutable and shares its unchanged parts with the previous one. `observe` turns it into a `View`.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use crds::speaker::NodeAddress;
@@ -51,6 +52,8 @@ pub(crate) struct Accepted {
     pub(crate) load_balancer_class: String,
     /// The taints and cordon that drain a node, in addition to the annotation or label.
     pub(crate) drain_on: DrainOn,
+    /// The addresses of `spec.apiServer`.
+    pub(crate) api_server_addresses: Vec<IpAddr>,
     /// The label keys that Service selectors use, sorted.
     pub(crate) label_keys: Box<[String]>,
 }

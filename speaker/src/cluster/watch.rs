@@ -26,6 +26,7 @@ use crate::cluster::snapshot::Snapshot;
 use cluster::Cluster;
 use watched::Watched;
 
+pub(crate) mod api_server;
 mod cluster;
 mod interned;
 mod listed;

@@ -3,6 +3,7 @@
 //! Nothing is announced before the first snapshot of the cluster. After that, only a new snapshot changes the cluster
 //! that the policy sees; a failing watch does not. The liveness probe checks that this task runs.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use speaker_core::view::{Configuration, InterfaceName, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};
 
+use crate::api_server::LocalServer;
 use crate::cluster::observe::{self, OwnFacts};
 use crate::cluster::snapshot::Snapshot;
 use crate::host::alarm::now;
@@ -38,6 +40,7 @@ pub(crate) struct Inputs {
     pub(crate) snapshots: watch::Receiver<Option<Arc<Snapshot>>>,
     pub(crate) links: watch::Receiver<Links>,
     pub(crate) kube_proxy: watch::Receiver<Option<KubeProxyHealth>>,
+    pub(crate) api_server: watch::Receiver<LocalServer>,
     pub(crate) host: watch::Receiver<Option<Arc<Host>>>,
     pub(crate) membership: watch::Receiver<MembershipState>,
     /// True once this node starts its graceful leave.
@@ -62,6 +65,8 @@ pub(crate) struct Outputs {
     pub(crate) membership_config: watch::Sender<Option<Arc<MembershipInput>>>,
     /// The addresses that this node owns, for its next speaker.
     pub(crate) answered: watch::Sender<Arc<[IpAddr]>>,
+    /// The nodes that BGP must not count on for the API server's address.
+    pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
 }
 
 /// A thread that the announcer needs has ended, which only a bug can cause.
@@ -128,6 +133,7 @@ impl Announcer {
                 () = changed_after(&mut inputs.snapshots, self.policy.throttled_until().into()) => self.observe(),
                 _ = inputs.links.changed() => self.observe(),
                 _ = inputs.kube_proxy.changed() => self.observe(),
+                Ok(()) = inputs.api_server.changed() => self.observe(),
                 _ = inputs.host.changed() => self.observe(),
                 _ = inputs.leaving.changed() => self.observe(),
                 changed = inputs.membership.changed() => {
@@ -156,6 +162,7 @@ impl Announcer {
         let links = Arc::clone(&inputs.links.borrow_and_update());
         let membership = inputs.membership.borrow_and_update().clone();
         let kube_proxy = *inputs.kube_proxy.borrow_and_update();
+        let api_server_not_ready = inputs.api_server.borrow_and_update().is_not_ready();
         let view = observe::view(&snapshot, &self.node, &links);
         let configuration = Arc::clone(&view.configuration);
         let observation = Observation {
@@ -164,6 +171,7 @@ impl Announcer {
             membership: &membership,
             links: &links.iter().map(link).collect::<Vec<_>>(),
             kube_proxy: kube_proxy.map(observe::kube_proxy),
+            api_server_not_ready,
             is_ready: self.outputs.readiness.is_ready(),
             is_drained: observe::is_drained(&snapshot, &self.node),
         };
@@ -205,6 +213,9 @@ impl Announcer {
             links.iter().filter(|link| self.plan.interfaces.contains_key(link.name.as_str())).collect();
         let host = self.inputs.host.borrow_and_update().clone();
         self.outputs.takeovers.add(&report.takeovers);
+        if *self.outputs.api_servers_not_ready.borrow() != report.api_servers_not_ready {
+            self.outputs.api_servers_not_ready.send_replace(report.api_servers_not_ready);
+        }
         self.outputs.decisions.send_replace(Arc::new(Decision {
             node: self.node.clone(),
             informed: true,
@@ -217,10 +228,12 @@ impl Announcer {
                 filter: &configuration.settings.interface_filter,
                 draining: report.record.draining,
                 kube_proxy: observe::kube_proxy_health(report.record.kube_proxy),
+                api_server_not_ready: report.record.api_server_not_ready,
             }),
             configuration: snapshot.configuration.as_ref().map(|accepted| accepted.facts.number),
             configuration_error: snapshot.configuration_error.clone(),
             findings: host.map(|host| preflight::findings(&host, &planned, &report.elected)),
+            api_server_warnings: self.inputs.api_server.borrow().warnings(),
             unreachable: report.unreachable,
             dead_nodes: if configuration.settings.fast_failover.pods { membership.dead_nodes() } else { Vec::new() },
             gossip_disabled: membership.disabled_reason().cloned(),

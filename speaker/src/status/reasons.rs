@@ -22,6 +22,7 @@ pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
         Withheld::NoCarrier => AnnouncementReason::NoCarrier,
         Withheld::Draining => AnnouncementReason::Draining,
         Withheld::KubeProxyUnhealthy => AnnouncementReason::KubeProxyUnhealthy,
+        Withheld::ApiServerNotReady => AnnouncementReason::ApiServerNotReady,
         Withheld::NotOwner => AnnouncementReason::NotOwner,
         Withheld::AddressInUse => AnnouncementReason::AddressInUse,
         Withheld::AnotherSpeaker => AnnouncementReason::AnotherSpeaker,

@@ -18,6 +18,7 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
         None => kept(present, &Vec::from_iter(PreflightReason::ALL.iter().copied().filter_map(of_preflight))).collect(),
     };
     warnings.extend(off_subnet(decision));
+    warnings.extend_from_slice(&decision.api_server_warnings);
     warnings
 }
 

@@ -6,6 +6,7 @@
 use super::ServiceKey;
 use super::warnings::Warning;
 use crds::announcement::{AnnouncementReason, Severity};
+use crds::configuration::ApiServerSettings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -27,6 +28,11 @@ pub struct Holdings {
 }
 
 impl Holdings {
+    /// The counters of the pools that users can run out of. The API server's pool is always full.
+    pub fn user_pools(&self) -> impl Iterator<Item = (&String, &PoolCounters)> {
+        self.pools.iter().filter(|(name, _)| *name != ApiServerSettings::POOL)
+    }
+
     /// Everything that makes the stack `Degraded`: the addresses that no node announces for a reason that does not
     /// affect `Ready`, then the speakers' warnings.
     #[must_use]

@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 mod advertisements;
+mod api_server;
 mod bgp;
 mod direct;
 mod draining;
@@ -100,6 +101,8 @@ impl DirectObjects {
 pub struct AcceptInput<'a> {
     /// The stack.
     pub stack: StackPart<'a>,
+    /// The operator's namespace.
+    pub namespace: &'a str,
     /// The direct objects.
     pub direct: &'a DirectObjects,
     /// The active configuration.
@@ -141,11 +144,14 @@ pub struct DirectResult {
 #[must_use]
 pub fn accept(input: &AcceptInput<'_>) -> Accepted {
     let mut passwords = Passwords::new();
-    let (mut content, errors) = stack_part(input, &mut passwords);
-    let mut results = direct::accept(input, &mut content);
-    results.extend(bgp::accept_direct(input, &mut content, &mut passwords));
+    let written = &AcceptInput { present: &api_server::without_pool(input.present), ..*input };
+    let (mut content, errors) = stack_part(written, &mut passwords);
+    let mut results = direct::accept(written, &mut content);
+    results.extend(bgp::accept_direct(written, &mut content, &mut passwords));
+    api_server::add_pool(&mut content);
     advertisements::resolve(&mut content);
     bgp::drop_unfit_pools(&mut content);
+    api_server::choose_advertisements(&mut content);
     advertisements::add_implicit(&mut content);
     draining::keep(input, &mut content);
     direct::validate_references(input.direct, &content, &mut results);
@@ -168,6 +174,7 @@ fn stack_part(input: &AcceptInput<'_>, passwords: &mut Passwords) -> (Content, V
             let mut errors = ErrorCollector::of(object);
             errors.found = inline::validate(object, spec, input);
             let mut content = inline::content(spec);
+            content.api_server = api_server::accept(spec, input, &mut errors);
             let collected = bgp::accept_inline(spec, input, &mut content, &mut errors);
             if !errors.found.is_empty() {
                 return (last_good(input.present), errors.found);
@@ -217,6 +224,7 @@ pub(super) fn without_holders(content: &Content) -> Content {
     content.l2_advertisements.retain(|adv| adv.implicit.is_none());
     content.bgp_advertisements.retain(|adv| adv.implicit.is_none());
     advertisements::add_implicit(&mut content);
+    api_server::forget_namespace(&mut content);
     sort(&mut content);
     content
 }

@@ -13,7 +13,7 @@ use serde_json::json;
 
 mod losses;
 
-pub use losses::Loss;
+pub use losses::{Loss, of_api_server as api_server_losses};
 
 /// The hexadecimal digits in an ID. It guards against mistakes, not against someone who can edit the stack.
 const ID_DIGITS: usize = 12;

@@ -5,6 +5,7 @@
 //! announced. Other problems make the stack `Degraded`.
 
 use crate::address::{Holdings, PoolCounters};
+use crate::stack::api_server::ApiServers;
 use crate::stack::debounce::{Cause, StackState};
 use crate::stack::fleet::Fleet;
 use crate::stack::plan::StepName;
@@ -15,7 +16,7 @@ use crate::stack::{degraded, draining};
 use crate::text::{listed, listed_with};
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::condition::{ConditionType, Reason};
-use crds::configuration::{Configuration, Content};
+use crds::configuration::{ApiServerSettings, Configuration, Content};
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::stack::ReadyPolicy;
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,6 +65,8 @@ pub struct ObservedState<'a> {
     pub acting: &'a BTreeMap<String, u64>,
     /// The Nodes whose speakers cannot reach all other speakers.
     pub partly_connected: &'a BTreeSet<String>,
+    /// The API servers, for `spec.apiServer`.
+    pub api_servers: &'a ApiServers,
     /// The UDP port of the membership protocol.
     pub gossip_port: u16,
     /// The held addresses, or `None` while they are unknown.
@@ -172,14 +175,17 @@ fn unconverged(observed: &ObservedState<'_>, with_new: bool) -> Option<Cause> {
         let message = format!("waiting until the speakers on {} use configuration {number}", listed(&behind));
         return Some(Cause::new(Reason::NotAnnounced, message));
     }
-    let heeds_label = |configuration: &Configuration| !configuration.content.speakers.ignore_exclude_label;
-    if observed.fleet.is_excluded && observed.configuration.is_some_and(heeds_label) {
+    let content = observed.configuration.map(|configuration| &configuration.content);
+    if observed.fleet.is_excluded && content.is_some_and(heeds_exclude_label) {
         return Some(Cause::new(Reason::NotAnnounced, all_nodes_excluded()));
     }
     let Some(holdings) = observed.holdings else {
         let message = "waiting until the addresses that Services hold are known";
         return Some(Cause::new(Reason::NotAnnounced, message));
     };
+    if let Some(message) = content.and_then(|it| observed.api_servers.problem(it.api_server.as_ref()?, holdings)) {
+        return Some(Cause::new(Reason::NotAnnounced, message));
+    }
     let failed = || holdings.unannounced.iter().filter(|u| u.severity == Severity::Error && (with_new || !u.is_new));
     let unannounced: Vec<_> = failed().map(|u| format!("{} of {} ({})", u.address, u.service, u.reason)).collect();
     if !unannounced.is_empty() {
@@ -191,6 +197,12 @@ fn unconverged(observed: &ObservedState<'_>, with_new: bool) -> Option<Cause> {
     exhausted(observed.policy, holdings)
 }
 
+/// The label does not apply to the API server's address, so it is harmless in a stack that has nothing else.
+fn heeds_exclude_label(content: &Content) -> bool {
+    let is_api_server_only = matches!(&content.pools[..], [pool] if pool.name == ApiServerSettings::POOL);
+    !content.speakers.ignore_exclude_label && !is_api_server_only
+}
+
 /// This happens in a kubeadm cluster that has only control-plane nodes, for example.
 fn all_nodes_excluded() -> String {
     format!(
@@ -200,7 +212,7 @@ fn all_nodes_excluded() -> String {
 }
 
 fn exhausted(policy: ReadyPolicy, holdings: &Holdings) -> Option<Cause> {
-    let full = holdings.pools.iter().filter(|(_, counters)| policy == ReadyPolicy::Strict && is_full(counters));
+    let full = holdings.user_pools().filter(|(_, counters)| policy == ReadyPolicy::Strict && is_full(counters));
     let full: Vec<_> = full.map(|(name, _)| name.clone()).collect();
     let message = format!("pools without a free address: {}", listed(&full));
     (!full.is_empty()).then(|| Cause::new(Reason::PoolExhausted, message))
@@ -367,9 +379,12 @@ fn peers_established(sessions: &Sessions) -> ConditionUpdate {
 fn membership_partial(observed: &ObservedState<'_>) -> ConditionUpdate {
     let partly_connected: Vec<_> =
         observed.fleet.wanted.iter().filter(|node| observed.partly_connected.contains(*node)).cloned().collect();
-    // With BGP alone, speakers gossip only for fast failover.
+    // With BGP alone, speakers gossip only for fast failover and for the API server's address.
     let has_no_gossip = |content: &Content| {
-        content.l2_advertisements.is_empty() && !content.bgp_peers.is_empty() && content.fast_failover.is_off()
+        content.l2_advertisements.is_empty()
+            && !content.bgp_peers.is_empty()
+            && content.fast_failover.is_off()
+            && content.api_server.is_none()
     };
     if partly_connected.is_empty()
         || observed.configuration.is_some_and(|configuration| has_no_gossip(&configuration.content))

@@ -12,6 +12,9 @@ use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Content, Origin};
 
+/// The namespace in the install manifests.
+const DEFAULT_NAMESPACE: &str = "lbstack-system";
+
 /// The settings of the operator that affect the result.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Settings<'a> {
@@ -96,6 +99,7 @@ pub fn evaluate(
     let direct = direct_objects(manifests, |kind, name| is_of_stack(part, present, kind, name));
     let accepted = accept(&AcceptInput {
         stack: part,
+        namespace: namespace(presence, present),
         direct: &direct,
         present,
         holders: &holdings.by_address,
@@ -125,6 +129,13 @@ pub fn evaluate(
         evaluation.hold(present, error);
     }
     evaluation
+}
+
+/// The operator's namespace, which is the active stack's. A stack that is read from a file may not name it.
+fn namespace<'a>(presence: StackPresence<'a>, present: &'a Content) -> &'a str {
+    let named =
+        if let StackPresence::Here(stack) = presence { stack.object["metadata"]["namespace"].as_str() } else { None };
+    named.or(present.api_server.as_ref().map(|active| active.namespace.as_str())).unwrap_or(DEFAULT_NAMESPACE)
 }
 
 /// Whether the stack has an object of this kind and name.

@@ -31,13 +31,15 @@ pub enum Kind {
     ConfigMap,
     /// Core Service.
     Service,
+    /// `discovery.k8s.io` EndpointSlice.
+    EndpointSlice,
     /// `apps` DaemonSet.
     DaemonSet,
 }
 
 impl Kind {
     /// All kinds, in the order in which they are applied.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::CustomResourceDefinition,
         Self::Secret,
         Self::BFDProfile,
@@ -48,6 +50,7 @@ impl Kind {
         Self::BGPAdvertisement,
         Self::ConfigMap,
         Self::Service,
+        Self::EndpointSlice,
         Self::DaemonSet,
     ];
     /// The kinds that users may also create as direct objects.
@@ -66,6 +69,7 @@ impl Kind {
         match self {
             Self::CustomResourceDefinition => "apiextensions.k8s.io",
             Self::Secret | Self::ConfigMap | Self::Service => "",
+            Self::EndpointSlice => "discovery.k8s.io",
             Self::DaemonSet => "apps",
             Self::BFDProfile
             | Self::Community
@@ -105,6 +109,7 @@ impl Kind {
             Self::BGPAdvertisement => "BGPAdvertisement",
             Self::ConfigMap => "ConfigMap",
             Self::Service => "Service",
+            Self::EndpointSlice => "EndpointSlice",
             Self::DaemonSet => "DaemonSet",
         }
     }
@@ -123,6 +128,7 @@ impl Kind {
             Self::BGPAdvertisement => "bgpadvertisements",
             Self::ConfigMap => "configmaps",
             Self::Service => "services",
+            Self::EndpointSlice => "endpointslices",
             Self::DaemonSet => "daemonsets",
         }
     }

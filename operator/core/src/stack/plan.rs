@@ -3,6 +3,7 @@
 //! Without a stack, the plan contains only the configuration, and only if there are direct objects. The CRDs are large
 //! and rarely change, so `children/custom_resources.rs` plans them separately.
 
+use crate::stack::api_server::ApiServers;
 use crate::stack::children::daemonset::{OwnPod, speakers};
 use crate::stack::children::{config_map, headless_service, materialised, membership_secret, passwords};
 use crate::stack::object::{Child, ObjectId, Ownership};
@@ -74,7 +75,7 @@ pub struct PlanInput<'a> {
 }
 
 /// All desired objects except the CRDs, by step.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
     /// One entry per step that has objects, in order.
     pub steps: Vec<(StepName, Vec<Child>)>,
@@ -93,6 +94,18 @@ impl Plan {
         let step = self.steps.iter_mut().find(|(name, _)| *name == StepName::Configuration);
         if let Some(((_, children), secret)) = step.zip(passwords::secret(ownership, content, passwords)) {
             children.insert(0, secret);
+        }
+        self
+    }
+
+    /// Adds the API server's Service and its endpoints. They are written after the configuration that has their pool.
+    #[must_use]
+    pub fn with_api_server(mut self, ownership: &Ownership, content: &Content, servers: &ApiServers) -> Self {
+        let Some(settings) = &content.api_server else { return self };
+        let children = servers.children(ownership, settings);
+        match self.steps.iter_mut().find(|(name, _)| *name == StepName::Speakers) {
+            Some((_, others)) => others.extend(children),
+            None => self.steps.push((StepName::Speakers, children)),
         }
         self
     }

@@ -86,6 +86,13 @@ impl Controller {
         done
     }
 
+    /// Keeps the endpoints of the API server's Service current while the stack is suspended. They are not configuration.
+    pub(super) async fn follow_api_servers(&mut self, ownership: &Ownership, applied: &mut ApplyResults) {
+        let Some(active) = self.active.as_ref().filter(|active| active.content.api_server.is_some()) else { return };
+        let plan = Plan::default().with_api_server(ownership, &active.content, &observe::api_servers(&self.cache));
+        self.carry_out(&plan, None, false, applied).await;
+    }
+
     /// Evaluates everything that users wrote, with this operator's settings.
     fn evaluate(&self, presence: StackPresence<'_>, holdings: Option<&Holdings>) -> Evaluation {
         let Context { load_balancer_class, pod_name, .. } = &self.context;
@@ -135,6 +142,7 @@ impl Controller {
             let mut passwords = password::of_collected(collected);
             passwords.extend(evaluation.passwords.clone());
             plan = plan.with_passwords(ownership, &wanted.content, &passwords);
+            plan = plan.with_api_server(ownership, &wanted.content, &observe::api_servers(&self.cache));
         }
         let is_whole = good.is_some() || matches!(presence, StackPresence::Gone);
         let has_written = self.carry_out(&plan, wanted, is_whole, applied).await;

@@ -2,7 +2,8 @@
 //!
 //! Every eligible node announces; there is no election. A node that drains, has an unavailable network, or has only
 //! new or terminating endpoints of a `Local` Service stays back, unless its route is the last one that works.
-//! Membership contributes only the MED counter, so a lost heartbeat cannot withdraw a route.
+//! Membership contributes only the MED counter and the API servers' readiness, so a lost heartbeat cannot withdraw a
+//! route.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -50,6 +51,8 @@ pub struct Input<'a> {
     pub arriving: &'a Arriving,
     /// Addresses that are never announced.
     pub node_addresses: &'a NodeAddresses,
+    /// See [`crate::api_server::not_ready`].
+    pub api_servers_not_ready: &'a BTreeSet<NodeName>,
     /// How far this node has drained.
     pub phase: Phase,
     /// Sets the MED if `fastFailover.routes` is on.
@@ -103,9 +106,10 @@ pub fn routes<'a>(input: &Input<'a>) -> Routes<'a> {
         if served.is_empty() && covering(input, pool, holding.services()).is_empty() {
             continue;
         }
-        let key = (served, Family::of(holding.address));
-        let coverage =
-            coverages.entry(key).or_insert_with_key(|(served, family)| Coverage::new(input, served, *family));
+        let key = (served, Family::of(holding.address), holding.is_api_server(&input.configuration.settings));
+        let coverage = coverages.entry(key).or_insert_with_key(|(served, family, is_api_server)| {
+            Coverage::new(input, served, *family, *is_api_server)
+        });
         let decision = decide(input, &holding, coverage);
         if decision.peers.is_ok() {
             announced.push(Route::new(&holding, Arc::clone(&coverage.advertisements)));
@@ -140,10 +144,12 @@ struct Coverage<'a> {
     peers: Result<Arc<[String]>, Reason>,
     /// The other nodes that announce them, if their endpoints allow it.
     others: Vec<Other<'a>>,
+    /// Why this node should leave the addresses to those nodes.
+    step_back: Option<Withheld>,
 }
 
 impl<'a> Coverage<'a> {
-    fn new(input: &Input<'a>, covering: &[usize], family: Family) -> Self {
+    fn new(input: &Input<'a>, covering: &[usize], family: Family, is_api_server: bool) -> Self {
         let all = &input.configuration.bgp_advertisements;
         let selecting = |node: &Node| -> Vec<usize> {
             covering.iter().copied().filter(|index| any_matches(&all[*index].node_selectors, &node.labels)).collect()
@@ -155,12 +161,13 @@ impl<'a> Coverage<'a> {
             };
             peers_of(input, node).filter(gets).map(|peer| peer.config.name.clone()).collect()
         };
-        let excluded = |node: &Node| is_excluded(node, &input.configuration.settings);
+        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
+        let excluded = |node: &Node| !is_api_server && is_excluded(node, &input.configuration.settings);
+        let is_not_ready = |name: &NodeName| is_api_server && input.api_servers_not_ready.contains(name);
         let can_announce = |node: &Node| !excluded(node) && !peers(node).is_empty();
-        let others = input
-            .nodes
-            .iter()
-            .filter(|(name, node)| *name != input.node && !node.network_unavailable && can_announce(node));
+        let others = input.nodes.iter().filter(|(name, node)| {
+            *name != input.node && !node.network_unavailable && !is_not_ready(name) && can_announce(node)
+        });
         let others = others.map(|(name, node)| Other { name, peers: peers(node) }).collect();
         let this = input.nodes.get(input.node);
         let withheld = |reason| Err(Reason::Shared(reason));
@@ -174,7 +181,8 @@ impl<'a> Coverage<'a> {
             Some(node) => Ok(peers(node).into()),
         };
         let advertisements = this.map(selecting).unwrap_or_default().into();
-        Self { advertisements, peers, others }
+        let step_back = is_not_ready(input.node).then_some(Withheld::ApiServerNotReady).or_else(|| step_back(input));
+        Self { advertisements, peers, others, step_back }
     }
 }
 
@@ -187,7 +195,7 @@ fn decide(input: &Input<'_>, holding: &Holding<'_>, coverage: &Coverage<'_>) -> 
         if let Some(reason) = missing_endpoints(input, holding) {
             return Err(Reason::Shared(reason));
         }
-        let cause = step_back(input);
+        let cause = coverage.step_back;
         if !others::can_replace(input, holding, &coverage.others, &peers, cause.is_some()) {
             return Ok(peers);
         }

@@ -38,6 +38,8 @@ pub enum Withheld {
     Draining,
     /// This node's kube-proxy is unhealthy, and another node can answer.
     KubeProxyUnhealthy,
+    /// The address is the API server's, this node's server fails its readiness check, and another node's passes.
+    ApiServerNotReady,
     /// This node could answer, and another was elected.
     NotOwner,
     /// The address belongs to a node or its gateway, or a foreign host already answers for it.

@@ -21,6 +21,7 @@ use super::member_table::{self, MemberTable};
 use super::membership::MembershipState;
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
+use crate::api_server;
 use crate::eligibility::Arrivals;
 use crate::mac::Mac;
 use crate::view::{InterfaceName, KubeProxy, MemberRecord, NodeName, SegmentId, Speakers, View};
@@ -60,6 +61,8 @@ pub struct Observation<'a> {
     pub links: &'a [Link],
     /// The result of the local kube-proxy's health check; `None` until there is one.
     pub kube_proxy: Option<KubeProxy>,
+    /// Whether the API server on this node fails its readiness check.
+    pub api_server_not_ready: bool,
     /// Whether this process passes its readiness probe.
     pub is_ready: bool,
     /// Whether the Node asks to be drained.
@@ -90,7 +93,7 @@ pub enum Output {
 pub struct MembershipInput {
     /// This node's record.
     pub facts: MemberRecord,
-    /// Whether membership must run: a layer-2 advertisement is active, or fast failover is on.
+    /// Whether membership must run: a layer-2 advertisement is active, or a setting needs it.
     pub is_needed: bool,
     /// Whether `fastFailover.routes` is on.
     pub outbids: bool,
@@ -113,6 +116,8 @@ pub struct Report {
     pub foreign_hosts: BTreeMap<IpAddr, Mac>,
     /// How many addresses this node has gained since the last report, by cause.
     pub takeovers: BTreeMap<TakeoverCause, u64>,
+    /// See [`api_server::not_ready`].
+    pub api_servers_not_ready: BTreeSet<NodeName>,
     /// This node's record.
     pub record: MemberRecord,
     /// The nodes whose speakers are ready but unreachable by gossip; `None` until that is known.
@@ -201,6 +206,7 @@ impl Announcer {
             foreign_hosts: self.ownership.foreign_hosts(),
             takeovers: takeover_cause::count(previous.as_deref(), &announcements, view),
             unreachable: self.members.unreachable(&members, &view.configuration, &segments, now),
+            api_servers_not_ready: api_server::not_ready(view, record.api_server_not_ready),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
             elected,
             announcements,
@@ -308,6 +314,7 @@ impl Announcer {
             draining: self.availability.local(self.phase != Phase::Serving || *is_drained).defers_all(),
             kube_proxy: self.kube_proxy.handle_check(*kube_proxy, speakers, view),
             reaches_api_server: self.availability.reaches_api_server(),
+            api_server_not_ready: observation.api_server_not_ready,
             configuration: configuration.number,
             election_rule: ELECTION_RULE,
         };

@@ -145,7 +145,9 @@ pub fn elect(view: &View) -> Announcements {
         }
         let decided = pool.and_then(|pool| {
             let node_addresses = &view.node_addresses;
-            let ballot = Ballot { holding: &holding, pool, node_addresses, cluster: &cluster, rules: &rules };
+            let is_api_server = holding.is_api_server(&view.configuration.settings);
+            let ballot =
+                Ballot { holding: &holding, pool, is_api_server, node_addresses, cluster: &cluster, rules: &rules };
             ballot.evaluate(&subnets, &mut placements)
         });
         let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));

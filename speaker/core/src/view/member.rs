@@ -73,6 +73,8 @@ pub struct MemberRecord {
     pub kube_proxy: KubeProxy,
     /// Whether the node reports that it reaches the API server.
     pub reaches_api_server: bool,
+    /// Whether the API server on this node fails its readiness check.
+    pub api_server_not_ready: bool,
     /// The number of its active configuration.
     pub configuration: u64,
     /// The election rule that it implements ([`crate::layer2::election::ELECTION_RULE`]).

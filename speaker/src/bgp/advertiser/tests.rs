@@ -59,6 +59,7 @@ impl World {
             sessions: sessions_out,
             ending,
             med: med.subscribe(),
+            api_servers_not_ready: watch::Sender::default().subscribe(),
         };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
         let pod = "a-1".to_owned();

@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crds::configuration::AcceptedL2Advertisement;
+use crds::names::object::API_SERVER;
 use crds::resolve;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use speaker_core::view::{
     Configuration, FastFailover, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, PoolName,
-    PreferredNodes, Settings,
+    PreferredNodes, ServiceName, Settings,
 };
 
 use crate::cluster::snapshot::Accepted;
@@ -48,6 +49,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
             addresses_stay: content.speakers.addresses_stay,
             interface_filter: InterfaceFilter::new(&content.speakers.exclude_interfaces)?,
             fast_failover: FastFailover { pods: content.fast_failover.pods, routes: content.fast_failover.routes },
+            api_server: content.api_server.as_ref().map(|it| ServiceName::new(&it.namespace, API_SERVER)),
         },
         l2_advertisements,
         bgp_advertisements: resolve::advertisements(&content)?,
@@ -59,6 +61,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
         peers: resolve::peers(&content)?,
         load_balancer_class: content.load_balancer_class,
         drain_on: content.speakers.drain_on.unwrap_or_default(),
+        api_server_addresses: content.api_server.map(|it| it.addresses).unwrap_or_default(),
     })
 }
 

@@ -17,6 +17,7 @@ pub(crate) struct OwnFacts<'a> {
     /// Whether it asks other nodes to take its addresses.
     pub(crate) draining: bool,
     pub(crate) kube_proxy: KubeProxyHealth,
+    pub(crate) api_server_not_ready: bool,
 }
 
 /// This node's record for the status of its `Speaker`.
@@ -33,7 +34,7 @@ pub(crate) fn own_record(facts: &OwnFacts<'_>) -> Written {
         rule: ELECTION_RULE,
         draining: facts.draining,
         kube_proxy: facts.kube_proxy,
-        api_server_not_ready: false,
+        api_server_not_ready: facts.api_server_not_ready,
         interfaces: interfaces.collect(),
     }
 }
@@ -56,6 +57,7 @@ pub(crate) fn record(written: &Written, configuration: Option<u64>) -> MemberRec
         kube_proxy: kube_proxy(written.kube_proxy),
         // The status does not carry this flag. A node that is cut off can step down only through gossip.
         reaches_api_server: false,
+        api_server_not_ready: written.api_server_not_ready,
         configuration: configuration.unwrap_or_default(),
         election_rule: written.rule,
     }

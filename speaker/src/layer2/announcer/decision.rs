@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crds::speaker::{MemberRecord, NodeAddress};
+use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::layer2::election::Announcements;
 use speaker_core::view::NodeName;
@@ -34,6 +34,8 @@ pub(crate) struct Decision {
     pub(crate) configuration_error: Option<Arc<str>>,
     /// The results of the preflight checks; `None` until they have run.
     pub(crate) findings: Option<Vec<Finding>>,
+    /// The problems of this node's API server.
+    pub(crate) api_server_warnings: Vec<Warning>,
     /// The nodes whose speakers are ready but unreachable by gossip; `None` until that is known.
     pub(crate) unreachable: Option<Vec<NodeName>>,
     /// The nodes whose deaths this speaker reports to the operator. Empty without `fastFailover.pods`.
@@ -58,6 +60,7 @@ impl Decision {
             configuration: None,
             configuration_error: None,
             findings: None,
+            api_server_warnings: Vec::new(),
             unreachable: None,
             dead_nodes: Vec::new(),
             gossip_disabled: None,

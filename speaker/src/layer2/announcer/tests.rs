@@ -352,6 +352,7 @@ impl World {
             snapshots: snapshots_out,
             links: links_out,
             kube_proxy: kube_proxy_out,
+            api_server: watch::Sender::default().subscribe(),
             host: host_out,
             membership: membership_out,
             leaving: leaving_out,
@@ -360,6 +361,7 @@ impl World {
         let takeovers = Takeovers::new(&mut Registry::default());
         let outputs = Outputs {
             answered: watch::channel([].into()).0,
+            api_servers_not_ready: watch::Sender::default(),
             decisions: decisions_in,
             gone: gone_in,
             watches,

@@ -10,6 +10,7 @@ use super::super::facts::Family;
 use super::super::pool::Pool;
 use super::{Chooser, grant};
 use crds::condition::WaitingReason;
+use crds::configuration::ApiServerSettings;
 use std::net::IpAddr;
 
 /// How many pools a refusal names.
@@ -95,7 +96,8 @@ impl Chooser<'_> {
     }
 
     pub(super) fn of_any_pool(&self, family: Family) -> Result<Held, Refusal> {
-        let pools = || self.pool_index.in_order().filter(|pool| pool.has_family(family));
+        let is_for_users = |pool: &&Pool| pool.name != ApiServerSettings::POOL;
+        let pools = || self.pool_index.in_order().filter(is_for_users).filter(|pool| pool.has_family(family));
         let usable = || pools().filter(|pool| self.usable(pool).is_ok());
         let reserved = usable().find_map(|pool| Some(grant(self.reserved(pool, family)?, pool)));
         if let Some(held) = reserved.or_else(|| self.retained_anywhere(family)) {

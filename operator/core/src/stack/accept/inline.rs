@@ -7,7 +7,7 @@ use crate::stack::duration;
 use crate::stack::validation::{ErrorCollector, ValidationError, one_of};
 use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
-use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, Content, Origin, SpeakerSettings};
+use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, ApiServerSettings, Content, Origin, SpeakerSettings};
 use crds::stack::{LOG_LEVELS, LoadBalancerStackSpec};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -79,7 +79,8 @@ fn known_pools<'a>(spec: &'a LoadBalancerStackSpec, input: &'a AcceptInput<'_>) 
     let inline = spec.pools.iter().map(|pool| pool.name.as_str());
     let direct = input.direct.pools.iter().map(|pool| pool.name.as_str());
     let held = input.present.pools.iter().filter(|pool| super::draining::has_holders(pool, input.holders));
-    inline.chain(direct).chain(held.map(|pool| pool.name.as_str())).collect()
+    let api_server = spec.api_server.as_ref().map(|_| ApiServerSettings::POOL);
+    inline.chain(api_server).chain(direct).chain(held.map(|pool| pool.name.as_str())).collect()
 }
 
 /// Whether the active advertisement already names this removed pool. An accepted stack must not become invalid just

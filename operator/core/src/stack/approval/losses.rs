@@ -6,11 +6,12 @@ use crate::address::{AddressRange, difference, offered_ranges};
 use crate::stack::accept::reaches;
 use crate::text::listed;
 use crds::BGPPeerSpec;
-use crds::configuration::{AcceptedPool, Content};
+use crds::configuration::{AcceptedPool, ApiServerSettings, Content};
 use crds::ip_address_pool::Advertise;
 use crds::stack::OnRemoval;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use std::fmt;
+use std::net::IpAddr;
 
 /// One thing that a change can take away.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +38,10 @@ pub enum Loss {
     Speakers,
     /// A peer is removed, names another router or selects other nodes.
     Peer(String),
+    /// The API server loses this address.
+    ApiServerAddress(IpAddr),
+    /// The API server's address loses this extra port.
+    ApiServerPort(u16),
     /// `requireApproval` is turned off.
     Guard,
 }
@@ -57,6 +62,8 @@ impl fmt::Display for Loss {
             }
             Self::Speakers => f.write_str("lets fewer nodes or interfaces announce"),
             Self::Peer(peer) => write!(f, "ends sessions with peer {peer}"),
+            Self::ApiServerAddress(address) => write!(f, "takes {address} from the API server"),
+            Self::ApiServerPort(port) => write!(f, "closes port {port} of the API server's address"),
             Self::Guard => f.write_str("turns requireApproval off"),
         }
     }
@@ -64,16 +71,25 @@ impl fmt::Display for Loss {
 
 /// The losses of replacing `old` by `new`.
 pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
-    let mut losses = Vec::new();
+    let mut losses = of_api_server(old, new);
     let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
     let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
     for pool in &old.pools {
         let before = offered_ranges(pool);
         let ranges = difference(&before, &all_offered);
-        losses.extend((!ranges.is_empty()).then(|| Loss::Addresses { pool: pool.name.clone(), ranges }));
+        let is_api_server = pool.name == ApiServerSettings::POOL;
+        losses.extend(
+            (!ranges.is_empty() && !is_api_server).then(|| Loss::Addresses { pool: pool.name.clone(), ranges }),
+        );
         // A renamed or split pool keeps its Services, so its announcements are compared by address.
         let overlaps = |ranges: &[AddressRange]| ranges.iter().any(|a| before.iter().any(|b| a.overlaps(b)));
-        let successors: Vec<_> = offered.iter().filter(|(_, ranges)| overlaps(ranges)).map(|(pool, _)| *pool).collect();
+        let successors: Vec<_> = offered
+            .iter()
+            .filter(|(_, ranges)| overlaps(ranges))
+            .map(|(pool, _)| *pool)
+            // No Service follows an address into or out of the API server's pool.
+            .filter(|successor| (successor.name == ApiServerSettings::POOL) == is_api_server)
+            .collect();
         losses.extend(announcements((old, pool), (new, &successors)));
     }
     for peer in &old.bgp_peers {
@@ -91,6 +107,16 @@ pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
     ];
     losses.extend(settings.into_iter().filter_map(|(applies, loss)| applies.then_some(loss)));
     losses
+}
+
+/// The addresses and ports at which clients reach the API server with `old`, but not with `new`.
+#[must_use]
+pub fn of_api_server(old: &Content, new: &Content) -> Vec<Loss> {
+    let Some(old) = &old.api_server else { return Vec::new() };
+    let new = new.api_server.as_ref();
+    let addresses = old.addresses.iter().filter(|it| new.is_none_or(|new| !new.addresses.contains(it)));
+    let ports = old.extra_ports.iter().filter(|it| new.is_some_and(|new| !new.extra_ports.contains(it)));
+    addresses.copied().map(Loss::ApiServerAddress).chain(ports.copied().map(Loss::ApiServerPort)).collect()
 }
 
 /// Orders the policies by how soon a Service loses a removed address.

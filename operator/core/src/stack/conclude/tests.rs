@@ -11,6 +11,7 @@ struct World {
     sessions: Sessions,
     acting: BTreeMap<String, u64>,
     partly_connected: BTreeSet<String>,
+    api_servers: ApiServers,
     holdings: Option<Holdings>,
     policy: ReadyPolicy,
     is_working: bool,
@@ -28,6 +29,7 @@ impl World {
             sessions: Sessions::default(),
             acting: BTreeMap::from([("a".to_owned(), 7), ("b".to_owned(), 7)]),
             partly_connected: BTreeSet::new(),
+            api_servers: ApiServers::default(),
             holdings: Some(Holdings::default()),
             policy: ReadyPolicy::Lenient,
             is_working: false,
@@ -42,6 +44,7 @@ impl World {
             sessions: &self.sessions,
             acting: &self.acting,
             partly_connected: &self.partly_connected,
+            api_servers: &self.api_servers,
             gossip_port: 7000,
             holdings: self.holdings.as_ref(),
             policy: self.policy,
@@ -402,4 +405,22 @@ fn warning_makes_the_stack_degraded_and_shows_in_the_message_of_ready() {
     assert!(matches!(world.stack_state(), StackState::Good(message) if message.ends_with("; Degraded: BFDDown")));
     let ConditionUpdate::Is(true, _, message) = world.condition_update(ConditionType::Degraded) else { panic!() };
     assert!(message.starts_with("BFDDown for peer tor on node a: silence. Fix: enable BFD"), "{message}");
+}
+
+#[test]
+fn api_server_address_counts_for_ready_but_not_its_full_pool_or_the_exclude_label() {
+    let mut world = World::good();
+    let address = "192.0.2.240".parse().unwrap();
+    let content = &mut world.configuration.as_mut().unwrap().content;
+    content.api_server = Some(ApiServerSettings::new("lb".to_owned(), vec![address], Vec::new()));
+    content.pools = vec![crds::configuration::AcceptedPool { name: "apiServer".to_owned(), ..Default::default() }];
+    (world.fleet.is_excluded, world.policy) = (true, ReadyPolicy::Strict);
+    let holdings = world.holdings.as_mut().unwrap();
+    holdings.by_address.insert(address, vec![crate::stack::api_server::service_key("lb")]);
+    holdings.pools.insert("apiServer".to_owned(), PoolCounters { assigned_v4: 1, total_v4: 1, ..Default::default() });
+    let StackState::Broken(cause) = world.stack_state() else { panic!("{:?}", world.stack_state()) };
+    assert!(cause.message.contains("no API server runs on a Node"), "{}", cause.message);
+
+    world.api_servers = crate::stack::api_server::tests::servers(&["192.0.2.1"]);
+    assert!(matches!(world.stack_state(), StackState::Good(_)), "{:?}", world.stack_state());
 }

@@ -5,6 +5,7 @@ use crate::bgp::{Attributes, PeerAsn, PeerConfig, Target};
 use crate::testing::epoch;
 use crate::view::{BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, Selector, TrafficPolicy};
 
+mod api_server;
 mod med;
 
 const HOST: &str = "192.0.2.1/32";
@@ -19,6 +20,7 @@ struct World {
     sessions: BTreeMap<NodeName, Established>,
     arriving: Arriving,
     node_addresses: NodeAddresses,
+    api_servers_not_ready: BTreeSet<NodeName>,
     phase: Phase,
     med_counter: MedCounter,
 }
@@ -45,6 +47,7 @@ impl World {
             sessions: ["a", "b"].map(|name| (name.into(), established(&["left", "right"]))).into(),
             arriving: Arriving::new(),
             node_addresses: NodeAddresses::new(),
+            api_servers_not_ready: BTreeSet::new(),
             phase: Phase::Serving,
             med_counter: MedCounter(0),
         }
@@ -73,6 +76,7 @@ impl World {
             sessions,
             arriving,
             node_addresses,
+            api_servers_not_ready: &self.api_servers_not_ready,
             phase,
             med_counter,
         });

@@ -14,6 +14,8 @@ use crate::view::{NodeAddresses, NodeName, Pool};
 pub(super) struct Ballot<'a, 'c> {
     pub(super) holding: &'c Holding<'c>,
     pub(super) pool: &'c Pool,
+    /// The address is that of `spec.apiServer`.
+    pub(super) is_api_server: bool,
     pub(super) node_addresses: &'c NodeAddresses,
     pub(super) cluster: &'c Cluster<'a>,
     pub(super) rules: &'c Rules<'a>,
@@ -37,7 +39,7 @@ impl<'a> Ballot<'a, '_> {
         if let Some(local) = &local {
             base = base.and(local);
         }
-        let admitted = base.without(&self.cluster.excluded);
+        let admitted = self.admitted(&base, placement);
         let available = placement.candidates(&admitted.without(&self.cluster.unavailable));
         let (candidates, answering) = if available.0.is_empty() { placement.candidates(&admitted) } else { available };
         if candidates.is_empty() && !placement.candidates(&base).0.is_empty() {
@@ -60,6 +62,16 @@ impl<'a> Ballot<'a, '_> {
             }
         };
         Ok((owner.and_then(|owner| self.cluster.names.get(owner)).map(|name| (*name).clone()), outcome))
+    }
+
+    /// The nodes that the exclude label leaves. Control-plane nodes have that label, so it does not apply to the API
+    /// server's address. That goes to the nodes whose server is ready, or to any if none is.
+    fn admitted(&self, nodes: &NodeSet, placement: &Placement) -> NodeSet {
+        if !self.is_api_server {
+            return nodes.without(&self.cluster.excluded);
+        }
+        let ready = nodes.without(&self.cluster.api_server_not_ready);
+        if placement.candidates(&ready).0.is_empty() { nodes.clone() } else { ready }
     }
 
     /// The current owner, if preemption is off and that node is among the preferred candidates.
@@ -115,7 +127,7 @@ impl<'a> Ballot<'a, '_> {
         let me = self.cluster.me;
         let exclusions = [
             (!coverage.nodes.contains(me), Withheld::NodeNotSelected),
-            (self.cluster.excluded.contains(me), Withheld::NodeExcluded),
+            (self.cluster.excluded.contains(me) && !self.is_api_server, Withheld::NodeExcluded),
             (local.is_some_and(|local| !local.contains(me)), Withheld::NoLocalEndpoints),
         ];
         let exclusion = exclusions.into_iter().find(|(holds, _)| *holds).map(|(_, reason)| reason);
@@ -125,7 +137,9 @@ impl<'a> Ballot<'a, '_> {
     /// The reason why this node lost although it is a candidate.
     fn behind(&self, steady: &NodeSet, first: &NodeSet) -> Withheld {
         let me = self.cluster.me;
-        if first.contains(me) || !steady.contains(me) {
+        if self.is_api_server && self.cluster.api_server_not_ready.contains(me) {
+            Withheld::ApiServerNotReady
+        } else if first.contains(me) || !steady.contains(me) {
             Withheld::NotOwner
         } else {
             self.cluster.my_deferral(self.holding.address)

@@ -31,6 +31,8 @@ pub(super) struct Cluster<'a> {
     pub(super) unavailable: NodeSet,
     /// The nodes that the exclude label keeps out.
     pub(super) excluded: NodeSet,
+    /// The nodes whose API server fails its readiness check.
+    pub(super) api_server_not_ready: NodeSet,
     /// The hash of each node, by number.
     pub(super) tickets: Vec<Ticket>,
     /// The interfaces of each node that are not excluded by name, by number.
@@ -75,6 +77,7 @@ impl<'a> Cluster<'a> {
                 .filter(|(_, availability)| matches!(availability, Availability::Returning(_)))
                 .collect(),
             unhealthy: set(&|name| record(name).is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)),
+            api_server_not_ready: set(&|name| record(name).is_some_and(|record| record.api_server_not_ready)),
             tickets: names.iter().map(|name| Ticket::of_node(name)).collect(),
             interfaces: names
                 .iter()

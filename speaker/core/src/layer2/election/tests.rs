@@ -6,6 +6,7 @@ use crate::view::{
     L2Advertisement, Liveness, NodeName, PreferredNodes, Selector, TrafficPolicy,
 };
 
+mod api_server;
 mod cluster;
 mod interfaces;
 mod non_preemption;

@@ -36,7 +36,7 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
 
 /// Whether a node also sends heartbeats on [`SegmentId::NODE_NETWORK`].
 ///
-/// Fast failover must watch every speaker, but the layer-2 `segments` are absent with BGP alone and end at a router.
+/// Fast failover and `spec.apiServer` must watch every speaker, but the layer-2 `segments` are absent with BGP alone and end at a router.
 /// Where they reach the own addresses of all other speakers, a second set of heartbeats would add nothing.
 #[must_use]
 pub fn needs_node_network(
@@ -47,7 +47,7 @@ pub fn needs_node_network(
 ) -> bool {
     let watched = record.interfaces.iter().filter(|it| segment(it).is_some_and(|id| segments.contains(&id)));
     let is_watched = |address| watched.clone().flat_map(|it| &it.subnets).any(|subnet| subnet.contains(&address));
-    configuration.settings.fast_failover.is_on() && (segments.is_empty() || !other_speakers.all(is_watched))
+    configuration.settings.watches_all_speakers() && (segments.is_empty() || !other_speakers.all(is_watched))
 }
 
 /// Moves the interfaces on these segments to the front. A record has room for about 27 and omits the last ones.

@@ -6,8 +6,8 @@
 //!   2 revision       incarnation 8, version 8, boot id 8
 //!   3 protocols      lowest 1, highest 1
 //!   4 keys           8 each
-//!   5 status         flags 1 (1: draining, 2: holding down, 4: reaches the API server),
-//!                    kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy), flaps 1
+//!   5 status         flags 1 (1: draining, 2: holding down, 4: reaches the API server,
+//!                    8: its own API server is not ready), kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy), flaps 1
 //!   6 configuration  number 8, election rule 4
 //!   7 interface      flags 1 (1: carrier, 2: default route), MAC 6, name length 1, name,
 //!                    IPv4 count 1, each address 4 and prefix length 1; likewise IPv6, each 16 and 1
@@ -60,6 +60,7 @@ const MED_COUNTER: u8 = 10;
 const DRAINING: u8 = 1;
 const HOLDING: u8 = 2;
 const ANSWERED: u8 = 4;
+const API_SERVER_NOT_READY: u8 = 8;
 const CARRIER: u8 = 1;
 const DEFAULT_ROUTE: u8 = 2;
 
@@ -216,7 +217,10 @@ impl Record {
         put_section(&mut out, REVISION, revision.as_flattened());
         put_section(&mut out, PROTOCOLS, &[self.protocols.lowest, self.protocols.highest]);
         put_section(&mut out, KEYS, keys.as_flattened());
-        let flags = flag(self.facts.draining, DRAINING) | flag(self.facts.reaches_api_server, ANSWERED) | holding;
+        let flags = flag(self.facts.draining, DRAINING)
+            | flag(self.facts.reaches_api_server, ANSWERED)
+            | flag(self.facts.api_server_not_ready, API_SERVER_NOT_READY)
+            | holding;
         put_section(&mut out, STATUS, &[flags, kube_proxy, flaps]);
         put_section(
             &mut out,
@@ -410,6 +414,7 @@ struct Status {
     draining: bool,
     kube_proxy: KubeProxy,
     reaches_api_server: bool,
+    api_server_not_ready: bool,
     hold_down: HoldDown,
 }
 
@@ -457,7 +462,8 @@ impl Sections {
     fn finish(self) -> Result<Record, RecordError> {
         let node = self.node.ok_or(RecordError::Missing(Section::Node))?;
         let (incarnation, version, boot) = self.revision.ok_or(RecordError::Missing(Section::Revision))?;
-        let Status { draining, kube_proxy, reaches_api_server, hold_down } = self.status.unwrap_or_default();
+        let Status { draining, kube_proxy, reaches_api_server, api_server_not_ready, hold_down } =
+            self.status.unwrap_or_default();
         let (configuration, election_rule) = self.configuration.unwrap_or_default();
         Ok(Record {
             node,
@@ -475,6 +481,7 @@ impl Sections {
                 draining,
                 kube_proxy,
                 reaches_api_server,
+                api_server_not_ready,
                 configuration,
                 election_rule,
             },
@@ -523,7 +530,13 @@ fn status(bytes: &mut Reader<'_>) -> Option<Status> {
     };
     let flaps = bytes.u8()?;
     let hold_down = if flags & HOLDING == 0 { HoldDown::Free } else { HoldDown::Holding { flaps } };
-    Some(Status { draining: flags & DRAINING != 0, kube_proxy, reaches_api_server: flags & ANSWERED != 0, hold_down })
+    Some(Status {
+        draining: flags & DRAINING != 0,
+        kube_proxy,
+        reaches_api_server: flags & ANSWERED != 0,
+        api_server_not_ready: flags & API_SERVER_NOT_READY != 0,
+        hold_down,
+    })
 }
 
 fn interface(bytes: &mut Reader<'_>) -> Option<Interface> {

@@ -148,6 +148,7 @@ fn record(node: usize) -> MemberRecord {
         draining: false,
         kube_proxy: KubeProxy::Healthy,
         reaches_api_server: true,
+        api_server_not_ready: false,
         configuration: 1,
         election_rule: ELECTION_RULE,
     }

@@ -148,6 +148,7 @@ impl Speaker {
             membership: &self.state,
             links: std::slice::from_ref(&self.link),
             kube_proxy: Some(KubeProxy::Healthy),
+            api_server_not_ready: false,
             is_ready: true,
             is_drained: false,
         };

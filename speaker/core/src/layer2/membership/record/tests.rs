@@ -46,6 +46,7 @@ fn record() -> Record {
             draining: true,
             kube_proxy: KubeProxy::Unhealthy,
             reaches_api_server: false,
+            api_server_not_ready: false,
             configuration: 1234,
             election_rule: 1,
         },

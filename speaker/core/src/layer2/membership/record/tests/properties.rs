@@ -50,6 +50,7 @@ fn any_record() -> impl Strategy<Value = Record> {
                 draining: facts.1[0],
                 kube_proxy: facts.2,
                 reaches_api_server: facts.1[1],
+                api_server_not_ready: facts.3 % 2 == 1,
                 configuration: facts.3,
                 election_rule: facts.4,
             },

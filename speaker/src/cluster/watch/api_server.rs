@@ -1,0 +1,84 @@
+//! Watches the endpoints of the API server's Service for the one on this node.
+//!
+//! The snapshot keeps no addresses or ports of endpoints, which ten thousand Services would make expensive.
+
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::net::SocketAddr;
+
+use crds::names::label::SERVICE_NAME;
+use crds::names::object::{API_SERVER, API_SERVER_PORT};
+use futures::StreamExt;
+use futures::stream::BoxStream;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::runtime::watcher::{self, Event};
+use kube::{Api, Client, Resource, ResourceExt};
+use serde::Deserialize;
+use speaker_core::view::NodeName;
+
+use super::{WATCH_SECONDS, events};
+use crate::cluster::object::{Endpoint, lean};
+
+#[derive(Debug, Clone, Deserialize, Resource)]
+#[resource(inherit = EndpointSlice)]
+struct Slice {
+    #[serde(deserialize_with = "lean")]
+    metadata: ObjectMeta,
+    endpoints: Option<Vec<Endpoint>>,
+    ports: Option<Vec<Port>>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Port {
+    name: Option<String>,
+    port: Option<u16>,
+}
+
+impl Slice {
+    fn server_on(&self, node: &NodeName) -> Option<SocketAddr> {
+        let port = self.ports.iter().flatten().find(|it| it.name.as_deref() == Some(API_SERVER_PORT))?.port?;
+        let endpoint = self.endpoints.iter().flatten().find(|it| it.node_name.as_deref() == Some(node.as_str()))?;
+        Some(SocketAddr::new(endpoint.addresses.first()?.parse().ok()?, port))
+    }
+}
+
+/// The API server on `node` after each change, or `None` if it has none. Of two families, IPv4 is taken.
+pub(crate) fn watch(client: Client, namespace: &str, node: NodeName) -> BoxStream<'static, Option<SocketAddr>> {
+    let config = watcher::Config::default().timeout(WATCH_SECONDS).labels(&format!("{SERVICE_NAME}={API_SERVER}"));
+    let mut by_slice = BTreeMap::new();
+    // The main watches report an outage of the API server.
+    let events = events::<Slice>(Api::namespaced(client, namespace), config).filter_map(|event| ready(event.ok()));
+    let servers = events.filter_map(move |event| {
+        let is_complete = !matches!(event, Event::Init | Event::InitApply(_));
+        match event {
+            Event::Init => by_slice.clear(),
+            Event::InitApply(slice) | Event::Apply(slice) => {
+                _ = by_slice.insert(slice.name_any(), slice.server_on(&node))
+            }
+            Event::Delete(slice) => _ = by_slice.remove(&slice.name_any()),
+            Event::InitDone => {}
+        }
+        ready(is_complete.then(|| by_slice.values().flatten().min().copied()))
+    });
+    servers.boxed()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn server_is_the_endpoint_of_this_node_with_the_https_port() {
+        let slice = json!({
+            "metadata": {},
+            "endpoints": [{"addresses": ["2001:db8::1"], "nodeName": "a"}, {"addresses": ["2001:db8::2"], "nodeName": "b"}],
+            "ports": [{"name": "tcp-9345", "port": 9345}, {"name": "https", "port": 6443}],
+        });
+        let slice: Slice = serde_json::from_value(slice).unwrap();
+        assert_eq!(slice.server_on(&"b".into()), "[2001:db8::2]:6443".parse().ok());
+        assert_eq!(slice.server_on(&"c".into()), None);
+    }
+}
