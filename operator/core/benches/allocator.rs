@@ -1,12 +1,11 @@
-//! What giving addresses costs, the allocator alone: `make bench AREA=addresses`, or `cargo bench -p operator-core --bench allocator`.
+//! Measures the allocator alone: `make bench AREA=addresses`, or `cargo bench -p operator-core --bench allocator`.
 //!
-//! Leaves `target/bench/addresses.json` and its samples (see `report.rs`); the lab's bench adds what a real cluster shows. The
-//! reference walks addresses from the first one and asks for each whether it is in use, by a string key, as MetalLB's allocator
-//! does; it runs in the same process between our samples.
-//! Rule: each measurement checks what came out of it; who holds what before it begins is not counted.
+//! Writes `target/bench/addresses.json` and its samples (see `report.rs`). The lab's bench covers a real cluster. The
+//! reference implementation scans from the first address and looks each one up by a string key, as MetalLB's allocator
+//! does. It runs in the same process, between our samples. Each measurement checks its result, and setup is not timed.
 
 #![expect(clippy::disallowed_methods, reason = "measuring needs the clock that the core itself must not read")]
-#![expect(clippy::disallowed_types, reason = "the reference looks addresses up as others do, by their hash")]
+#![expect(clippy::disallowed_types, reason = "the reference uses a hash set, as MetalLB does")]
 
 use crds::Configuration;
 use crds::configuration::{AcceptedPool, Content};
@@ -25,14 +24,14 @@ mod report;
 
 /// Samples of each figure; the figure is their median.
 const RUNS: usize = 7;
-/// Sizes of the burst, and their names in figures.
+/// Burst sizes, and their labels in figure names.
 const SIZES: [(usize, &str); 3] = [(1_000, "1k"), (10_000, "10k"), (100_000, "100k")];
-/// The size of what is compared in more than one way.
+/// The number of Services in the special cases.
 const TEN_THOUSAND: usize = 10_000;
-/// Sizes for the reference, whose cost grows with the square.
+/// Sizes for the reference, whose cost is quadratic.
 const REFERENCE_SIZES: [usize; 2] = [1_000, 2_000];
-/// Bars: figure, at most, and what MetalLB was measured at.
-const BARS: [(&str, f64, &str); 4] = [
+/// Each target's figure, its limit, and the value measured for MetalLB.
+const TARGETS: [(&str, f64, &str); 4] = [
     ("alloc_10k_ms", 50.0, "42,000, growing with the square"),
     ("alloc_10k_95pct_full_ms", 100.0, "not measured"),
     ("alloc_100k_over_10k_ratio", 12.0, "not measured"),
@@ -50,10 +49,10 @@ fn main() -> std::io::Result<()> {
             burst(size, name, &mut report);
         }
         report.sample("alloc_10k_95pct_full_ms", millis(nearly_full()));
-        report.sample("alloc_10k_sharing_ms", millis(ten_to_a_key()));
+        report.sample("alloc_10k_sharing_ms", millis(ten_per_sharing_key()));
         report.sample("alloc_10k_one_key_ms", millis(one_key_and_one_port()));
-        report.sample("alloc_10k_v6_64_ms", millis(of_a_64()));
-        one_let_go_beside_many_that_lack_another_family(&mut report);
+        report.sample("alloc_10k_v6_64_ms", millis(ipv6_pool()));
+        release_while_many_lack_a_family(&mut report);
         for size in REFERENCE_SIZES {
             report.sample(format!("reference_allocate_{size}_ms"), millis(reference(size)));
         }
@@ -66,33 +65,33 @@ fn main() -> std::io::Result<()> {
     report.figures.extend(growth.map(|growth| ("alloc_100k_over_10k_ratio".to_owned(), growth)));
     let figures = report.figures.clone();
     report.finish(&format!("figure (median of {RUNS})"), &[])?;
-    println!("{:<68} {:>12} {:>12}   MetalLB", "bar", "at most", "measured");
-    for (name, bar, metallb) in BARS {
+    println!("{:<68} {:>12} {:>12}   MetalLB", "target", "at most", "measured");
+    for (name, target, metallb) in TARGETS {
         let measured = figures.get(name).map(|value| format!("{value:.3}")).unwrap_or_default();
-        println!("{name:<68} {bar:>12} {measured:>12}   {metallb}");
+        println!("{name:<68} {target:>12} {measured:>12}   {metallb}");
     }
     Ok(())
 }
 
-/// A burst of Services into an empty pool, then one more, then a new configuration, then a restart with all of them held.
+/// Measures a burst of Services into an empty pool, single additions, a new configuration and a restart.
 fn burst(size: usize, name: &str, report: &mut Report) {
-    let mut allocator = of(&["10.0.0.0/15"]);
+    let mut allocator = allocator_with(&["10.0.0.0/15"]);
     let services: Vec<ServiceFacts> = (0..size).map(service).collect();
     report.sample(format!("alloc_{name}_ms"), millis(allocate(&mut allocator, services.clone(), size)));
 
-    // Each alone: the first ones pay for tidying up the memory that the burst has left behind.
+    // Each addition is its own sample, because the first ones pay for cleaning up memory after the burst.
     for index in size..size + 100 {
         let facts = service(index);
-        let begun = Instant::now();
-        allocator.observe(facts, begun);
+        let start = Instant::now();
+        allocator.observe(facts, start);
         black_box(allocator.settle(now()));
-        report.sample(format!("alloc_one_with_{name}_held_us"), micros(begun.elapsed()));
+        report.sample(format!("alloc_one_with_{name}_held_us"), micros(start.elapsed()));
     }
 
-    let begun = Instant::now();
+    let start = Instant::now();
     allocator.configure(&configuration(&["10.0.0.0/15"]));
     black_box(allocator.settle(now()));
-    report.sample(format!("configure_{name}_ms"), millis(begun.elapsed()));
+    report.sample(format!("configure_{name}_ms"), millis(start.elapsed()));
 
     let held = services.into_iter().map(|mut facts| {
         facts.status.addresses = allocator.held(&facts.key).collect();
@@ -100,17 +99,17 @@ fn burst(size: usize, name: &str, report: &mut Report) {
         facts
     });
     let held: Vec<ServiceFacts> = held.collect();
-    let mut restarted = of(&["10.0.0.0/15"]);
+    let mut restarted = allocator_with(&["10.0.0.0/15"]);
     report.sample(format!("restore_{name}_ms"), millis(allocate(&mut restarted, held, size)));
 }
 
-/// The last ten thousand addresses of a pool of which 19 in 20 are held, those that are free scattered among the others.
+/// Allocates the last 10,000 addresses of a pool that is 95 % full. The free addresses are scattered.
 fn nearly_full() -> Duration {
     const POOL: usize = 20 * TEN_THOUSAND;
     let first = u32::from(Ipv4Addr::new(10, 0, 0, 0));
     let last = Ipv4Addr::from(first + u32::try_from(POOL).unwrap_or(u32::MAX) - 1);
-    let mut allocator = of(&[&format!("10.0.0.0-{last}")]);
-    // One of each twenty, never the same one twice in a row.
+    let mut allocator = allocator_with(&[&format!("10.0.0.0-{last}")]);
+    // One address in each block of twenty is free, at a different offset than in the previous block.
     let is_free = |index: usize| index % 20 == (index / 20 * 7) % 20;
     let holders = (0..POOL).filter(|index| !is_free(*index)).map(|index| {
         let mut facts = service(index);
@@ -122,64 +121,64 @@ fn nearly_full() -> Duration {
     allocate(&mut allocator, (POOL..POOL + TEN_THOUSAND).map(service).collect(), TEN_THOUSAND)
 }
 
-/// Ten Services of different ports to each key: each ten share an address.
-fn ten_to_a_key() -> Duration {
-    let of_key = |index: usize| sharing(index, &format!("key-{}", index / 10), 80 + index % 10);
-    allocate(&mut of(&["10.0.0.0/15"]), (0..TEN_THOUSAND).map(of_key).collect(), TEN_THOUSAND / 10)
+/// Each group of ten Services has one sharing key and different ports, so it shares one address.
+fn ten_per_sharing_key() -> Duration {
+    let with_key = |index: usize| sharing(index, &format!("key-{}", index / 10), 80 + index % 10);
+    allocate(&mut allocator_with(&["10.0.0.0/15"]), (0..TEN_THOUSAND).map(with_key).collect(), TEN_THOUSAND / 10)
 }
 
-/// Services that would share and cannot: all of one key, all of one port.
+/// All Services have the same sharing key and the same port, so none can share.
 fn one_key_and_one_port() -> Duration {
-    let of_key = |index: usize| sharing(index, "the-key", 80);
-    allocate(&mut of(&["10.0.0.0/15"]), (0..TEN_THOUSAND).map(of_key).collect(), TEN_THOUSAND)
+    let with_key = |index: usize| sharing(index, "the-key", 80);
+    allocate(&mut allocator_with(&["10.0.0.0/15"]), (0..TEN_THOUSAND).map(with_key).collect(), TEN_THOUSAND)
 }
 
 /// A pool of 2^64 addresses.
-fn of_a_64() -> Duration {
-    let of_ipv6 =
+fn ipv6_pool() -> Duration {
+    let ipv6_service =
         |index: usize| ServiceFacts { families: vec![Family::of(IpAddr::V6(Ipv6Addr::LOCALHOST))], ..service(index) };
-    allocate(&mut of(&["2001:db8::/64"]), (0..TEN_THOUSAND).map(of_ipv6).collect(), TEN_THOUSAND)
+    allocate(&mut allocator_with(&["2001:db8::/64"]), (0..TEN_THOUSAND).map(ipv6_service).collect(), TEN_THOUSAND)
 }
 
-/// Single Services go, while ten thousand others would like an IPv6 address too and no pool has any.
-fn one_let_go_beside_many_that_lack_another_family(report: &mut Report) {
+/// Deletes single Services while 10,000 others prefer an additional IPv6 address that no pool offers.
+fn release_while_many_lack_a_family(report: &mut Report) {
     let prefers_both = |index: usize| ServiceFacts {
         families: vec![Family::V4, Family::V6],
         policy: FamilyPolicy::PreferDualStack,
         ..service(index)
     };
-    let mut allocator = of(&["10.0.0.0/15"]);
+    let mut allocator = allocator_with(&["10.0.0.0/15"]);
     let services: Vec<ServiceFacts> = (0..TEN_THOUSAND + 100).map(prefers_both).collect();
     let keys: Vec<ServiceKey> = services[TEN_THOUSAND..].iter().map(|facts| facts.key.clone()).collect();
     allocate(&mut allocator, services, TEN_THOUSAND + 100);
     for key in keys {
-        let begun = Instant::now();
+        let start = Instant::now();
         allocator.forget(&key);
         black_box(allocator.settle(now()));
-        report.sample("free_one_beside_10k_that_lack_a_family_us", micros(begun.elapsed()));
+        report.sample("free_one_beside_10k_that_lack_a_family_us", micros(start.elapsed()));
     }
 }
 
-/// How long it takes until each of these has an address; there must be so many addresses then among them.
+/// Returns the time until every Service has an address, and asserts the number of distinct addresses.
 fn allocate(allocator: &mut Allocator, services: Vec<ServiceFacts>, distinct: usize) -> Duration {
     let count = services.len();
-    let begun = Instant::now();
+    let start = Instant::now();
     for facts in services {
-        allocator.observe(facts, begun);
+        allocator.observe(facts, start);
     }
     let allocations = allocator.settle(now());
-    let took = begun.elapsed();
+    let took = start.elapsed();
     let addresses =
         allocations.iter().filter_map(|(_, allocation)| allocation.addresses().filter(|held| held.len() == 1));
     let addresses: Vec<IpAddr> = addresses.flatten().collect();
-    assert_eq!(addresses.len(), count, "not each has an address");
+    assert_eq!(addresses.len(), count, "some Services have no address");
     assert_eq!(addresses.iter().collect::<HashSet<_>>().len(), distinct, "distinct addresses");
     took
 }
 
-/// Gives `size` addresses by walking from the first one each time.
+/// Allocates `size` addresses, scanning from the first address each time.
 fn reference(size: usize) -> Duration {
-    let begun = Instant::now();
+    let start = Instant::now();
     let mut in_use = HashSet::new();
     for _ in 0..size {
         let first = u32::from(Ipv4Addr::new(10, 0, 0, 0));
@@ -187,10 +186,10 @@ fn reference(size: usize) -> Duration {
         in_use.extend(free);
     }
     black_box(in_use);
-    begun.elapsed()
+    start.elapsed()
 }
 
-fn of(addresses: &[&str]) -> Allocator {
+fn allocator_with(addresses: &[&str]) -> Allocator {
     let mut allocator = Allocator::default();
     allocator.configure(&configuration(addresses));
     allocator
@@ -226,7 +225,7 @@ fn sharing(index: usize, key: &str, port: usize) -> ServiceFacts {
     }
 }
 
-/// Nothing here waits for a time of day.
+/// The wall clock, which no measurement depends on.
 fn now() -> Timestamp {
     Timestamp::UNIX_EPOCH
 }

@@ -1,40 +1,40 @@
-//! The allocator under everything that can happen to a cluster, against a model that walks addresses one by one.
+//! Property tests that compare the allocator with a brute-force model in a simulated cluster.
 //!
-//! Sequences of 10 to 39 random operations over four pools and up to twelve Services. 2,000 for each property, always the same, so that
-//! a change is what fails, and not the dice; `LBSTACK_SEQUENCES=50000` hunts with as many others each time. A failure is shown as the
-//! shortest sequence that has it; what a hunt brought home is in `found`.
+//! Each property runs 2,000 sequences of 10 to 39 random operations on four pools and up to twelve Services. The seeds
+//! are fixed, so only a code change can make a test fail. `LBSTACK_SEQUENCES=50000` runs that many sequences with a
+//! random seed instead. A failure prints the shortest failing sequence; add it to `regressions`.
 
 mod addresses {
-    pub(crate) mod border;
     pub(crate) mod cluster;
-    pub(crate) mod found;
+    pub(crate) mod convert;
     pub(crate) mod model;
     pub(crate) mod operation;
     pub(crate) mod plain;
+    pub(crate) mod regressions;
 }
 
-use addresses::border::{configuration, epoch, facts, ip, key, time};
-use addresses::cluster::{Cluster, Fault};
-use addresses::found::found;
+use addresses::cluster::{Cluster, Violation};
+use addresses::convert::{configuration, epoch, facts, ip, key, time};
 use addresses::operation::{Edit, Operation, Pace, Sequence, sequences};
 use addresses::plain::{Git, Name, Pool, Removal, SIX, Shown, Spec};
+use addresses::regressions::regressions;
 use operator_core::address::ledger::PER_POOL;
 use operator_core::address::{Allocation, Allocator, Ledger};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 fn config() -> ProptestConfig {
-    let hunt = std::env::var("LBSTACK_SEQUENCES").ok().and_then(|number| number.parse().ok());
-    // The thread has the test's name: to each property its own sequences.
+    let cases = std::env::var("LBSTACK_SEQUENCES").ok().and_then(|number| number.parse().ok());
+    // The thread is named after the test, so each property gets its own sequences.
     let name = std::thread::current()
         .name()
-        .map_or(0, |name| name.bytes().fold(7_u64, |sum, octet| sum.wrapping_mul(31).wrapping_add(octet.into())));
-    let rng_seed = if hunt.is_some() { RngSeed::Random } else { RngSeed::Fixed(name) };
-    ProptestConfig { cases: hunt.unwrap_or(2_000), rng_seed, failure_persistence: None, ..ProptestConfig::default() }
+        .map_or(0, |name| name.bytes().fold(7_u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into())));
+    let rng_seed = if cases.is_some() { RngSeed::Random } else { RngSeed::Fixed(name) };
+    ProptestConfig { cases: cases.unwrap_or(2_000), rng_seed, failure_persistence: None, ..ProptestConfig::default() }
 }
 
-fn shows_none(cluster: &Cluster, faults: &[Fault]) -> Result<(), TestCaseError> {
-    let found = cluster.faults.iter().find(|(fault, _)| faults.contains(fault));
+fn ensure_no_violation(cluster: &Cluster, violations: &[Violation]) -> Result<(), TestCaseError> {
+    let found = cluster.violations.iter().find(|(violation, _)| violations.contains(violation));
     found.map_or(Ok(()), |(_, text)| Err(TestCaseError::fail(text.clone())))
 }
 
@@ -48,42 +48,42 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn every_outcome_is_that_of_a_plain_walk_over_all_addresses_and_services(sequence in sequences()) {
-        shows_none(&after(&sequence, true), &[Fault::Outcome, Fault::Ledger])?;
+    fn every_outcome_matches_the_model(sequence in sequences()) {
+        ensure_no_violation(&after(&sequence, true), &[Violation::Outcome, Violation::Ledger])?;
     }
 
     #[test]
-    fn no_address_has_two_holders_unless_they_share_it_by_the_rules(sequence in sequences()) {
-        shows_none(&after(&sequence, false), &[Fault::TwoHolders])?;
+    fn address_has_two_holders_only_if_they_may_share_it(sequence in sequences()) {
+        ensure_no_violation(&after(&sequence, false), &[Violation::TwoHolders])?;
     }
 
     #[test]
-    fn no_held_address_moves_unless_its_service_asked_or_git_said_so(sequence in sequences()) {
-        shows_none(&after(&sequence, false), &[Fault::Moved])?;
+    fn held_address_moves_only_on_request_or_by_removal_policy(sequence in sequences()) {
+        ensure_no_violation(&after(&sequence, false), &[Violation::Moved])?;
     }
 
     #[test]
-    fn drain_and_renumber_never_leave_a_moment_without_an_address(sequence in sequences()) {
-        shows_none(&after(&sequence, false), &[Fault::Gap])?;
+    fn drain_and_renumber_never_leave_a_service_without_an_address(sequence in sequences()) {
+        ensure_no_violation(&after(&sequence, false), &[Violation::Gap])?;
     }
 
     #[test]
-    fn decisions_and_writes_come_to_rest(sequence in sequences()) {
+    fn decisions_and_writes_converge(sequence in sequences()) {
         let mut cluster = after(&sequence, false);
         cluster.settle();
-        shows_none(&cluster, &[Fault::Restless])?;
+        ensure_no_violation(&cluster, &[Violation::NoConvergence])?;
     }
 
     #[test]
-    fn what_is_held_never_rests(sequence in sequences()) {
-        shows_none(&after(&sequence, true), &[Fault::Ledger])?;
+    fn held_address_is_never_in_the_ledger(sequence in sequences()) {
+        ensure_no_violation(&after(&sequence, true), &[Violation::Ledger])?;
     }
 
     #[test]
-    fn the_same_input_in_any_order_gives_the_same_result(sequence in sequences(), orders: [u64; 2]) {
+    fn input_order_does_not_change_the_result(sequence in sequences(), orders: [u64; 2]) {
         let mut cluster = after(&sequence, false);
         cluster.save_ledger();
-        let [mut one, mut two] = [cluster.newborn(orders[0], false), cluster.newborn(orders[1], true)];
+        let [mut one, mut two] = [cluster.fresh_allocator(orders[0], false), cluster.fresh_allocator(orders[1], true)];
         let now = time(cluster.wall);
         prop_assert_eq!(one.settle(now), two.settle(now));
         prop_assert_eq!(one.ledger().write(), two.ledger().write());
@@ -91,15 +91,15 @@ proptest! {
     }
 
     #[test]
-    fn a_restart_at_a_settled_point_changes_nothing(sequence in sequences(), order: u64) {
+    fn restart_of_a_settled_cluster_changes_nothing(sequence in sequences(), order: u64) {
         let mut cluster = after(&sequence, false);
         cluster.settle();
-        prop_assume!(cluster.is_whole());
+        prop_assume!(cluster.terminating_services_hold_their_addresses());
         cluster.save_ledger();
-        let ledger = cluster.resting();
-        // Of one on its way out nothing is written, whoever holds what its status shows.
-        let staying = cluster.objects.iter().filter(|(_, object)| !object.spec.deleting);
-        let names: Vec<Name> = staying.map(|(name, _)| *name).collect();
+        let ledger = cluster.ledger_entries();
+        // The status of a terminating Service is never written, whichever Service holds the addresses in it.
+        let live = cluster.objects.iter().filter(|(_, object)| !object.spec.deleting);
+        let names: Vec<Name> = live.map(|(name, _)| *name).collect();
         let before: Vec<_> = names.iter().map(|name| cluster.held(*name)).collect();
         cluster.restart(order);
         cluster.decide();
@@ -108,60 +108,60 @@ proptest! {
             let allocation = cluster.allocation(*name);
             prop_assert!(!matches!(allocation, Some(Allocation::Assign(_) | Allocation::Release(_) | Allocation::Disown)), "{allocation:?}");
         }
-        prop_assert_eq!(cluster.writes_but_of_waiting(), Vec::<String>::new());
-        prop_assert_eq!(cluster.resting(), ledger);
+        prop_assert_eq!(cluster.unexpected_writes(), Vec::<String>::new());
+        prop_assert_eq!(cluster.ledger_entries(), ledger);
     }
 
     #[test]
-    fn a_restart_while_writes_are_under_way_keeps_every_promise(sequence in sequences(), order: u64) {
+    fn restart_with_writes_in_flight_keeps_all_invariants(sequence in sequences(), order: u64) {
         let restart = (Operation::Restart { order }, Pace::Decided);
         let sequence: Sequence = sequence.into_iter().flat_map(|step| [step, restart.clone()]).collect();
-        shows_none(&after(&sequence, false), &[Fault::TwoHolders, Fault::Moved, Fault::Gap, Fault::Restless])?;
+        ensure_no_violation(&after(&sequence, false), &[Violation::TwoHolders, Violation::Moved, Violation::Gap, Violation::NoConvergence])?;
     }
 
     #[test]
-    fn every_refusal_has_a_cause_and_ends_when_the_cause_ends(sequence in sequences()) {
+    fn every_refusal_has_a_cause_and_ends_with_it(sequence in sequences()) {
         let mut cluster = after(&sequence, true);
-        shows_none(&cluster, &[Fault::Outcome])?;
+        ensure_no_violation(&cluster, &[Violation::Outcome])?;
         cluster.settle();
-        shows_none(&cluster, &[Fault::Outcome])?;
-        cluster.relieve();
+        ensure_no_violation(&cluster, &[Violation::Outcome])?;
+        cluster.make_room();
         cluster.settle();
         for (name, object) in &cluster.objects {
             let spec = &object.spec;
-            let names_none = spec.addresses.is_empty() && spec.external.is_none();
-            let asks_what_there_is = names_none && spec.pool.is_none_or(|pool| cluster.has_pool(pool));
+            let requests_no_address = spec.addresses.is_empty() && spec.external.is_none();
+            let is_satisfiable = requests_no_address && spec.pool.is_none_or(|pool| cluster.has_pool(pool));
             let waits = matches!(cluster.allocation(*name), Some(Allocation::Waiting(_)));
-            prop_assert!(!waits || !asks_what_there_is || cluster.is_foreign(*name), "{name:?}: {:?}", cluster.allocation(*name));
+            prop_assert!(!waits || !is_satisfiable || cluster.is_foreign(*name), "{name:?}: {:?}", cluster.allocation(*name));
         }
     }
 }
 
 #[test]
-fn sequences_that_failed_once_keep_every_promise() {
-    let failing = found().into_iter().filter_map(|(name, sequence)| {
+fn regression_sequences_keep_all_invariants() {
+    let failing = regressions().into_iter().filter_map(|(name, sequence)| {
         let mut cluster = after(&sequence, true);
         cluster.settle();
-        (!cluster.faults.is_empty()).then_some((name, cluster.faults))
+        (!cluster.violations.is_empty()).then_some((name, cluster.violations))
     });
     assert_eq!(failing.collect::<Vec<_>>(), []);
 }
 
 #[test]
-fn of_each_pool_1_024_rest_and_the_one_that_rested_longest_is_forgotten_first() {
+fn ledger_retains_1024_addresses_per_pool_and_drops_the_oldest_first() {
     let pools = vec![Pool::new("a", vec![(SIX, SIX + 1_999)])];
     let git = Git { class: "", removal: Removal::Drain, drain_for: 300, pools };
     let mut allocator = Allocator::default();
     allocator.configure(&configuration(1, &git));
     let names: Vec<Name> = (0..1_100).map(|number| ("blue", &*format!("s{number:04}").leak())).collect();
     let spec = Spec { families: vec![6], ..Spec::new(1) };
-    let ask = |allocator: &mut Allocator, name| {
+    let allocate = |allocator: &mut Allocator, name| {
         allocator.observe(facts(name, &spec, &Shown::default()), epoch());
         allocator.settle(time(1));
         allocator.held(&key(name)).collect::<Vec<_>>()
     };
     for (number, name) in names.iter().enumerate() {
-        assert_eq!(ask(&mut allocator, *name), [ip(SIX + u16::try_from(number).unwrap())]);
+        assert_eq!(allocate(&mut allocator, *name), [ip(SIX + u16::try_from(number).unwrap())]);
     }
     names.iter().for_each(|name| allocator.forget(&key(*name)));
     let forgotten = names.len() - PER_POOL;
@@ -174,28 +174,32 @@ fn of_each_pool_1_024_rest_and_the_one_that_rested_longest_is_forgotten_first() 
             allocator.configure(&configuration(1, &git));
         }
         let text = allocator.ledger().write().remove("a").unwrap_or_default();
-        let resting: Vec<String> =
+        let ledger_entries: Vec<String> =
             text.lines().map(|line| line.split(' ').nth(1).unwrap_or_default().to_owned()).collect();
         let expected: Vec<String> = names[forgotten..].iter().map(|(space, name)| format!("{space}/{name}")).collect();
-        assert_eq!(resting, expected);
+        assert_eq!(ledger_entries, expected);
     }
     let (first, last) = (names[forgotten], names[names.len() - 1]);
-    assert_eq!(ask(&mut allocator, last), [ip(SIX + 1_099)], "its own");
-    assert_eq!(ask(&mut allocator, names[0]), [ip(SIX)], "forgotten, so the lowest that does not rest");
-    assert_eq!(ask(&mut allocator, first), [ip(SIX + 76)], "the eldest that is remembered");
+    assert_eq!(allocate(&mut allocator, last), [ip(SIX + 1_099)], "it gets its retained address back");
+    assert_eq!(
+        allocate(&mut allocator, names[0]),
+        [ip(SIX)],
+        "its entry was dropped, so it gets the lowest address that is not retained"
+    );
+    assert_eq!(allocate(&mut allocator, first), [ip(SIX + 76)], "the oldest entry is still in the ledger");
 }
 
 #[test]
-fn nobody_joins_an_address_beside_one_that_left_it_and_whose_status_still_shows_it() {
+fn new_service_does_not_share_an_address_with_a_conflicting_terminating_service() {
     let shares = vec![Edit::Key(1)];
     let (holder, leaving, late) = (0, 3, 4);
-    let create = |who| Operation::Create { who, age: 0, edits: shares.clone() };
-    let edit = |edit| Operation::Edit { who: leaving, edit };
+    let create = |service| Operation::Create { service, age: 0, edits: shares.clone() };
+    let edit = |edit| Operation::Edit { service: leaving, edit };
     let both = [create(holder), create(leaving), edit(Edit::Deleting), edit(Edit::Key(0)), create(late)];
     let sequence: Sequence = both.into_iter().map(|operation| (operation, Pace::Settled)).collect();
     let cluster = after(&sequence, true);
-    assert_eq!(cluster.faults, []);
+    assert_eq!(cluster.violations, []);
     let shown = |name: Name| cluster.objects[&name].shown.addresses.clone();
-    assert_eq!(shown(("blue", "s0")), shown(("blue", "s1")), "on its way out it keeps what it shows");
+    assert_eq!(shown(("blue", "s0")), shown(("blue", "s1")), "a terminating Service keeps the address in its status");
     assert_ne!(shown(("green", "s1")), shown(("blue", "s1")), "they have a port in common");
 }

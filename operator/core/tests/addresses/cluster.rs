@@ -1,14 +1,15 @@
-//! A simulated API server with an operator: decisions become writes, which may be late, refused or unanswered; what is written is seen.
+//! A simulated API server and operator. Decisions become status writes, which may be late, refused or unanswered.
 //!
-//! Beside the allocator a plain model (`model.rs`) may be led by the same hand; whatever is found wrong is kept as a [`Fault`].
+//! The model (`model.rs`) optionally gets the same inputs as the allocator. Each failed check is recorded as a
+//! [`Violation`].
 
 mod apply;
 mod checks;
 mod git;
 
-use super::border::{configuration, epoch, facts, ip, key, labels, number, time};
-use super::model::{Model, Outcome, Rest};
-use super::operation::Fate;
+use super::convert::{configuration, epoch, facts, ip, key, labels, number, time};
+use super::model::{Model, Outcome, Retained};
+use super::operation::WriteResult;
 use super::plain::{Address, Git, Name, Pool, Shown, Spec};
 use operator_core::address::allocation::Kept;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
@@ -16,24 +17,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::{Duration, Instant};
 
-/// What was found wrong.
+/// An invariant that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
-    /// The model decides otherwise.
+pub(crate) enum Violation {
+    /// The model reaches a different decision.
     Outcome,
     /// An address has holders that may not share it.
     TwoHolders,
-    /// An address was taken from a Service that did not ask for it.
+    /// A Service lost an address without requesting a change.
     Moved,
-    /// A Service stood without an address of a family that it had.
+    /// A Service was left without an address of a family that it had before.
     Gap,
-    /// What rests is held, or too much rests.
+    /// The ledger lists a held address, exceeds its limit or differs from the model's.
     Ledger,
-    /// Decisions and writes go on without end.
-    Restless,
+    /// Decisions and writes never end.
+    NoConvergence,
 }
 
-/// A Service as the API server has it.
+/// A Service as the API server stores it.
 #[derive(Clone, Debug)]
 pub(crate) struct Object {
     pub(crate) spec: Spec,
@@ -42,13 +43,13 @@ pub(crate) struct Object {
 }
 
 impl Object {
-    /// It says something else to its partners than when its status was written.
+    /// Whether its sharing terms have changed since its status was written.
     fn has_other_terms(&self) -> bool {
         self.shown.terms.is_some() && self.shown.terms != self.spec.terms()
     }
 }
 
-/// What the operator knows of a Service beside what the allocator knows.
+/// The operator's state for a Service, outside the allocator.
 #[derive(Clone, Debug)]
 struct Known {
     seen: Object,
@@ -56,54 +57,54 @@ struct Known {
     writing: Option<Write>,
 }
 
-/// A status write under way.
+/// A status write in flight.
 #[derive(Clone, Debug)]
 struct Write {
     version: u64,
     shown: Shown,
 }
 
-/// Why a Service may lose an address.
+/// The reasons for which a Service may lose an address without a violation.
 #[derive(Clone, Debug, Default)]
-struct Excuse {
-    /// It asked for something else, or came with a status.
-    asked: bool,
-    /// What it says to its partners, its type or its class changed, or it came with a status.
-    outed: bool,
-    /// Git said `Renumber` or `Release` of these.
-    by_git: BTreeSet<Address>,
-    /// Git said `Release` of these.
+struct Exemption {
+    /// It changed its request, or was created with a status.
+    requested: bool,
+    /// Its sharing terms, type or class changed, or it was created with a status.
+    may_be_evicted: bool,
+    /// The addresses that were removed under `Renumber` or `Release`.
+    removed: BTreeSet<Address>,
+    /// The addresses that were removed under `Release`.
     released: BTreeSet<Address>,
-    /// It may be without an address for a moment when it loses these: it exchanges them, or they are a Node's and left over.
+    /// The addresses that may go before their replacement arrives: exchanged ones, and leftover Node addresses.
     replaced: BTreeSet<Address>,
-    /// What stood in its status when everything had settled was another's, and it held nothing from us.
+    /// When the cluster last settled, its status had a foreign address and it held none from lbstack.
     foreign: bool,
 }
 
-/// Everything.
+/// The API server, the operator and the results of the checks.
 pub(crate) struct Cluster {
     pub(crate) allocator: Allocator,
     pub(crate) model: Option<Model>,
     pub(crate) objects: BTreeMap<Name, Object>,
     known: BTreeMap<Name, Known>,
-    /// Changed or gone at the API server, and the operator was not told yet.
+    /// The Services whose last change or deletion the operator has not observed yet.
     unseen: BTreeSet<Name>,
     due: BTreeSet<Name>,
-    excuses: BTreeMap<Name, Excuse>,
-    /// Pools as written, by block; those that are not in git now stay remembered.
+    exemptions: BTreeMap<Name, Exemption>,
+    /// The pool of each address block, and whether it is currently in Git.
     blocks: Vec<(Pool, bool)>,
     reversed: bool,
     pub(crate) accepted: Git,
     number: u64,
     nodes: BTreeMap<u8, Address>,
     namespaces: BTreeMap<&'static str, u8>,
-    saved: (BTreeMap<String, String>, Vec<Rest>),
+    saved: (BTreeMap<String, String>, Vec<Retained>),
     versions: u64,
     clock: Instant,
     pub(crate) wall: i64,
     /// A new operator has not decided anything yet.
     is_undecided: bool,
-    pub(crate) faults: Vec<(Fault, String)>,
+    pub(crate) violations: Vec<(Violation, String)>,
 }
 
 impl Cluster {
@@ -117,7 +118,7 @@ impl Cluster {
             known: BTreeMap::new(),
             unseen: BTreeSet::new(),
             due: BTreeSet::new(),
-            excuses: BTreeMap::new(),
+            exemptions: BTreeMap::new(),
             blocks,
             reversed: false,
             accepted,
@@ -129,23 +130,23 @@ impl Cluster {
             clock: epoch(),
             wall: 1_700_000_000,
             is_undecided: true,
-            faults: Vec::new(),
+            violations: Vec::new(),
         };
         cluster.accept(false);
         cluster
     }
 
-    /// The operator sees a Service as it is now, or that it is gone.
-    fn see(&mut self, name: Name) {
+    /// Delivers the current state of a Service, or its deletion, to the operator.
+    fn observe(&mut self, name: Name) {
         self.unseen.remove(&name);
         let Some(object) = self.objects.get(&name).cloned() else {
             self.known.remove(&name);
-            self.excuses.remove(&name);
+            self.exemptions.remove(&name);
             self.allocator.forget(&key(name));
             self.model.iter_mut().for_each(|model| model.forget(name));
             return;
         };
-        // Other writers are not the subject here: whatever happens, happens a minute after the last.
+        // Events are a minute apart, so that the detection of competing writers never triggers.
         self.clock += Duration::from_secs(61);
         self.allocator.observe(facts(name, &object.spec, &object.shown), self.clock);
         self.model.iter_mut().for_each(|model| model.observe(name, &object.spec, &object.shown));
@@ -155,11 +156,11 @@ impl Cluster {
         }
     }
 
-    fn see_all(&mut self) {
-        mem::take(&mut self.unseen).into_iter().for_each(|name| self.see(name));
+    fn observe_all(&mut self) {
+        mem::take(&mut self.unseen).into_iter().for_each(|name| self.observe(name));
     }
 
-    /// Decides whatever is to be decided and starts the writes that follow.
+    /// Makes all pending decisions and starts the resulting writes.
     pub(crate) fn decide(&mut self) {
         self.is_undecided = false;
         for _ in 0..100 {
@@ -171,9 +172,9 @@ impl Cluster {
                 self.check_decided();
                 return;
             }
-            self.excuse_replacements();
+            self.exempt_replacements();
             let allocations = self.allocator.settle(time(self.wall));
-            self.excuse_by_git();
+            self.exempt_removed();
             if let Some(outcomes) = self.model.as_mut().map(|model| model.settle(self.wall)) {
                 self.check_allocations(&allocations, &outcomes);
             }
@@ -185,17 +186,18 @@ impl Cluster {
             }
             mem::take(&mut self.due).into_iter().for_each(|name| self.compare(name));
         }
-        self.fault(Fault::Restless, "deciding does not end".to_owned());
+        self.violation(Violation::NoConvergence, "decisions do not converge".to_owned());
     }
 
-    /// Compares what a status shows with what is wanted, and starts the write of the difference.
+    /// Compares a status with the desired one, and starts a write if they differ.
     fn compare(&mut self, name: Name) {
         let Some(known) = self.known.get_mut(&name) else { return };
         let (Some(allocation), None) = (&known.allocation, &known.writing) else { return };
         let notes = self.model.as_ref().and_then(|model| model.record(name)).map(super::model::Record::notes);
         let wanted = wanted(allocation, &known.seen, notes.unwrap_or_default());
-        let is_there = |there: &Shown| (&wanted.addresses, &wanted.message) == (&there.addresses, &there.message);
-        if is_there(&known.seen.shown) {
+        let matches_wanted =
+            |current: &Shown| (&wanted.addresses, &wanted.message) == (&current.addresses, &current.message);
+        if matches_wanted(&known.seen.shown) {
             self.allocator.settled(&key(name));
             self.model.iter_mut().for_each(|model| model.settled(name));
         } else {
@@ -203,19 +205,19 @@ impl Cluster {
         }
     }
 
-    /// A write under way ends.
-    fn perform(&mut self, name: Name, fate: Fate) {
+    /// Completes a write in flight.
+    fn complete_write(&mut self, name: Name, result: WriteResult) {
         let Some(write) = self.known.get_mut(&name).and_then(|known| known.writing.take()) else { return };
         self.due.insert(name);
-        let Some(object) = self.objects.get(&name).filter(|_| fate != Fate::Lost) else { return };
+        let Some(object) = self.objects.get(&name).filter(|_| result != WriteResult::Lost) else { return };
         if object.version != write.version {
-            self.see(name);
+            self.observe(name);
             return;
         }
         self.check_write(name, &object.shown.clone(), &write.shown);
         self.change(name, |object| object.shown = write.shown);
-        if fate == Fate::Answered {
-            self.see(name);
+        if result == WriteResult::Answered {
+            self.observe(name);
         }
     }
 
@@ -228,23 +230,23 @@ impl Cluster {
         }
     }
 
-    /// Everything is seen, decided, written and seen, until nothing changes any more.
+    /// Observes, decides and writes until nothing changes.
     pub(crate) fn settle(&mut self) {
         for _ in 0..100 {
-            self.see_all();
+            self.observe_all();
             self.decide();
             let writing: Vec<Name> = self.writing();
             let soon = time(self.wall + 2);
             if writing.is_empty() && self.allocator.next_deadline().is_some_and(|at| at <= soon) {
-                // Who may share no more stays beside its partners for so long.
+                // A Service that may no longer share an address keeps it for 2 s.
                 self.wall += 2;
             } else if writing.is_empty() {
                 self.check_settled();
                 return;
             }
-            writing.into_iter().for_each(|name| self.perform(name, Fate::Answered));
+            writing.into_iter().for_each(|name| self.complete_write(name, WriteResult::Answered));
         }
-        self.fault(Fault::Restless, "writing does not end".to_owned());
+        self.violation(Violation::NoConvergence, "writes do not converge".to_owned());
     }
 
     pub(crate) fn writing(&self) -> Vec<Name> {
@@ -252,17 +254,17 @@ impl Cluster {
     }
 
     pub(crate) fn save_ledger(&mut self) {
-        let rests = self.model.as_ref().map(|model| model.rests.clone()).unwrap_or_default();
-        self.saved = (self.allocator.ledger().write(), rests);
+        let retained = self.model.as_ref().map(|model| model.retained.clone()).unwrap_or_default();
+        self.saved = (self.allocator.ledger().write(), retained);
     }
 
-    /// A new operator. What it reads first is a matter of chance.
+    /// Restarts the operator. `order` seeds the order in which it reads its inputs.
     pub(crate) fn restart(&mut self, order: u64) {
-        self.excuse_clashes();
+        self.exempt_conflicts();
         self.is_undecided = true;
-        self.allocator = self.newborn(order, false);
+        self.allocator = self.fresh_allocator(order, false);
         self.unseen.clear();
-        self.excuses.retain(|name, _| self.objects.contains_key(name));
+        self.exemptions.retain(|name, _| self.objects.contains_key(name));
         self.due.clear();
         let known = |object: &Object| Known { seen: object.clone(), allocation: None, writing: None };
         self.known = self.objects.iter().map(|(name, object)| (*name, known(object))).collect();
@@ -278,8 +280,8 @@ impl Cluster {
         }
     }
 
-    /// An allocator that was told everything that the API server has, in an order of its own, pools in one of two orders.
-    pub(crate) fn newborn(&self, order: u64, is_reversed: bool) -> Allocator {
+    /// A new allocator that has received the API server's whole state, shuffled by `order`.
+    pub(crate) fn fresh_allocator(&self, order: u64, is_reversed: bool) -> Allocator {
         let mut allocator = Allocator::default();
         let (ledger, unread) = Ledger::read(&self.saved.0);
         assert!(unread.is_empty(), "{unread:?}");
@@ -287,20 +289,20 @@ impl Cluster {
         if is_reversed {
             git.pools.reverse();
         }
-        let mut told: Vec<Told<'_>> = vec![Told::Configuration, Told::Ledger];
-        told.extend(self.nodes.iter().map(|(node, address)| Told::Node(*node, *address)));
-        told.extend(self.namespaces.iter().map(|(name, label)| Told::Namespace(name, *label)));
-        told.extend(self.objects.iter().map(|(name, object)| Told::Service(*name, object)));
-        shuffle(&mut told, order);
-        for one in told {
-            match one {
-                Told::Configuration => allocator.configure(&configuration(self.number, &git)),
-                Told::Ledger => allocator.remember(ledger.clone()),
-                Told::Node(node, address) => {
+        let mut inputs: Vec<Input<'_>> = vec![Input::Configuration, Input::Ledger];
+        inputs.extend(self.nodes.iter().map(|(node, address)| Input::Node(*node, *address)));
+        inputs.extend(self.namespaces.iter().map(|(name, label)| Input::Namespace(name, *label)));
+        inputs.extend(self.objects.iter().map(|(name, object)| Input::Service(*name, object)));
+        shuffle(&mut inputs, order);
+        for input in inputs {
+            match input {
+                Input::Configuration => allocator.configure(&configuration(self.number, &git)),
+                Input::Ledger => allocator.remember(ledger.clone()),
+                Input::Node(node, address) => {
                     allocator.block(Blocker::Node(node.to_string()), [ip(address)].into());
                 }
-                Told::Namespace(name, label) => allocator.namespace(name, Some(labels(label))),
-                Told::Service(name, object) => {
+                Input::Namespace(name, label) => allocator.namespace(name, Some(labels(label))),
+                Input::Service(name, object) => {
                     allocator.observe(facts(name, &object.spec, &object.shown), self.clock);
                 }
             }
@@ -321,13 +323,13 @@ impl Cluster {
         *names.expect("a decision for a Service that was seen")
     }
 
-    fn fault(&mut self, fault: Fault, text: String) {
-        self.faults.push((fault, text));
+    fn violation(&mut self, violation: Violation, text: String) {
+        self.violations.push((violation, text));
     }
 }
 
-/// What a new operator is told.
-enum Told<'a> {
+/// An input of a new allocator.
+enum Input<'a> {
     Configuration,
     Ledger,
     Node(u8, Address),
@@ -335,28 +337,28 @@ enum Told<'a> {
     Service(Name, &'a Object),
 }
 
-/// What is to stand in a status.
+/// The desired status of a Service.
 fn wanted(allocation: &Allocation, seen: &Object, notes: Vec<super::plain::Note>) -> Shown {
-    let there = &seen.shown;
+    let current = &seen.shown;
     let addresses = allocation.addresses().map(|all| all.into_iter().map(number).collect());
-    let is_ours = addresses.as_ref().is_some_and(|addresses| *addresses != there.addresses);
-    let addresses = addresses.unwrap_or_else(|| there.addresses.clone());
-    let message = || allocation.condition().map(|said| said.message);
+    let is_ours = addresses.as_ref().is_some_and(|addresses| *addresses != current.addresses);
+    let addresses = addresses.unwrap_or_else(|| current.addresses.clone());
+    let message = || allocation.condition().map(|condition| condition.message);
     let terms = || {
         let digest = |message: Option<&String>| Some(message?.rsplit_once("; sharing terms ")?.1.to_owned());
-        let is_as_there = digest(message().as_ref()) == digest(there.message.as_ref());
-        if is_as_there { there.terms.clone() } else { seen.spec.terms() }
+        let is_unchanged = digest(message().as_ref()) == digest(current.message.as_ref());
+        if is_unchanged { current.terms.clone() } else { seen.spec.terms() }
     };
     let (message, notes, terms) = match allocation {
-        Allocation::LeaveAlone => (there.message.clone(), there.notes.clone(), there.terms.clone()),
+        Allocation::LeaveAlone => (current.message.clone(), current.notes.clone(), current.terms.clone()),
         Allocation::Disown | Allocation::Release(_) => (None, Vec::new(), None),
         Allocation::Waiting(waiting) if waiting.kept == Kept::Untouched => (message(), Vec::new(), None),
         Allocation::Keep(_) | Allocation::Assign(_) | Allocation::Waiting(_) => (message(), notes, terms()),
     };
-    Shown { addresses, by_us: is_ours || there.by_us, notes, terms, message }
+    Shown { addresses, by_us: is_ours || current.by_us, notes, terms, message }
 }
 
-/// The same elements in an order that `order` picks.
+/// Shuffles the elements deterministically, with `order` as the seed.
 pub(crate) fn shuffle<T>(all: &mut [T], mut order: u64) {
     for at in (1..all.len()).rev() {
         order = order.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -364,7 +366,7 @@ pub(crate) fn shuffle<T>(all: &mut [T], mut order: u64) {
     }
 }
 
-/// The model's word for a decision.
+/// Converts an allocation to the model's outcome.
 fn outcome(allocation: &Allocation) -> Outcome {
     match allocation {
         Allocation::LeaveAlone => Outcome::LeftAlone,

@@ -1,109 +1,109 @@
-//! The allocator as plainly as it can be written: vectors that are walked from end to end, everybody decided for every time.
+//! A brute-force model of the allocator. It scans vectors and decides for every Service in every round.
 //!
-//! It shares no code and no type with the allocator. It remembers who holds what and in which order addresses came to rest; all
-//! else (what is free, blocked, joinable, used of a quota) it finds out again whenever it is asked.
+//! It shares no code or types with the allocator. It stores only the holders and the order of retained addresses, and
+//! recomputes everything else on demand: free, blocked and shareable addresses, and quota usage.
 
 mod causes;
 mod choice;
 mod exchange;
-mod ground;
+mod lookup;
 
-use super::plain::{Address, Git, Name, Note, OUR_CLASS, Removal, Seat, Shown, Spec, UNKNOWN_POOL, family};
-pub(crate) use ground::Place;
+use super::plain::{Address, Git, Grant, Name, Note, OUR_CLASS, Removal, Shown, Spec, UNKNOWN_POOL, family};
+pub(crate) use lookup::Place;
 
-/// For how long, in seconds, a commit may still be half applied.
-const TOGETHER: i64 = 2;
+/// The time, in seconds, for which a commit may be only partly applied.
+const COMMIT_GRACE: i64 = 2;
 
-/// An address that rests: for whom, and under the name of which pool.
+/// A released address that is retained for its last holder.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rest {
+pub(crate) struct Retained {
     pub(crate) address: Address,
     pub(crate) of: Name,
     pub(crate) pool: &'static str,
 }
 
-/// What is known of one Service.
+/// The model's state for one Service.
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
     pub(crate) name: Name,
     pub(crate) spec: Spec,
     shown: Shown,
-    pub(crate) held: Vec<Seat>,
-    /// Old addresses of a renumbered Service, and until when.
-    pub(crate) old: Vec<(Seat, i64)>,
+    pub(crate) held: Vec<Grant>,
+    /// The previous addresses of a renumbered Service, with their expiry times.
+    pub(crate) old: Vec<(Grant, i64)>,
     leaving: Vec<Address>,
-    /// It says something else to those that share with it.
+    /// Its sharing terms have changed.
     edited: bool,
-    /// Until then its partners may follow.
+    /// The deadline for its sharing partners to make the same change.
     waits_until: Option<i64>,
-    /// The addresses that it named when it gave up its own in an exchange.
+    /// The addresses that it requested when it released its own in an exchange.
     promised: Vec<Address>,
 }
 
 impl Record {
-    /// What is to stand in its status.
-    pub(crate) fn standing(&self) -> Vec<Address> {
-        self.held.iter().chain(self.old.iter().map(|(seat, _)| seat)).map(|seat| seat.address).collect()
+    /// The addresses that belong in its status.
+    pub(crate) fn in_status(&self) -> Vec<Address> {
+        self.held.iter().chain(self.old.iter().map(|(grant, _)| grant)).map(|grant| grant.address).collect()
     }
 
-    /// What its status says of what stands there.
+    /// What its condition reports about each of those addresses.
     pub(crate) fn notes(&self) -> Vec<Note> {
-        let held = self.held.iter().map(|seat| Note { seat: seat.clone(), until: None });
-        held.chain(self.old.iter().map(|(seat, until)| Note { seat: seat.clone(), until: Some(*until) })).collect()
+        let held = self.held.iter().map(|grant| Note { grant: grant.clone(), until: None });
+        held.chain(self.old.iter().map(|(grant, until)| Note { grant: grant.clone(), until: Some(*until) })).collect()
     }
 
-    /// Whether it has not let go of an address for good.
+    /// Whether it holds the address or has not finished releasing it.
     fn has(&self, address: Address) -> bool {
-        let old = self.old.iter().map(|(seat, _)| seat);
-        self.held.iter().chain(old).any(|seat| seat.address == address) || self.leaving.contains(&address)
+        let old = self.old.iter().map(|(grant, _)| grant);
+        self.held.iter().chain(old).any(|grant| grant.address == address) || self.leaving.contains(&address)
     }
 
-    /// It was edited while nobody led: its status tells of something else that it said to its partners.
+    /// Whether it was edited while no operator ran: its status records other sharing terms.
     fn was_edited_unseen(&self) -> bool {
         self.all().is_empty() && self.shown.terms.is_some() && self.shown.terms != self.spec.terms()
     }
 
-    /// The addresses that it names, if they can be read.
+    /// The addresses that it requests, if the request is valid.
     fn named(&self) -> &[Address] {
-        let is_read = self.spec.balanced && choice::unreadable(self) != Some("InvalidRequest");
-        if is_read { &self.spec.addresses } else { &[] }
+        let is_valid = self.spec.load_balancer && choice::invalid_reason(self) != Some("InvalidRequest");
+        if is_valid { &self.spec.addresses } else { &[] }
     }
 
     fn all(&self) -> Vec<Address> {
-        [self.standing(), self.leaving.clone()].concat()
+        [self.in_status(), self.leaving.clone()].concat()
     }
 }
 
-/// What was decided for a Service.
+/// The decision for a Service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     LeftAlone,
     Disowned,
     Released,
-    /// Something new, or something let go.
+    /// It gained or lost an address.
     Changed,
     Kept,
-    /// With the reason's word.
+    /// It is refused for this reason.
     Waits(&'static str),
 }
 
-/// All that is known.
+/// The model's whole state.
 #[derive(Clone, Debug)]
 pub(crate) struct Model {
     pub(crate) git: Git,
-    /// Eldest first, then by name.
+    /// Sorted by age, oldest first, then by name.
     pub(crate) records: Vec<Record>,
     /// Node → its address.
     pub(crate) nodes: Vec<(u8, Address)>,
     /// Labels of namespaces.
     pub(crate) namespaces: Vec<(&'static str, u8)>,
-    /// In the order in which they were let go.
-    pub(crate) rests: Vec<Rest>,
+    /// In order of release.
+    pub(crate) retained: Vec<Retained>,
 }
 
 impl Model {
     pub(crate) fn new(git: Git) -> Self {
-        Self { git, records: Vec::new(), nodes: Vec::new(), namespaces: Vec::new(), rests: Vec::new() }
+        Self { git, records: Vec::new(), nodes: Vec::new(), namespaces: Vec::new(), retained: Vec::new() }
     }
 
     pub(crate) fn record(&self, name: Name) -> Option<&Record> {
@@ -138,44 +138,44 @@ impl Model {
     pub(crate) fn forget(&mut self, name: Name) {
         let Some(at) = self.records.iter().position(|record| record.name == name) else { return };
         let gone = self.records.remove(at);
-        self.let_rest(name, &gone.all());
+        self.retain_for(name, &gone.all());
     }
 
-    /// Nothing is being written for it: what it lets go is gone, if its status does not show it.
+    /// No write is in flight for the Service, so it finishes releasing the addresses that its status no longer has.
     pub(crate) fn settled(&mut self, name: Name) {
         let Some(record) = self.record_mut(name) else { return };
         let (still, gone) = record.leaving.iter().partition(|address| record.shown.addresses.contains(address));
         record.leaving = still;
-        self.let_rest(name, &gone);
+        self.retain_for(name, &gone);
     }
 
     pub(crate) fn expire(&mut self, now: i64) {
         for record in &mut self.records {
-            let (over, rest): (Vec<_>, Vec<_>) = record.old.drain(..).partition(|(_, until)| *until <= now);
-            record.old = rest;
-            record.leaving.extend(over.into_iter().map(|(seat, _)| seat.address));
+            let (over, remaining): (Vec<_>, Vec<_>) = record.old.drain(..).partition(|(_, until)| *until <= now);
+            record.old = remaining;
+            record.leaving.extend(over.into_iter().map(|(grant, _)| grant.address));
         }
     }
 
-    /// What rested before a restart, in the order in which it came to rest.
-    pub(crate) fn remember(&mut self, rests: &[Rest]) {
-        self.rests = rests.to_vec();
-        self.rests.retain(|rest| self.records.iter().all(|record| !record.all().contains(&rest.address)));
+    /// Restores the ledger after a restart.
+    pub(crate) fn remember(&mut self, retained: &[Retained]) {
+        self.retained = retained.to_vec();
+        self.retained.retain(|entry| self.records.iter().all(|record| !record.all().contains(&entry.address)));
     }
 
-    /// Addresses that nobody holds any more rest for the one that held them last.
-    fn let_rest(&mut self, of: Name, gone: &[Address]) {
+    /// Retains each address that has no holder left for its last holder.
+    fn retain_for(&mut self, of: Name, gone: &[Address]) {
         for address in gone.iter().copied() {
             if self.holders(address).is_empty()
                 && let Some(pool) = self.pool_of(address).map(|pool| pool.name)
             {
-                self.rests.retain(|rest| rest.address != address);
-                self.rests.push(Rest { address, of, pool });
+                self.retained.retain(|entry| entry.address != address);
+                self.retained.push(Retained { address, of, pool });
             }
         }
     }
 
-    /// Decides for everybody.
+    /// Decides for every Service.
     pub(crate) fn settle(&mut self, now: i64) -> Vec<(Name, Outcome)> {
         let names: Vec<Name> = self.records.iter().map(|record| record.name).collect();
         let was_edited = |name: &Name| self.record(*name).is_some_and(Record::was_edited_unseen);
@@ -183,7 +183,7 @@ impl Model {
         let lost: Vec<Name> = unedited.into_iter().chain(edited).filter(|name| self.claim(*name)).collect();
         let evicted: Vec<Name> = names.iter().rev().copied().filter(|name| self.evict(*name, now)).collect();
         let mut outcomes = Vec::new();
-        // What others leave for good is there for the eldest who waits.
+        // Services that lbstack no longer serves go first, so that their addresses are free for the oldest waiting one.
         let (served, left): (Vec<Name>, Vec<Name>) =
             names.into_iter().partition(|name| self.record(*name).is_some_and(|record| self.is_ours(&record.spec)));
         let names_one = |record: &Record| !record.named().is_empty() || record.spec.external.is_some();
@@ -206,7 +206,7 @@ impl Model {
         outcomes
     }
 
-    /// What its status shows it holds, if it holds nothing yet and no older does. True if it lost one to an older.
+    /// A Service that holds nothing claims the addresses in its status. Returns whether it lost one to another holder.
     fn claim(&mut self, name: Name) -> bool {
         let Some(record) = self.record(name) else { return false };
         if !record.all().is_empty()
@@ -216,27 +216,27 @@ impl Model {
         {
             return false;
         }
-        let (mut held, mut old, mut lost) = (Vec::<Seat>::new(), Vec::new(), false);
+        let (mut held, mut old, mut lost) = (Vec::<Grant>::new(), Vec::new(), false);
         for address in record.shown.addresses.iter().copied() {
-            let note = record.shown.notes.iter().find(|note| note.seat.address == address);
+            let note = record.shown.notes.iter().find(|note| note.grant.address == address);
             let until = note.and_then(|note| note.until);
-            let second = held.iter().any(|seat| family(seat.address) == family(address));
+            let second = held.iter().any(|grant| family(grant.address) == family(address));
             if until.is_none() && second {
                 continue;
             }
             if self.clashing(record, address) {
                 lost = true;
             } else if !(self.git.removal == Removal::Release && matches!(self.place(address), Place::Nowhere)) {
-                let said = note.and_then(|note| note.seat.pool);
-                let seat = Seat { address, pool: said.or_else(|| self.pool_of(address).map(|pool| pool.name)) };
+                let reported = note.and_then(|note| note.grant.pool);
+                let grant = Grant { address, pool: reported.or_else(|| self.pool_of(address).map(|pool| pool.name)) };
                 match until {
-                    Some(until) => old.push((seat, until)),
-                    None => held.push(seat),
+                    Some(until) => old.push((grant, until)),
+                    None => held.push(grant),
                 }
             }
         }
-        for seat in held.iter().chain(old.iter().map(|(seat, _)| seat)) {
-            self.rests.retain(|rest| rest.address != seat.address);
+        for grant in held.iter().chain(old.iter().map(|(grant, _)| grant)) {
+            self.retained.retain(|entry| entry.address != grant.address);
         }
         if let Some(record) = self.record_mut(name) {
             (record.held, record.old) = (held, old);
@@ -244,20 +244,21 @@ impl Model {
         lost
     }
 
-    /// Who was edited leaves what it may not share any more: at once if both have a port, else after two seconds. True if it had to.
+    /// Evicts an edited Service from addresses that it may no longer share: immediately on a port conflict, otherwise
+    /// after 2 s. Returns whether it lost an address.
     fn evict(&mut self, name: Name, now: i64) -> bool {
         let Some(record) = self.record(name).filter(|record| record.edited) else { return false };
         let others: Vec<&Record> = self.records.iter().filter(|other| other.name != name).collect();
-        let deadline = record.waits_until.unwrap_or(now + TOGETHER);
+        let deadline = record.waits_until.unwrap_or(now + COMMIT_GRACE);
         let (mut out, mut waits_until) = (Vec::new(), None);
-        for address in record.standing() {
-            let staying = others.iter().filter(|other| other.standing().contains(&address));
+        for address in record.in_status() {
+            let staying = others.iter().filter(|other| other.in_status().contains(&address));
             let clashing: Vec<_> = staying.filter(|other| !record.spec.may_share(&other.spec)).collect();
-            // The younger goes, so the older waits for it.
+            // The younger Service is evicted first, so the older one waits for its deadline.
             let is_younger = |other: &&&&Record| (other.spec.created, other.name) > (record.spec.created, name);
             let younger = clashing.iter().filter(is_younger).filter_map(|other| other.waits_until);
             let until = younger.fold(deadline, i64::max);
-            if clashing.iter().any(|other| now >= until || record.spec.has_port_of(&other.spec)) {
+            if clashing.iter().any(|other| now >= until || record.spec.shares_port_with(&other.spec)) {
                 out.push(address);
             } else if !clashing.is_empty() {
                 waits_until = waits_until.max(Some(until));
@@ -265,8 +266,8 @@ impl Model {
         }
         if let Some(record) = self.record_mut(name) {
             (record.edited, record.waits_until) = (waits_until.is_some(), waits_until);
-            record.held.retain(|seat| !out.contains(&seat.address));
-            record.old.retain(|(seat, _)| !out.contains(&seat.address));
+            record.held.retain(|grant| !out.contains(&grant.address));
+            record.old.retain(|(grant, _)| !out.contains(&grant.address));
             record.leaving.extend(&out);
         }
         !out.is_empty()
@@ -274,14 +275,14 @@ impl Model {
 
     fn conclude(&mut self, name: Name, now: i64) -> Outcome {
         let Some(record) = self.record(name) else { return Outcome::LeftAlone };
-        if !record.spec.balanced {
+        if !record.spec.load_balancer {
             return self.end(name);
         }
         if !self.is_ours(&record.spec) {
             return self.disown(name);
         }
         if record.spec.deleting {
-            return self.leave_unseen(name);
+            return self.keep_while_terminating(name);
         }
         if self.is_foreign(record) {
             return Outcome::Waits("AddressNotInPool");
@@ -307,41 +308,43 @@ impl Model {
         }
     }
 
-    /// On its way out it keeps what its status shows, also if another let go of it only now; what was never written there is nobody's.
-    fn leave_unseen(&mut self, name: Name) -> Outcome {
+    /// A terminating Service keeps the addresses in its status, even one that another Service has just released. It
+    /// releases those that were never written.
+    fn keep_while_terminating(&mut self, name: Name) -> Outcome {
         self.claim(name);
         if let Some(record) = self.record_mut(name) {
             let shown = record.shown.addresses.clone();
-            record.leaving.extend(record.standing().iter().filter(|address| !shown.contains(address)));
-            record.held.retain(|seat| shown.contains(&seat.address));
-            record.old.retain(|(seat, _)| shown.contains(&seat.address));
+            record.leaving.extend(record.in_status().iter().filter(|address| !shown.contains(address)));
+            record.held.retain(|grant| shown.contains(&grant.address));
+            record.old.retain(|(grant, _)| shown.contains(&grant.address));
         }
         Outcome::LeftAlone
     }
 
-    /// Git says that what no pool offers any more goes at once, whatever was promised.
+    /// Under `Release`, renumbered addresses that no pool offers go immediately, before they expire.
     fn release_old(&mut self, name: Name) {
         let Some(record) = self.record(name) else { return };
-        let is_gone = |(seat, _): &&(Seat, i64)| !matches!(self.place(seat.address), Place::Offered(_));
-        let gone: Vec<Address> = record.old.iter().filter(is_gone).map(|(seat, _)| seat.address).collect();
+        let is_gone = |(grant, _): &&(Grant, i64)| !matches!(self.place(grant.address), Place::Offered(_));
+        let gone: Vec<Address> = record.old.iter().filter(is_gone).map(|(grant, _)| grant.address).collect();
         if let Some(record) = self.record_mut(name) {
-            record.old.retain(|(seat, _)| !gone.contains(&seat.address));
+            record.old.retain(|(grant, _)| !gone.contains(&grant.address));
             record.leaving.extend(gone);
         }
     }
 
-    /// What is held is of the pool that offers it now, unless its holder named another; what is of no pool is of the one that has it.
+    /// Attributes each address to the pool that now offers it, unless its holder requests a pool. An address without a
+    /// pool is attributed to the pool that contains it.
     fn name_pools(&mut self, name: Name) {
         let Some(mut record) = self.record(name).cloned() else { return };
-        for seat in record.held.iter_mut().chain(record.old.iter_mut().map(|(seat, _)| seat)) {
-            let offering = match self.place(seat.address) {
+        for grant in record.held.iter_mut().chain(record.old.iter_mut().map(|(grant, _)| grant)) {
+            let offering = match self.place(grant.address) {
                 Place::Offered(pool) if record.spec.pool.is_none() => Some(pool.name),
                 Place::Offered(_) | Place::LeftOut(_) | Place::Draining(_) | Place::Nowhere => None,
             };
-            seat.pool = offering.or(seat.pool).or_else(|| self.pool_of(seat.address).map(|pool| pool.name));
+            grant.pool = offering.or(grant.pool).or_else(|| self.pool_of(grant.address).map(|pool| pool.name));
         }
-        if let Some(there) = self.record_mut(name) {
-            *there = record;
+        if let Some(stored) = self.record_mut(name) {
+            *stored = record;
         }
     }
 
@@ -352,7 +355,7 @@ impl Model {
         if record.all().is_empty() && !is_marked {
             return Outcome::LeftAlone;
         }
-        record.leaving.extend(record.standing());
+        record.leaving.extend(record.in_status());
         record.held.clear();
         record.old.clear();
         Outcome::Released
@@ -361,27 +364,27 @@ impl Model {
     fn disown(&mut self, name: Name) -> Outcome {
         let Some(record) = self.record_mut(name) else { return Outcome::LeftAlone };
         let outcome = if record.shown.message.is_some() { Outcome::Disowned } else { Outcome::LeftAlone };
-        // What is being written may stand in its status soon.
+        // A write in flight may still put an address into its status.
         let (shown, unseen) = record.all().iter().partition(|address| record.shown.addresses.contains(address));
         record.held.clear();
         record.old.clear();
         record.leaving = unseen;
-        self.let_rest(name, &shown);
+        self.retain_for(name, &shown);
         outcome
     }
 
-    /// Makes `wanted` what it holds. What no pool offers any more stays behind it `until` then, if another took its place. True if it
-    /// holds what it held.
-    fn take(&mut self, name: Name, wanted: Vec<Seat>, until: Option<i64>) -> bool {
+    /// Makes the Service hold `wanted`. A replaced address that no pool offers stays in the status until `until`.
+    /// Returns whether nothing changed.
+    fn take(&mut self, name: Name, wanted: Vec<Grant>, until: Option<i64>) -> bool {
         let Some(record) = self.record(name) else { return true };
-        let has = |seats: &[Seat], address| seats.iter().any(|seat: &Seat| seat.address == address);
-        let new: Vec<Address> = wanted.iter().map(|seat| seat.address).filter(|a| !has(&record.held, *a)).collect();
+        let has = |grants: &[Grant], address| grants.iter().any(|grant: &Grant| grant.address == address);
+        let new: Vec<Address> = wanted.iter().map(|grant| grant.address).filter(|a| !has(&record.held, *a)).collect();
         let (mut leaving, mut old) = (record.leaving.clone(), record.old.clone());
-        old.retain(|(seat, _)| !new.contains(&seat.address));
+        old.retain(|(grant, _)| !new.contains(&grant.address));
         leaving.retain(|address| !new.contains(address));
         let mut is_unchanged = new.is_empty();
-        for gone in record.held.iter().filter(|seat| !has(&wanted, seat.address)) {
-            let is_replaced = wanted.iter().any(|seat| family(seat.address) == family(gone.address));
+        for gone in record.held.iter().filter(|grant| !has(&wanted, grant.address)) {
+            let is_replaced = wanted.iter().any(|grant| family(grant.address) == family(gone.address));
             match until.filter(|_| is_replaced && !matches!(self.place(gone.address), Place::Offered(_))) {
                 Some(until) => old.push((gone.clone(), until)),
                 None => {
@@ -390,7 +393,7 @@ impl Model {
                 }
             }
         }
-        self.rests.retain(|rest| !new.contains(&rest.address));
+        self.retained.retain(|entry| !new.contains(&entry.address));
         if let Some(record) = self.record_mut(name) {
             (record.held, record.old, record.leaving) = (wanted, old, leaving);
         }
@@ -399,10 +402,10 @@ impl Model {
 
     pub(crate) fn is_ours(&self, spec: &Spec) -> bool {
         let class = spec.class;
-        spec.balanced && (class == self.git.class || class == OUR_CLASS)
+        spec.load_balancer && (class == self.git.class || class == OUR_CLASS)
     }
 
-    /// Something stands in its status that no pool ever had, that we did not write and of which we said nothing.
+    /// Whether its status has an address that no pool ever contained and that lbstack neither wrote nor granted.
     fn is_foreign(&self, record: &Record) -> bool {
         let was_nowhere = |address| match self.place(address) {
             Place::Nowhere => true,
@@ -414,11 +417,12 @@ impl Model {
         is_of_another && record.shown.addresses.iter().any(is_theirs) && !self.is_left_over(record)
     }
 
-    /// Another controller left only Node addresses in its status, and it neither got nor asks for one of them.
+    /// Whether another controller left only Node addresses in its status, none of them granted or requested.
     fn is_left_over(&self, record: &Record) -> bool {
         let shown = &record.shown;
         let is_wanted = |address| record.named().contains(&address) && matches!(self.place(address), Place::Offered(_));
-        let is_left = |address: &Address| self.is_of_node(*address) && !is_wanted(*address) && !shown.grants(*address);
+        let is_left =
+            |address: &Address| self.is_node_address(*address) && !is_wanted(*address) && !shown.grants(*address);
         record.all().is_empty() && !shown.by_us && !shown.addresses.is_empty() && shown.addresses.iter().all(is_left)
     }
 }

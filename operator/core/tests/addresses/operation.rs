@@ -1,38 +1,38 @@
-//! What can happen in a cluster, and how random sequences of it are made.
+//! The operations on a cluster, and the strategies that generate random sequences of them.
 
 use super::plain::{Address, MISSPELT, Policy, SIX};
 use proptest::prelude::*;
 
-/// One thing that happens. Numbers are read modulo what there is, so that any sequence means something.
+/// One event in the cluster. Services, pools and addresses are given by number, so every sequence is valid.
 #[derive(Clone, Debug)]
 pub(crate) enum Operation {
-    /// A Service; where there is one of that name, it is deleted and recreated before anybody looks.
+    /// Creates a Service. An existing one is deleted and recreated before the operator notices.
     Create {
-        who: u8,
+        service: u8,
         age: u8,
         edits: Vec<Edit>,
     },
-    /// One that comes with a status: from a backup, or of another controller.
+    /// Creates a Service with a status, from a backup or from another controller.
     Restore {
-        who: u8,
+        service: u8,
         age: u8,
         edits: Vec<Edit>,
         shown: Vec<u8>,
         by_us: bool,
     },
     Delete {
-        who: u8,
+        service: u8,
     },
     Edit {
-        who: u8,
+        service: u8,
         edit: Edit,
     },
-    /// Several Services in one commit.
+    /// Edits several Services in one commit.
     EditAll {
-        who: [u8; 3],
+        service: [u8; 3],
         edit: Edit,
     },
-    /// In one commit, each of some Services that show addresses names those of the next.
+    /// In one commit, each of several Services requests the addresses of the next.
     Rotate {
         skip: u8,
         count: u8,
@@ -52,11 +52,11 @@ pub(crate) enum Operation {
     Class {
         class: u8,
     },
-    /// The pools are listed in another order.
+    /// Reverses the order of the pools.
     Reorder,
-    /// The configuration is accepted again: what is drained and who holds it is looked at again, or has been forgotten.
+    /// Accepts the configuration again and recomputes the draining addresses, optionally without the previous one.
     Accept {
-        forgetful: bool,
+        forget_previous: bool,
     },
     Node {
         node: u8,
@@ -65,7 +65,7 @@ pub(crate) enum Operation {
     Pass {
         seconds: u16,
     },
-    /// A new operator, which knows what the API server has; the ledger as it was saved last.
+    /// Restarts the operator with the API server's state and the last saved ledger.
     Restart {
         order: u64,
     },
@@ -73,24 +73,24 @@ pub(crate) enum Operation {
     Relist {
         order: u64,
     },
-    /// Of the writes under way those of the mask reach the API server.
+    /// Completes the writes in flight that the mask selects.
     Write {
         mask: u16,
-        fate: Fate,
+        result: WriteResult,
     },
 }
 
-/// What becomes of a write.
+/// How a write ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum WriteResult {
     Answered,
-    /// It was done, but the answer got lost.
+    /// The write was applied, but the response was lost.
     Unanswered,
-    /// It never arrived.
+    /// The write never arrived.
     Lost,
 }
 
-/// A change of a Service.
+/// A change to a Service.
 #[derive(Clone, Debug)]
 pub(crate) enum Edit {
     Pool(Option<u8>),
@@ -99,14 +99,14 @@ pub(crate) enum Edit {
     Ports(u8),
     Backends(bool, u8),
     Families(u8),
-    Balanced(bool),
+    LoadBalancer(bool),
     Class(u8),
     Label(u8),
     External(Option<u8>),
     Deleting,
 }
 
-/// A change of a pool; each has its own block of six addresses, the last two of IPv6.
+/// A change to a pool. Each pool has its own block of four IPv4 and two IPv6 addresses.
 #[derive(Clone, Debug)]
 pub(crate) enum PoolEdit {
     Ranges(Vec<(u8, u8)>),
@@ -122,14 +122,14 @@ pub(crate) enum PoolEdit {
     Reserve(Option<(u8, u8)>),
 }
 
-/// How much time there is before the next thing happens.
+/// How far the operator gets before the next operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// Nobody has seen it yet.
+    /// The operator has not observed the change.
     Unseen,
-    /// It was seen and decided on; writes are under way.
+    /// The operator has decided, and its writes are in flight.
     Decided,
-    /// Everything was written and seen.
+    /// All writes are complete and observed.
     Settled,
 }
 
@@ -141,19 +141,19 @@ pub(crate) fn sequences() -> impl Strategy<Value = Sequence> {
 }
 
 fn operations() -> impl Strategy<Value = Operation> {
-    prop_oneof![3 => of_time(), 6 => of_services(), 4 => of_git()]
+    prop_oneof![3 => operator_operations(), 6 => service_operations(), 4 => configuration_operations()]
 }
 
-fn of_services() -> impl Strategy<Value = Operation> {
+fn service_operations() -> impl Strategy<Value = Operation> {
     let few = || prop::collection::vec(edits(), 0..3);
     let shown = prop::collection::vec(0u8..26, 1..3);
     prop_oneof![
-        6 => (0u8..12, 0u8..4, few()).prop_map(|(who, age, edits)| Operation::Create { who, age, edits }),
+        6 => (0u8..12, 0u8..4, few()).prop_map(|(service, age, edits)| Operation::Create { service, age, edits }),
         1 => (0u8..12, 0u8..4, few(), shown, any::<bool>())
-            .prop_map(|(who, age, edits, shown, by_us)| Operation::Restore { who, age, edits, shown, by_us }),
-        2 => (0u8..12).prop_map(|who| Operation::Delete { who }),
-        6 => (0u8..12, edits()).prop_map(|(who, edit)| Operation::Edit { who, edit }),
-        2 => ([0u8..12, 0u8..12, 0u8..12], edits()).prop_map(|(who, edit)| Operation::EditAll { who, edit }),
+            .prop_map(|(service, age, edits, shown, by_us)| Operation::Restore { service, age, edits, shown, by_us }),
+        2 => (0u8..12).prop_map(|service| Operation::Delete { service }),
+        6 => (0u8..12, edits()).prop_map(|(service, edit)| Operation::Edit { service, edit }),
+        2 => ([0u8..12, 0u8..12, 0u8..12], edits()).prop_map(|(service, edit)| Operation::EditAll { service, edit }),
         2 => (0u8..2, 2u8..5).prop_map(|(skip, count)| Operation::Rotate { skip, count }),
     ]
 }
@@ -167,7 +167,7 @@ fn edits() -> impl Strategy<Value = Edit> {
         5 => (1u8..8).prop_map(Edit::Ports),
         1 => (any::<bool>(), 0u8..2).prop_map(|(local, selector)| Edit::Backends(local, selector)),
         4 => (0u8..8).prop_map(Edit::Families),
-        1 => any::<bool>().prop_map(Edit::Balanced),
+        1 => any::<bool>().prop_map(Edit::LoadBalancer),
         1 => (0u8..3).prop_map(Edit::Class),
         2 => (0u8..3).prop_map(Edit::Label),
         1 => prop::option::of(0u8..26).prop_map(Edit::External),
@@ -175,13 +175,13 @@ fn edits() -> impl Strategy<Value = Edit> {
     ]
 }
 
-fn of_git() -> impl Strategy<Value = Operation> {
+fn configuration_operations() -> impl Strategy<Value = Operation> {
     prop_oneof![
         10 => (0u8..4, pool_edits()).prop_map(|(block, edit)| Operation::Pool { block, edit }),
         3 => (0u8..3, 0u8..3).prop_map(|(removal, drain_for)| Operation::Git { removal, drain_for }),
         1 => (0u8..3).prop_map(|class| Operation::Class { class }),
         1 => Just(Operation::Reorder),
-        2 => prop::bool::weighted(0.3).prop_map(|forgetful| Operation::Accept { forgetful }),
+        2 => prop::bool::weighted(0.3).prop_map(|forget_previous| Operation::Accept { forget_previous }),
         2 => (0u8..3, 0u8..3).prop_map(|(which, label)| Operation::LabelNamespace { which, label }),
         4 => (0u8..2, prop::option::weighted(0.6, 0u8..26)).prop_map(|(node, address)| Operation::Node { node, address }),
     ]
@@ -204,18 +204,19 @@ fn pool_edits() -> impl Strategy<Value = PoolEdit> {
     ]
 }
 
-fn of_time() -> impl Strategy<Value = Operation> {
-    let fate = prop_oneof![3 => Just(Fate::Answered), 1 => Just(Fate::Unanswered), 1 => Just(Fate::Lost)];
+fn operator_operations() -> impl Strategy<Value = Operation> {
+    let result =
+        prop_oneof![3 => Just(WriteResult::Answered), 1 => Just(WriteResult::Unanswered), 1 => Just(WriteResult::Lost)];
     prop_oneof![
         3 => (0u16..400).prop_map(|seconds| Operation::Pass { seconds }),
         2 => any::<u64>().prop_map(|order| Operation::Restart { order }),
         1 => Just(Operation::SaveLedger),
         1 => any::<u64>().prop_map(|order| Operation::Relist { order }),
-        5 => (any::<u16>(), fate).prop_map(|(mask, fate)| Operation::Write { mask, fate }),
+        5 => (any::<u16>(), result).prop_map(|(mask, result)| Operation::Write { mask, result }),
     ]
 }
 
-/// The address of that number: four of IPv4 and two of IPv6 for each block, two beside all pools, and one that is none.
+/// The address with this number: four IPv4 and two IPv6 addresses per block, two outside all pools, and an invalid one.
 pub(crate) fn address(number: u8) -> Address {
     match Address::from(number) {
         four @ 0..16 => four,
@@ -225,13 +226,13 @@ pub(crate) fn address(number: u8) -> Address {
     }
 }
 
-/// The address of that number within a block.
+/// The address with this number within a block.
 pub(crate) fn within(block: u8, number: u8) -> Address {
     let (block, number) = (Address::from(block), Address::from(number));
     if number < 4 { 4 * block + number } else { SIX + 2 * block + (number - 4) % 2 }
 }
 
-/// Families and policy that Kubernetes allows beside each other.
+/// The combinations of families and policy that Kubernetes allows.
 pub(crate) fn families(number: u8) -> (Vec<u8>, Policy) {
     match number {
         0 => (vec![4], Policy::Single),

@@ -1,13 +1,14 @@
-//! The world in plain words: what users write, with addresses as small numbers and names as text. No type of the crate under test.
+//! The model's input types, with addresses as small numbers. They use no type of the crate under test.
 //!
-//! Numbers below [`SIX`] are IPv4, the others IPv6. Number 5 ends in .255 and number 6 in .0 (`border.rs`), which some pools avoid.
+//! Numbers below [`SIX`] are IPv4, the others IPv6. Number 5 ends in .255 and number 6 in .0 (see `convert.rs`), which
+//! some pools avoid.
 
 /// An address.
 pub(crate) type Address = u16;
-/// Namespace and name of a Service; the order is that of the cluster.
+/// The namespace and name of a Service. It sorts like the allocator's key.
 pub(crate) type Name = (&'static str, &'static str);
 
-/// The first number of IPv6.
+/// The first IPv6 address.
 pub(crate) const SIX: Address = 1_000;
 /// An address that a user misspelt.
 pub(crate) const MISSPELT: Address = 9_999;
@@ -15,7 +16,7 @@ pub(crate) const MISSPELT: Address = 9_999;
 pub(crate) const NAMESPACES: [&str; 3] = ["blue", "green", "red"];
 pub(crate) const SERVICES: [&str; 4] = ["s0", "s1", "s2", "s3"];
 pub(crate) const POOLS: [&str; 5] = ["a", "b", "c", "d", "gone"];
-/// Under this name is drained what we wrote and no pool is known to have had.
+/// The pool in which an address drains if lbstack wrote it and its pool is unknown.
 pub(crate) const UNKNOWN_POOL: &str = "unknown-pool";
 pub(crate) const CLASSES: [&str; 3] = ["", "lbstack.dev/lbstack", "example.com/x"];
 pub(crate) const OUR_CLASS: &str = CLASSES[1];
@@ -39,12 +40,12 @@ pub(crate) enum Policy {
     Require,
 }
 
-/// What a user writes in a Service.
+/// The fields that a user sets on a Service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Spec {
     pub(crate) created: i64,
     pub(crate) deleting: bool,
-    pub(crate) balanced: bool,
+    pub(crate) load_balancer: bool,
     pub(crate) class: &'static str,
     pub(crate) label: u8,
     pub(crate) pool: Option<&'static str>,
@@ -64,12 +65,12 @@ pub(crate) struct Spec {
 pub(crate) type Terms = (&'static str, Vec<u16>, bool, u8);
 
 impl Spec {
-    /// A Service that asks for nothing but an IPv4 address.
+    /// A Service that requests any IPv4 address.
     pub(crate) fn new(created: i64) -> Self {
         Self {
             created,
             deleting: false,
-            balanced: true,
+            load_balancer: true,
             class: "",
             label: 0,
             pool: None,
@@ -85,26 +86,26 @@ impl Spec {
         }
     }
 
-    /// The address that it names for a family.
+    /// The address that it requests for a family.
     pub(crate) fn explicit(&self, of: u8) -> Option<Address> {
         self.addresses.iter().copied().find(|address| family(*address) == of)
     }
 
-    /// What it says to those who would share an address with it; nothing if it does not consent.
+    /// Its sharing terms; `None` without a sharing key.
     pub(crate) fn terms(&self) -> Option<Terms> {
         let selector = if self.local { self.selector } else { 0 };
         (!self.key.is_empty()).then(|| (self.key, self.ports.clone(), self.local, selector))
     }
 
-    /// Whether the two may hold one address by the rules of sharing.
+    /// Whether the two Services may share an address.
     pub(crate) fn may_share(&self, other: &Self) -> bool {
         let alike = !self.key.is_empty() && self.key == other.key && self.local == other.local;
         let backends = !self.local || self.selector == other.selector;
-        alike && backends && !self.has_port_of(other)
+        alike && backends && !self.shares_port_with(other)
     }
 
-    /// Whether both have a port.
-    pub(crate) fn has_port_of(&self, other: &Self) -> bool {
+    /// Whether the two Services have a port in common.
+    pub(crate) fn shares_port_with(&self, other: &Self) -> bool {
         self.ports.iter().any(|port| other.ports.contains(port))
     }
 }
@@ -128,13 +129,13 @@ pub(crate) struct Pin {
 }
 
 impl Pin {
-    /// A quota says how much of the pool, not for whom it is.
+    /// A quota alone does not pin a pool to particular Services.
     pub(crate) fn is_pinning(&self) -> bool {
         *self != Self { quota: self.quota, ..Self::default() }
     }
 }
 
-/// A pool as written, with what is left of it.
+/// A pool's spec and its draining addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Pool {
     pub(crate) name: &'static str,
@@ -163,8 +164,8 @@ impl Pool {
         }
     }
 
-    /// All of its addresses, one by one, in the order in which they are handed out; a range's lowest first.
-    pub(crate) fn walk(&self) -> Vec<Address> {
+    /// All of its addresses in allocation order: range by range, lowest first.
+    pub(crate) fn addresses(&self) -> Vec<Address> {
         let mut all = Vec::new();
         for (first, last) in &self.ranges {
             for address in *first..=*last {
@@ -183,7 +184,7 @@ impl Pool {
     }
 }
 
-/// What stands in git.
+/// The configuration in Git.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Git {
     pub(crate) class: &'static str,
@@ -201,36 +202,36 @@ impl Git {
 
 /// An address that a Service holds, and the pool that it was granted from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seat {
+pub(crate) struct Grant {
     pub(crate) address: Address,
     pub(crate) pool: Option<&'static str>,
 }
 
-/// An address that a Service holds, in its status, with what is said of it there.
+/// What the `Allocated` condition reports about one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Note {
-    pub(crate) seat: Seat,
-    /// It is an old one that goes then.
+    pub(crate) grant: Grant,
+    /// The expiry time of a renumbered address.
     pub(crate) until: Option<i64>,
 }
 
-/// What stands in the status of a Service.
+/// The status of a Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Shown {
     pub(crate) addresses: Vec<Address>,
-    /// We wrote the addresses.
+    /// Whether lbstack wrote the addresses.
     pub(crate) by_us: bool,
-    /// What our condition tells, in the model's words.
+    /// The content of the condition, in the model's types.
     pub(crate) notes: Vec<Note>,
-    /// What it said to those that share with it when that was written.
+    /// The sharing terms at the time of the write.
     pub(crate) terms: Option<Terms>,
-    /// The message of our condition, as the allocator worded it.
+    /// The allocator's message in the condition.
     pub(crate) message: Option<String>,
 }
 
 impl Shown {
-    /// Whether our condition says that a pool granted this address.
+    /// Whether the condition reports that a pool granted this address.
     pub(crate) fn grants(&self, address: Address) -> bool {
-        self.notes.iter().any(|note| note.seat.address == address && note.seat.pool.is_some())
+        self.notes.iter().any(|note| note.grant.address == address && note.grant.pool.is_some())
     }
 }

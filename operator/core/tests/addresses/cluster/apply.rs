@@ -1,12 +1,12 @@
-//! Operations, done.
+//! Applies operations to the simulated cluster.
 
-use super::super::border::{ip, labels};
+use super::super::convert::{ip, labels};
 use super::super::operation::{Edit, Operation, Pace, address, families};
 use super::super::plain::{Address, CLASSES, KEYS, MISSPELT, NAMESPACES, Name, POOLS, Removal, SERVICES, Shown, Spec};
-use super::{Blocker, Cluster, Excuse, Object, shuffle};
+use super::{Blocker, Cluster, Exemption, Object, shuffle};
 
-/// The Service of that number.
-pub(super) fn who(number: u8) -> Name {
+/// The name of the Service with this number.
+pub(super) fn service_name(number: u8) -> Name {
     let number = usize::from(number);
     (NAMESPACES[number % 3], SERVICES[number / 3 % 4])
 }
@@ -18,14 +18,14 @@ impl Cluster {
             match pace {
                 Pace::Unseen => {}
                 Pace::Decided => {
-                    self.see_all();
+                    self.observe_all();
                     self.decide();
                 }
                 Pace::Settled => self.settle(),
             }
-            if !self.faults.is_empty() {
+            if !self.violations.is_empty() {
                 let text = format!(" after {operation:?}");
-                self.faults.iter_mut().for_each(|(_, fault)| fault.push_str(&text));
+                self.violations.iter_mut().for_each(|(_, violation)| violation.push_str(&text));
                 return;
             }
         }
@@ -33,24 +33,28 @@ impl Cluster {
 
     fn apply(&mut self, operation: &Operation) {
         match operation {
-            Operation::Create { who: number, age, edits } => self.create(who(*number), *age, edits, Shown::default()),
-            Operation::Restore { who: number, age, edits, shown, by_us } => {
+            Operation::Create { service: number, age, edits } => {
+                self.create(service_name(*number), *age, edits, Shown::default())
+            }
+            Operation::Restore { service: number, age, edits, shown, by_us } => {
                 let mut addresses: Vec<Address> = shown.iter().map(|number| address(*number)).collect();
                 addresses.dedup();
-                if self.objects.contains_key(&who(*number)) {
+                if self.objects.contains_key(&service_name(*number)) {
                     return;
                 }
-                self.create(who(*number), *age, edits, Shown { addresses, by_us: *by_us, ..Shown::default() });
+                self.create(service_name(*number), *age, edits, Shown { addresses, by_us: *by_us, ..Shown::default() });
                 if self.is_undecided {
-                    self.excuse_clashes();
+                    self.exempt_conflicts();
                 }
             }
-            Operation::Delete { who: number } => {
-                self.objects.remove(&who(*number));
-                self.unseen.insert(who(*number));
+            Operation::Delete { service: number } => {
+                self.objects.remove(&service_name(*number));
+                self.unseen.insert(service_name(*number));
             }
-            Operation::Edit { who: number, edit } => self.edit(who(*number), edit),
-            Operation::EditAll { who: all, edit } => all.iter().for_each(|number| self.edit(who(*number), edit)),
+            Operation::Edit { service: number, edit } => self.edit(service_name(*number), edit),
+            Operation::EditAll { service: all, edit } => {
+                all.iter().for_each(|number| self.edit(service_name(*number), edit))
+            }
             Operation::Rotate { skip, count } => self.rotate(usize::from(*skip), usize::from(*count)),
             Operation::LabelNamespace { which, label } => self.label(NAMESPACES[usize::from(*which)], *label),
             Operation::Pool { block, edit } => {
@@ -64,14 +68,16 @@ impl Cluster {
             }
             Operation::Class { class } => {
                 self.accepted.class = CLASSES[usize::from(*class)];
-                self.excuses.values_mut().for_each(|excuse| (excuse.asked, excuse.outed) = (true, true));
+                self.exemptions
+                    .values_mut()
+                    .for_each(|exemption| (exemption.requested, exemption.may_be_evicted) = (true, true));
                 self.accept(false);
             }
             Operation::Reorder => {
                 self.reversed = !self.reversed;
                 self.accept(false);
             }
-            Operation::Accept { forgetful } => self.accept(*forgetful),
+            Operation::Accept { forget_previous } => self.accept(*forget_previous),
             Operation::Node { node, address: number } => self.node(*node, number.map(address)),
             Operation::Pass { seconds } => self.wall += i64::from(*seconds),
             Operation::Restart { order } => self.restart(*order),
@@ -79,19 +85,19 @@ impl Cluster {
             Operation::Relist { order } => {
                 let mut names: Vec<Name> = self.objects.keys().copied().collect();
                 shuffle(&mut names, *order);
-                self.see_all();
-                names.into_iter().for_each(|name| self.see(name));
+                self.observe_all();
+                names.into_iter().for_each(|name| self.observe(name));
             }
-            Operation::Write { mask, fate } => {
+            Operation::Write { mask, result } => {
                 let chosen = self.writing().into_iter().enumerate().filter(|(bit, _)| mask & (1 << bit) != 0);
-                chosen.collect::<Vec<_>>().into_iter().for_each(|(_, name)| self.perform(name, *fate));
+                chosen.collect::<Vec<_>>().into_iter().for_each(|(_, name)| self.complete_write(name, *result));
             }
         }
     }
 
     fn create(&mut self, name: Name, age: u8, edits: &[Edit], shown: Shown) {
         let mut spec = Spec::new(age.into());
-        // Most of those that consent can share.
+        // Different default ports let most Services with the same key share an address.
         spec.ports = match SERVICES.iter().position(|service| *service == name.1) {
             Some(0) => vec![443],
             Some(1) => vec![53],
@@ -101,10 +107,10 @@ impl Cluster {
         self.versions += 1;
         self.objects.insert(name, Object { spec, shown, version: self.versions });
         self.unseen.insert(name);
-        // What it may hold of a former Service of its name, or by its status, is not what it asked for. If nobody saw that one go, it
-        // holds also the old addresses of which git said then that they go, and they go when their time is over.
-        let former = self.excuses.remove(&name).unwrap_or_default();
-        self.excuses.insert(name, Excuse { asked: true, outed: true, ..former });
+        // It may inherit addresses that it did not request, from its status or from a previous Service of the same
+        // name. If the operator missed that deletion, it also inherits renumbered addresses, which still expire.
+        let former = self.exemptions.remove(&name).unwrap_or_default();
+        self.exemptions.insert(name, Exemption { requested: true, may_be_evicted: true, ..former });
     }
 
     fn edit(&mut self, name: Name, edit: &Edit) {
@@ -112,14 +118,16 @@ impl Cluster {
         self.change(name, |object| edit_spec(&mut object.spec, edit));
         let after = &self.objects[&name].spec;
         let asks = |spec: &Spec| (spec.pool, spec.addresses.clone(), spec.families.clone(), spec.policy, spec.key);
-        let outed = before.terms() != after.terms() || before.balanced != after.balanced || before.class != after.class;
-        let asked = outed || asks(&before) != asks(after);
-        let excuse = self.excuses.entry(name).or_default();
-        excuse.asked |= asked;
-        excuse.outed |= outed;
+        let may_be_evicted = before.terms() != after.terms()
+            || before.load_balancer != after.load_balancer
+            || before.class != after.class;
+        let requested = may_be_evicted || asks(&before) != asks(after);
+        let exemption = self.exemptions.entry(name).or_default();
+        exemption.requested |= requested;
+        exemption.may_be_evicted |= may_be_evicted;
         if self.is_undecided {
-            // To a new operator an edit before its first decision is as one before it came.
-            self.excuse_clashes();
+            // A new operator cannot tell an edit before its first decision from an edit before its start.
+            self.exempt_conflicts();
         }
     }
 
@@ -172,7 +180,7 @@ fn edit_spec(spec: &mut Spec, edit: &Edit) {
         }
         Edit::Backends(local, selector) => (spec.local, spec.selector) = (*local, *selector),
         Edit::Families(number) => (spec.families, spec.policy) = families(*number),
-        Edit::Balanced(on) => spec.balanced = *on,
+        Edit::LoadBalancer(on) => spec.load_balancer = *on,
         Edit::Class(class) => spec.class = CLASSES[usize::from(*class)],
         Edit::Label(label) => spec.label = *label,
         Edit::External(number) => spec.external = number.map(address),

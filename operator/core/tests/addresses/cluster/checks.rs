@@ -1,14 +1,14 @@
-//! What must be true, looked at plainly.
+//! The invariants, checked by brute force.
 
-use super::super::border::{ip, key, number};
+use super::super::convert::{ip, key, number};
 use super::super::model::Record;
 use super::super::plain::{Address, Name, Removal, Shown, family};
-use super::{Allocation, Cluster, Excuse, Fault, Outcome, ServiceKey, outcome};
+use super::{Allocation, Cluster, Exemption, Outcome, ServiceKey, Violation, outcome};
 use operator_core::address::allocation::Kept;
 use operator_core::address::ledger::PER_POOL;
 
 impl Cluster {
-    /// Nothing is left to decide: everybody has what the model gives, and nobody waits for what could be had.
+    /// Checks that every Service holds what the model allocates, and that none waits for an available address.
     pub(super) fn check_decided(&mut self) {
         if self.model.is_some() {
             self.check_ledger();
@@ -16,176 +16,184 @@ impl Cluster {
         let Some(model) = &self.model else { return };
         let mut again = model.clone();
         let outcomes = again.settle(self.wall);
-        let mut faults = Vec::new();
+        let mut violations = Vec::new();
         for (name, expected) in outcomes {
             let (before, after) = (model.record(name), again.record(name));
-            let seats = |record: Option<&Record>| record.map(Record::standing).unwrap_or_default();
-            if seats(before) != seats(after) {
-                faults.push(format!("{name:?} stands on {:?} and could on {:?}", seats(before), seats(after)));
+            let grants = |record: Option<&Record>| record.map(Record::in_status).unwrap_or_default();
+            if grants(before) != grants(after) {
+                violations.push(format!("{name:?} has {:?} but could have {:?}", grants(before), grants(after)));
             }
-            let held: Vec<Address> = before.into_iter().flat_map(|r| &r.held).map(|seat| seat.address).collect();
+            let held: Vec<Address> = before.into_iter().flat_map(|r| &r.held).map(|grant| grant.address).collect();
             if held != self.held(name) {
-                faults.push(format!("{name:?} holds {:?}, by the model {held:?}", self.held(name)));
+                violations.push(format!("{name:?} holds {:?}, but the model has {held:?}", self.held(name)));
             }
             let allocation = self.allocation(name);
             let shown =
                 allocation.and_then(Allocation::addresses).map(|all| all.into_iter().map(number).collect::<Vec<_>>());
-            if shown.as_ref().is_some_and(|shown| *shown != seats(before)) {
-                faults.push(format!("{name:?}: {allocation:?} is not what stands by the model: {:?}", seats(before)));
+            if shown.as_ref().is_some_and(|shown| *shown != grants(before)) {
+                violations.push(format!("{name:?}: {allocation:?} differs from the model's {:?}", grants(before)));
             }
-            faults.extend(self.misread(name, &expected));
+            violations.extend(self.refusal_mismatch(name, &expected));
         }
-        faults.into_iter().for_each(|text| self.fault(Fault::Outcome, text));
+        violations.into_iter().for_each(|text| self.violation(Violation::Outcome, text));
     }
 
-    /// A refusal that the model would not give now, or for no cause that it knows; or one that it would.
-    fn misread(&self, name: Name, expected: &Outcome) -> Option<String> {
-        let (said, model) = (outcome(self.allocation(name)?), self.model.as_ref()?);
+    /// Describes a mismatch if only one side refuses the Service, or if the model does not know the reported cause.
+    fn refusal_mismatch(&self, name: Name, expected: &Outcome) -> Option<String> {
+        let (decided, model) = (outcome(self.allocation(name)?), self.model.as_ref()?);
         let causes = model.causes(name);
-        let is_so = match (&said, expected) {
-            // What came on top since it was told is not told.
-            (Outcome::Waits(told), Outcome::Waits(_)) => causes.contains(told),
+        let is_consistent = match (&decided, expected) {
+            // The allocator does not report causes that arose after the first one.
+            (Outcome::Waits(reported), Outcome::Waits(_)) => causes.contains(reported),
             (Outcome::Waits(_), _) | (_, Outcome::Waits(_)) => false,
             (_, _) => true,
         };
-        (!is_so).then(|| format!("{name:?} was told {said:?}, by the model {expected:?} of {causes:?}"))
+        (!is_consistent)
+            .then(|| format!("{name:?} got {decided:?}, but the model has {expected:?} with causes {causes:?}"))
     }
 
-    /// Whether what was decided just now is what the model decides, to the reason's word. What the model gave one round earlier, as it
-    /// decides for everybody every time, is kept by now.
+    /// Checks that the latest decisions match the model's, including the reasons. The model decides for every Service
+    /// in every round, so it may have made a change one round earlier and report it as kept now.
     pub(super) fn check_allocations(&mut self, allocations: &[(ServiceKey, Allocation)], outcomes: &[(Name, Outcome)]) {
         for (key, allocation) in allocations {
-            let (name, said) = (self.name(key), outcome(allocation));
+            let (name, decided) = (self.name(key), outcome(allocation));
             let expected = outcomes.iter().find(|(of, _)| *of == name).map(|(_, outcome)| outcome);
-            let is_late = said == Outcome::Changed && expected == Some(&Outcome::Kept);
-            if expected != Some(&said) && !is_late {
-                self.fault(Fault::Outcome, format!("{name:?}: decided {said:?}, by the model {expected:?}"));
+            let is_late = decided == Outcome::Changed && expected == Some(&Outcome::Kept);
+            if expected != Some(&decided) && !is_late {
+                self.violation(Violation::Outcome, format!("{name:?} got {decided:?}, but the model has {expected:?}"));
             }
         }
     }
 
     fn check_ledger(&mut self) {
-        let rests = self.resting();
+        let retained = self.ledger_entries();
         let holdings = self.allocator.holdings();
-        let mut faults = Vec::new();
-        for (pool, address, _) in &rests {
-            let of_pool = rests.iter().filter(|(of, ..)| of == pool).count();
+        let mut violations = Vec::new();
+        for (pool, address, _) in &retained {
+            let of_pool = retained.iter().filter(|(of, ..)| of == pool).count();
             if of_pool > PER_POOL {
-                faults.push(format!("of pool {pool} rest {of_pool}"));
+                violations.push(format!("pool {pool} retains {of_pool} addresses"));
             }
             if address.parse().is_ok_and(|address| holdings.by_address.contains_key(&address)) {
-                faults.push(format!("{address} of pool {pool} rests and is held"));
+                violations.push(format!("{address} of pool {pool} is both retained and held"));
             }
         }
         if let Some(model) = &self.model {
-            let told = |rest: &super::Rest| {
-                (rest.pool.to_owned(), ip(rest.address).to_string(), format!("{}/{}", rest.of.0, rest.of.1))
+            let describe = |entry: &super::Retained| {
+                (entry.pool.to_owned(), ip(entry.address).to_string(), format!("{}/{}", entry.of.0, entry.of.1))
             };
-            let expected: Vec<_> = model.rests.iter().map(told).collect();
-            if expected != rests {
-                faults.push(format!("there rest {rests:?}, by the model {expected:?}"));
+            let expected: Vec<_> = model.retained.iter().map(describe).collect();
+            if expected != retained {
+                violations.push(format!("the ledger has {retained:?}, but the model has {expected:?}"));
             }
         }
-        faults.into_iter().for_each(|text| self.fault(Fault::Ledger, text));
+        violations.into_iter().for_each(|text| self.violation(Violation::Ledger, text));
     }
 
-    /// Pool, address and Service of everything that rests, as the ledger's text tells it, in the order in which it was let go.
-    pub(crate) fn resting(&self) -> Vec<(String, String, String)> {
+    /// The pool, address and Service of each entry in the serialized ledger, in order of release.
+    pub(crate) fn ledger_entries(&self) -> Vec<(String, String, String)> {
         let text = self.allocator.ledger().write();
         let lines = text.iter().flat_map(|(pool, lines)| lines.lines().map(move |line| (pool, line)));
         let read = |(pool, line): (&String, &str)| {
             let parts: Vec<&str> = line.split(' ').collect();
-            let [address, service, number] = parts[..] else { panic!("{line:?} is no line of the ledger") };
-            let number: u64 = number.parse().expect("the place in the order");
+            let [address, service, number] = parts[..] else { panic!("{line:?} is not a ledger line") };
+            let number: u64 = number.parse().expect("the third field is a sequence number");
             (number, (pool.clone(), address.to_owned(), service.to_owned()))
         };
-        let mut rests: Vec<_> = lines.map(read).collect();
-        rests.sort();
-        rests.into_iter().map(|(_, rest)| rest).collect()
+        let mut retained: Vec<_> = lines.map(read).collect();
+        retained.sort();
+        retained.into_iter().map(|(_, entry)| entry).collect()
     }
 
-    /// A status changes from `before` to `after`.
+    /// Checks the change of a status from `before` to `after`.
     pub(super) fn check_write(&mut self, name: Name, before: &Shown, after: &Shown) {
         let spec = self.objects[&name].spec.clone();
-        let excuse = self.excuses.get(&name).cloned().unwrap_or_default();
-        let mut faults = Vec::new();
+        let exemption = self.exemptions.get(&name).cloned().unwrap_or_default();
+        let mut violations = Vec::new();
         for lost in before.addresses.iter().filter(|address| !after.addresses.contains(address)) {
-            if !excuse.asked && !excuse.by_git.contains(lost) {
-                faults.push((Fault::Moved, format!("{name:?} lost {lost}: {before:?} became {after:?}")));
+            if !exemption.requested && !exemption.removed.contains(lost) {
+                violations.push((Violation::Moved, format!("{name:?} lost {lost}: {before:?} became {after:?}")));
             }
             let has_none = after.addresses.iter().all(|address| family(*address) != family(*lost));
-            let is_let_go = excuse.released.contains(lost) || excuse.replaced.contains(lost);
-            let is_excused = excuse.outed || is_let_go || self.is_lost_claim(name, *lost, &excuse);
-            if has_none && spec.families.contains(&family(*lost)) && !is_excused {
-                faults.push((Fault::Gap, format!("{name:?} stands without: {before:?} became {after:?}")));
+            let is_released = exemption.released.contains(lost) || exemption.replaced.contains(lost);
+            let is_exempt = exemption.may_be_evicted || is_released || self.is_lost_claim(name, *lost, &exemption);
+            if has_none && spec.families.contains(&family(*lost)) && !is_exempt {
+                violations.push((Violation::Gap, format!("{name:?} has no address left: {before:?} became {after:?}")));
             }
         }
         for new in after.addresses.iter().filter(|address| !before.addresses.contains(address)) {
             for (other, object) in self.objects.iter().filter(|(other, _)| **other != name) {
-                let is_excused = excuse.outed || self.excuses.get(other).is_some_and(|excuse| excuse.outed);
-                if object.shown.addresses.contains(new) && !object.spec.may_share(&spec) && !is_excused {
-                    faults.push((Fault::TwoHolders, format!("{new} was given to {name:?} and stands at {other:?}")));
+                let is_exempt = exemption.may_be_evicted
+                    || self.exemptions.get(other).is_some_and(|exemption| exemption.may_be_evicted);
+                if object.shown.addresses.contains(new) && !object.spec.may_share(&spec) && !is_exempt {
+                    violations.push((
+                        Violation::TwoHolders,
+                        format!("{new} was given to {name:?} but is in the status of {other:?}"),
+                    ));
                 }
             }
         }
-        self.faults.extend(faults);
+        self.violations.extend(violations);
     }
 
-    /// What another controller wrote was no claim while no pool had it. Once one has, it is, and whoever holds that address by then keeps
-    /// it. The Service that never got it from lbstack may then be left without an address.
-    fn is_lost_claim(&self, name: Name, lost: Address, excuse: &Excuse) -> bool {
+    /// An address that another controller wrote becomes a claim only once a pool contains it. A Service that holds the
+    /// address by then keeps it, so the claimant may be left without one.
+    fn is_lost_claim(&self, name: Name, lost: Address, exemption: &Exemption) -> bool {
         let holdings = self.allocator.holdings();
         let mut holders = holdings.by_address.get(&ip(lost)).into_iter().flatten();
-        excuse.foreign && holders.any(|holder| *holder != key(name))
+        exemption.foreign && holders.any(|holder| *holder != key(name))
     }
 
-    /// Everything was written and seen.
+    /// Checks a cluster whose writes are all complete and observed, and ends the exemptions that no longer apply.
     pub(super) fn check_settled(&mut self) {
         let objects: Vec<_> = self.objects.iter().filter(|(_, object)| self.is_served(object)).collect();
-        let mut faults = Vec::new();
+        let mut violations = Vec::new();
         for (name, one) in &objects {
             for (other, two) in objects.iter().filter(|(other, _)| *other > *name) {
                 let common = one.shown.addresses.iter().find(|address| two.shown.addresses.contains(address));
                 if let Some(address) = common.filter(|_| !one.spec.may_share(&two.spec)) {
-                    faults.push((Fault::TwoHolders, format!("{address} stands at {name:?} and at {other:?}")));
+                    violations.push((
+                        Violation::TwoHolders,
+                        format!("{address} is in the status of both {name:?} and {other:?}"),
+                    ));
                 }
             }
         }
-        self.faults.extend(faults);
-        let names: Vec<Name> = self.excuses.keys().copied().collect();
+        self.violations.extend(violations);
+        let names: Vec<Name> = self.exemptions.keys().copied().collect();
         for name in names {
-            let is_content = match self.allocation(name) {
+            let is_satisfied = match self.allocation(name) {
                 Some(Allocation::Waiting(_)) => false,
                 Some(Allocation::Keep(grant)) => !grant.incomplete,
                 Some(Allocation::Assign(assignment)) => !assignment.grant.incomplete,
                 Some(Allocation::LeaveAlone | Allocation::Disown | Allocation::Release(_)) | None => true,
             };
             let (held, foreign) = (self.held(name), self.is_foreign(name));
-            let Some(excuse) = self.excuses.get_mut(&name) else { continue };
-            excuse.outed = false;
-            excuse.foreign = foreign;
-            excuse.asked &= !is_content;
+            let Some(exemption) = self.exemptions.get_mut(&name) else { continue };
+            exemption.may_be_evicted = false;
+            exemption.foreign = foreign;
+            exemption.requested &= !is_satisfied;
             let git = &self.accepted;
-            excuse.by_git.retain(|address| !held.contains(address) || git.offering(*address).is_none());
-            excuse.released.clear();
-            excuse.replaced.clear();
+            exemption.removed.retain(|address| !held.contains(address) || git.offering(*address).is_none());
+            exemption.released.clear();
+            exemption.replaced.clear();
         }
     }
 
-    /// Writes under way, told for a test that expects none; but for those that tell a Service that waits another cause.
-    pub(crate) fn writes_but_of_waiting(&self) -> Vec<String> {
-        let told = |name: &Name| {
+    /// Describes the writes in flight, except those that only change the reason of a waiting Service.
+    pub(crate) fn unexpected_writes(&self) -> Vec<String> {
+        let describe = |name: &Name| {
             let known = &self.known[name];
             let wanted = known.writing.as_ref().map(|write| &write.shown);
             let is_moved = wanted.is_some_and(|wanted| wanted.addresses != known.seen.shown.addresses);
             let waits = matches!(known.allocation, Some(Allocation::Waiting(_)));
             (is_moved || !waits).then(|| format!("{name:?}: {:?} would become {wanted:?}", known.seen.shown))
         };
-        self.writing().iter().filter_map(told).collect()
+        self.writing().iter().filter_map(describe).collect()
     }
 
-    /// No Service on its way out was taken off an address that its status, which nobody writes any more, still shows.
-    pub(crate) fn is_whole(&self) -> bool {
+    /// Whether every terminating Service still holds the addresses in its status, which is no longer written.
+    pub(crate) fn terminating_services_hold_their_addresses(&self) -> bool {
         let mut leaving = self.objects.iter().filter(|(_, object)| object.spec.deleting);
         leaving.all(|(name, object)| object.shown.addresses.iter().all(|address| self.held(*name).contains(address)))
     }
@@ -194,38 +202,38 @@ impl Cluster {
         self.accepted.pools.iter().any(|pool| pool.name == name && !pool.ranges.is_empty())
     }
 
-    /// What stands in its status is another's.
+    /// Whether its status has a foreign address.
     pub(crate) fn is_foreign(&self, name: Name) -> bool {
         matches!(self.allocation(name), Some(Allocation::Waiting(waiting)) if waiting.kept == Kept::Untouched)
     }
 
-    /// Whether its status is ours to write, as long as it is not on its way out.
+    /// Whether lbstack wrote its status and still maintains it.
     fn is_served(&self, object: &super::Object) -> bool {
         let class = object.spec.class;
         let is_ours = class == self.accepted.class || class == super::super::plain::OUR_CLASS;
-        object.spec.balanced && is_ours && object.shown.by_us && !object.spec.deleting
+        object.spec.load_balancer && is_ours && object.shown.by_us && !object.spec.deleting
     }
 
-    /// Git says of addresses that are offered no longer that they go.
-    pub(super) fn excuse_by_git(&mut self) {
+    /// Exempts the addresses that no pool offers, unless the removal policy is `Drain`.
+    pub(super) fn exempt_removed(&mut self) {
         if self.accepted.removal == Removal::Drain {
             return;
         }
-        for (name, excuse) in &mut self.excuses {
+        for (name, exemption) in &mut self.exemptions {
             let shown = self.objects.get(name).map(|object| object.shown.addresses.clone()).unwrap_or_default();
             let held: Vec<Address> = self.allocator.held(&key(*name)).map(number).collect();
             let gone = shown.into_iter().chain(held).filter(|address| self.accepted.offering(*address).is_none());
             let gone: Vec<Address> = gone.collect();
             if self.accepted.removal == Removal::Release {
-                excuse.released.extend(&gone);
+                exemption.released.extend(&gone);
             }
-            excuse.by_git.extend(gone);
+            exemption.removed.extend(gone);
         }
     }
 
-    /// Marks the addresses that may go before their replacement comes: one that another Service names while its holder names a third
-    /// Service's, and a Node's address that another controller left in a status.
-    pub(super) fn excuse_replacements(&mut self) {
+    /// Exempts the addresses that may go before their replacement arrives: one that another Service requests while its
+    /// holder requests another Service's, and a Node address that another controller left in a status.
+    pub(super) fn exempt_replacements(&mut self) {
         for (name, known) in &self.known {
             let (seen, held) = (&known.seen, self.held(*name));
             let others = || self.known.iter().filter(|(other, _)| *other != name);
@@ -240,12 +248,12 @@ impl Cluster {
             };
             let all = seen.shown.addresses.iter().chain(&held).copied();
             let replaced: Vec<Address> = all.filter(|a| (wants_anothers && is_named(a)) || is_left_over(a)).collect();
-            self.excuses.entry(*name).or_default().replaced.extend(replaced);
+            self.exemptions.entry(*name).or_default().replaced.extend(replaced);
         }
     }
 
-    /// A new operator cannot know which of two that claim one address was edited: the older keeps it.
-    pub(super) fn excuse_clashes(&mut self) {
+    /// A new operator may not know which of two Services that claim one address was edited. The older one keeps it.
+    pub(super) fn exempt_conflicts(&mut self) {
         let all: Vec<Name> = self.objects.keys().copied().collect();
         for name in &all {
             let one = &self.objects[name];
@@ -254,12 +262,13 @@ impl Cluster {
                 *other != name
                     && !one.spec.may_share(&two.spec)
                     && one.shown.addresses.iter().any(|address| two.shown.addresses.contains(address))
-                    // Only who was edited while nobody led may have to go, if it can be told who that was.
+                    // If the statuses show which Service was edited while no operator ran, only that one may be
+                    // evicted.
                     && (one.has_other_terms() || !two.has_other_terms())
             };
             if all.iter().any(|other| clashes(&other)) {
-                let excuse = self.excuses.entry(*name).or_default();
-                (excuse.asked, excuse.outed) = (true, true);
+                let exemption = self.exemptions.entry(*name).or_default();
+                (exemption.requested, exemption.may_be_evicted) = (true, true);
             }
         }
     }

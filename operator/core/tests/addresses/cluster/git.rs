@@ -1,11 +1,11 @@
-//! What is in git and what of it is accepted: with what is left of pools whose addresses Services still hold.
+//! The pools in Git, and the accepted configuration, which also has the draining addresses of removed ranges.
 
-use super::super::border::{configuration, number};
+use super::super::convert::{configuration, number};
 use super::super::operation::{PoolEdit, within};
 use super::super::plain::{Address, Git, NAMESPACES, POOLS, Pin, Pool, Removal, UNKNOWN_POOL, family};
 use super::Cluster;
 
-/// Pools as written, by block, and the configuration that they make.
+/// The initial pool of each block, and an empty configuration.
 pub(super) fn first() -> (Vec<(Pool, bool)>, Git) {
     let four = |block| (within(block, 0), within(block, 3));
     let six = |block| (within(block, 4), within(block, 5));
@@ -20,40 +20,40 @@ pub(super) fn first() -> (Vec<(Pool, bool)>, Git) {
 }
 
 impl Cluster {
-    /// Puts what is in git in force. A forgetful one does not know any more what was in force before.
-    pub(super) fn accept(&mut self, forgetful: bool) {
+    /// Activates the configuration in Git. With `forget_previous`, the previous configuration counts as lost.
+    pub(super) fn accept(&mut self, forget_previous: bool) {
         let mut pools: Vec<Pool> =
-            self.blocks.iter().filter(|(_, is_there)| *is_there).map(|(pool, _)| pool.clone()).collect();
+            self.blocks.iter().filter(|(_, is_in_git)| *is_in_git).map(|(pool, _)| pool.clone()).collect();
         if self.reversed {
             pools.reverse();
         }
         let former = Git { pools, ..self.accepted.clone() };
         let former = std::mem::replace(&mut self.accepted, former);
-        if !forgetful && self.accepted.removal != Removal::Release {
-            self.keep_remains(&former);
+        if !forget_previous && self.accepted.removal != Removal::Release {
+            self.keep_draining(&former);
         }
         self.number += 1;
         self.allocator.configure(&configuration(self.number, &self.accepted));
         if let Some(model) = &mut self.model {
             model.git = self.accepted.clone();
         }
-        self.excuse_by_git();
+        self.exempt_removed();
     }
 
-    /// Of the pools that were in force, what is held and offered no longer; and what is held of pools that are not even remembered.
-    fn keep_remains(&mut self, former: &Git) {
-        let is_listed = |pool: &Pool, address| pool.walk().contains(&address) && pool.exclude != Some(address);
+    /// Marks each held address that no pool lists as draining, in its previous pool if that is known.
+    fn keep_draining(&mut self, former: &Git) {
+        let is_listed = |pool: &Pool, address| pool.addresses().contains(&address) && pool.exclude != Some(address);
         let holdings = self.allocator.holdings();
         for held in holdings.by_address.keys().map(|held| number(*held)) {
             if self.accepted.pools.iter().any(|pool| is_listed(pool, held)) {
                 continue;
             }
-            let of = |pool: &&Pool| pool.walk().contains(&held) || pool.draining.contains(&held);
-            let said = holdings.forgotten.get(&super::ip(held)).map(String::as_str);
+            let of = |pool: &&Pool| pool.addresses().contains(&held) || pool.draining.contains(&held);
+            let reported = holdings.forgotten.get(&super::ip(held)).map(String::as_str);
             match former.pools.iter().find(of) {
                 Some(pool) => self.drain(pool, held),
                 None => {
-                    let name = POOLS.into_iter().find(|name| said == Some(*name)).unwrap_or(UNKNOWN_POOL);
+                    let name = POOLS.into_iter().find(|name| reported == Some(*name)).unwrap_or(UNKNOWN_POOL);
                     self.drain(&Pool::new(name, Vec::new()), held);
                 }
             }
@@ -73,7 +73,7 @@ impl Cluster {
         if let PoolEdit::Rename(to) = edit {
             self.rename(block, POOLS[usize::from(*to)]);
         }
-        let (pool, is_there) = &mut self.blocks[usize::from(block)];
+        let (pool, is_in_git) = &mut self.blocks[usize::from(block)];
         match edit {
             PoolEdit::Ranges(ranges) => {
                 let range = |(first, length): &(u8, u8)| {
@@ -82,9 +82,9 @@ impl Cluster {
                 };
                 pool.ranges = ranges.iter().map(range).collect();
             }
-            PoolEdit::Remove => *is_there = false,
+            PoolEdit::Remove => *is_in_git = false,
             PoolEdit::Add => {
-                *is_there = true;
+                *is_in_git = true;
                 pool.ranges = vec![(within(block, 0), within(block, 3)), (within(block, 4), within(block, 5))];
             }
             PoolEdit::Rename(_) => {}
@@ -94,8 +94,8 @@ impl Cluster {
             PoolEdit::Paused(on) => pool.paused = *on,
             PoolEdit::Pin(pin) => pool.pin = pin.map(read_pin),
             PoolEdit::Quota(quota) => pool.pin = Some(Pin { quota: Some(*quota), ..Pin::default() }),
-            PoolEdit::Reserve(Some((who, number))) => {
-                let (of, address) = (super::apply::who(*who), within(block, *number));
+            PoolEdit::Reserve(Some((service, number))) => {
+                let (of, address) = (super::apply::service_name(*service), within(block, *number));
                 pool.reserved.retain(|(name, at)| *at != address && (*name != of || family(*at) != family(address)));
                 pool.reserved.push((of, address));
             }
@@ -103,7 +103,7 @@ impl Cluster {
         }
     }
 
-    /// The pool of a block gets a name; who had it gets the other.
+    /// Renames the pool of a block. If another pool has that name, the two swap names.
     fn rename(&mut self, block: u8, to: &'static str) {
         let from = self.blocks[usize::from(block)].0.name;
         for (pool, _) in &mut self.blocks {
@@ -114,14 +114,14 @@ impl Cluster {
         self.blocks[usize::from(block)].0.name = to;
     }
 
-    /// Enough for everybody, for whoever asks.
-    pub(crate) fn relieve(&mut self) {
+    /// Removes all restrictions and adds enough addresses for every Service.
+    pub(crate) fn make_room(&mut self) {
         self.nodes.keys().for_each(|node| self.allocator.unblock(|of| *of == super::Blocker::Node(node.to_string())));
         self.nodes.clear();
         self.model.iter_mut().for_each(|model| model.nodes.clear());
-        for (number, (pool, is_there)) in self.blocks.iter_mut().enumerate() {
+        for (number, (pool, is_in_git)) in self.blocks.iter_mut().enumerate() {
             let more = Address::try_from(number).unwrap_or(0) * 20;
-            *is_there = true;
+            *is_in_git = true;
             *pool = Pool::new(pool.name, pool.ranges.clone());
             pool.ranges.extend([(100 + more, 119 + more), (1_100 + more, 1_119 + more)]);
         }
@@ -134,7 +134,7 @@ fn read_pin((priority, namespaces, namespace_label, label, quota): (u8, u8, u8, 
     let named = NAMESPACES.into_iter().enumerate().filter(|(bit, _)| namespaces & (1 << bit) != 0);
     Pin {
         priority: (priority < 3).then(|| priority.into()),
-        // All three bits: it is pinned to Services or by its priority only.
+        // With all three bits set, the pool is pinned only by Service labels or priority.
         namespaces: named.map(|(_, name)| name).filter(|_| namespaces != 7).collect(),
         namespace_label: some(namespace_label).filter(|_| namespaces != 7),
         label: some(label).filter(|_| namespaces % 2 == 0),

@@ -1,27 +1,27 @@
-//! Everything that stands between a Service and what it asks for, not only what is told first.
+//! Lists every reason for refusing a Service. The allocator reports only the first.
 
 use super::super::plain::{Address, Policy, Pool};
-use super::choice::{has_family, unreadable};
-use super::ground::Asking;
+use super::choice::{has_family, invalid_reason};
+use super::lookup::Request;
 use super::{Model, Name, Place};
 
 impl Model {
-    /// The words of all causes for which a Service does not have what it asks for.
+    /// All reasons for which a Service does not have what it requests.
     pub(crate) fn causes(&self, name: Name) -> Vec<&'static str> {
         let Some(record) = self.record(name) else { return Vec::new() };
         if self.is_foreign(record) {
             return vec!["AddressNotInPool"];
         }
-        if let Some(reason) = unreadable(record) {
+        if let Some(reason) = invalid_reason(record) {
             return vec![reason];
         }
         let record = &self.with_fallback(record, !record.held.is_empty());
         let spec = &record.spec;
         let (mut found, mut causes) = (Vec::<Address>::new(), Vec::new());
         for of in spec.families.iter().copied() {
-            let me = Asking { record, found: &found, ignores_holders: false };
-            match self.target(me, of, record.held.iter().find(|seat| super::family(seat.address) == of)) {
-                Ok(seat) => found.push(seat.address),
+            let me = Request { record, found: &found, ignores_holders: false };
+            match self.target(me, of, record.held.iter().find(|grant| super::family(grant.address) == of)) {
+                Ok(grant) => found.push(grant.address),
                 Err(_) => causes.extend(self.causes_of(me, of)),
             }
         }
@@ -31,7 +31,7 @@ impl Model {
         causes
     }
 
-    fn causes_of(&self, me: Asking<'_>, of: u8) -> Vec<&'static str> {
+    fn causes_of(&self, me: Request<'_>, of: u8) -> Vec<&'static str> {
         if let Some(address) = me.record.spec.explicit(of) {
             return self.against_address(me, address);
         }
@@ -47,26 +47,26 @@ impl Model {
         }
     }
 
-    fn against_pool(&self, me: Asking<'_>, of: u8, pool: &Pool, named: Option<&str>) -> Vec<&'static str> {
+    fn against_pool(&self, me: Request<'_>, of: u8, pool: &Pool, named: Option<&str>) -> Vec<&'static str> {
         let is_empty = self.open(pool, of).is_empty();
         let causes = [
             (!self.serves(pool, me.record), "PoolNotAllowed"),
             (pool.paused, "PoolPaused"),
-            (self.is_used_up(pool, me, of), "QuotaExceeded"),
+            (self.is_quota_reached(pool, me, of), "QuotaExceeded"),
             (named.is_none() && !pool.auto_assign, "PoolNotAllowed"),
             (is_empty && named.is_some(), "PoolExhausted"),
             (is_empty && named.is_none(), "NoFreeAddress"),
         ];
-        causes.into_iter().filter(|(is_so, _)| *is_so).map(|(_, word)| word).collect()
+        causes.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason).collect()
     }
 
-    fn against_address(&self, me: Asking<'_>, address: Address) -> Vec<&'static str> {
+    fn against_address(&self, me: Request<'_>, address: Address) -> Vec<&'static str> {
         let place = self.place(address);
         let (here, of) = (self.pool_of(address), super::family(address));
         let offering = here.filter(|_| matches!(place, Place::Offered(_)));
         let is_reserved =
             |pool: &Pool| pool.reserved.iter().any(|(name, at)| *at == address && *name != me.record.name);
-        let is_short = |pool: &Pool| self.is_used_up(pool, me, of) && !self.used(pool, me, of).contains(&address);
+        let is_short = |pool: &Pool| self.is_quota_reached(pool, me, of) && !self.used(pool, me, of).contains(&address);
         let disagrees = |pool: &Pool| me.record.spec.pool.is_some_and(|name| name != pool.name);
         let causes = [
             (here.is_some_and(disagrees), "InvalidRequest"),
@@ -79,6 +79,6 @@ impl Model {
             (self.is_blocked_by_name(address, me.record), "AddressBlocked"),
             (offering.is_some_and(is_short), "QuotaExceeded"),
         ];
-        causes.into_iter().filter(|(is_so, _)| *is_so).map(|(_, word)| word).collect()
+        causes.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! From plain words to the types of the crate, and back: what the body does at its border.
+//! Converts between the model's plain types and the crate's types, as the operator's IO layer does.
 
 use super::plain::{Address, Git, MISSPELT, Name, Policy, Pool, Removal, SIX, Shown, Spec, family};
 use crds::Configuration;
@@ -25,8 +25,10 @@ pub(crate) fn ip(address: Address) -> IpAddr {
 
 pub(crate) fn number(ip: IpAddr) -> Address {
     match ip {
-        IpAddr::V4(four) => Address::try_from(four.to_bits() - FIRST_FOUR).expect("an address of this world"),
-        IpAddr::V6(six) => SIX + Address::try_from(six.to_bits() - FIRST_SIX).expect("an address of this world"),
+        IpAddr::V4(four) => Address::try_from(four.to_bits() - FIRST_FOUR).expect("the address is in the test range"),
+        IpAddr::V6(six) => {
+            SIX + Address::try_from(six.to_bits() - FIRST_SIX).expect("the address is in the test range")
+        }
     }
 }
 
@@ -35,11 +37,11 @@ pub(crate) fn key(name: Name) -> ServiceKey {
 }
 
 pub(crate) fn time(seconds: i64) -> Timestamp {
-    Timestamp::from_second(seconds).expect("a time of this world")
+    Timestamp::from_second(seconds).expect("the time is in range")
 }
 
-/// A moment to count from: an `Instant` cannot be made otherwise, and only differences to it matter.
-#[expect(clippy::disallowed_methods, reason = "there is no other way to an Instant; only differences to it are used")]
+/// The origin of the virtual clock. Only differences from it matter.
+#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 pub(crate) fn epoch() -> Instant {
     Instant::now()
 }
@@ -53,11 +55,11 @@ pub(crate) fn facts(name: Name, spec: &Spec, shown: &Shown) -> ServiceFacts {
         MISSPELT => "198.51.100.x".to_owned(),
         address => ip(address).to_string(),
     };
-    let asked: Vec<String> = spec.addresses.iter().map(text).collect();
-    let asked = (!asked.is_empty()).then(|| asked.join(","));
+    let requested: Vec<String> = spec.addresses.iter().map(text).collect();
+    let requested = (!requested.is_empty()).then(|| requested.join(","));
     let mut annotations = BTreeMap::new();
-    if let (false, Some(asked)) = (spec.in_field, &asked) {
-        annotations.insert("metallb.io/loadBalancerIPs".to_owned(), asked.clone());
+    if let (false, Some(requested)) = (spec.in_field, &requested) {
+        annotations.insert("metallb.io/loadBalancerIPs".to_owned(), requested.clone());
     }
     if let Some(pool) = spec.pool {
         annotations.insert("lbstack.dev/address-pool".to_owned(), pool.to_owned());
@@ -69,11 +71,11 @@ pub(crate) fn facts(name: Name, spec: &Spec, shown: &Shown) -> ServiceFacts {
         key: key(name),
         created: spec.created,
         deleting: spec.deleting,
-        load_balancer: spec.balanced,
+        load_balancer: spec.load_balancer,
         class: (!spec.class.is_empty()).then(|| spec.class.to_owned()),
         labels: labels(spec.label),
         annotations,
-        load_balancer_ip: asked.filter(|_| spec.in_field),
+        load_balancer_ip: requested.filter(|_| spec.in_field),
         families: spec.families.iter().map(|of| if *of == 4 { Family::V4 } else { Family::V6 }).collect(),
         policy: match spec.policy {
             Policy::Single => FamilyPolicy::SingleStack,
