@@ -1,12 +1,11 @@
-//! What every bench leaves: a table on standard output, `target/bench/AREA.json` (flat, the unit in each name) and, beside it,
-//! `AREA.samples.json` (every sample, how many there are of each, load of the machine before and after, versions).
+//! The output of every benchmark: a table on standard output, `target/bench/AREA.json` (flat, with the unit in each
+//! name) and `AREA.samples.json` (all samples, their counts, the machine's load before and after, and versions).
 //!
-//! An area of two benches has two parts: `AREA.PART` adds its figures to those that `AREA.json` has, and leaves its samples in
-//! `AREA.PART.samples.json`. The part without a name comes first and begins the file anew.
+//! An area may have several parts. The unnamed part runs first and overwrites `AREA.json`. `AREA.PART` adds its figures
+//! to that file and writes its samples to `AREA.PART.samples.json`.
 //!
-//! Rule: every bench includes this file by its path; a package for it would be one that the cores know.
-//! Invariant: a figure comes from samples that were taken; what was not measured is absent, never 0.
-//! Not here: measuring, and what a figure must be. Its tests are with the lab's bench: the others are built without a test harness.
+//! A figure that was not measured is absent, never 0. Benchmarks include this file by path, so that the cores need no
+//! dependency for it. Its tests are in the lab's benchmark, because the others have no test harness.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,17 +14,17 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-/// What one bench has measured so far.
+/// The measurements of one benchmark.
 pub(crate) struct Report {
     area: &'static str,
     load_before: Option<String>,
     samples: BTreeMap<String, Vec<f64>>,
-    /// Figures by name, the unit in each name.
+    /// The figures by name. Each name includes the unit.
     pub(crate) figures: BTreeMap<String, f64>,
 }
 
 impl Report {
-    /// Begins with nothing measured, and notes the load of the machine. `area` (or `AREA.PART`) names the files.
+    /// Starts an empty report and records the machine's load. `area` (or `AREA.PART`) names the files.
     pub(crate) fn begin(area: &'static str) -> Self {
         Self { area, load_before: load(), samples: BTreeMap::new(), figures: BTreeMap::new() }
     }
@@ -40,13 +39,13 @@ impl Report {
         self.samples.keys().cloned().collect()
     }
 
-    /// Makes a quantile (0 to 1) of a series a figure; a series without samples makes none.
+    /// Records a quantile (0 to 1) of a series as a figure, unless the series is empty.
     pub(crate) fn quantile(&mut self, figure: &str, series: &str, quantile: f64) {
         let value = self.samples.get(series).and_then(|values| quantile_of(values, quantile));
         self.figures.extend(value.map(|value| (figure.to_owned(), value)));
     }
 
-    /// Prints the table and writes both files. `more` are versions beside lbstack's own.
+    /// Prints the table and writes both files. `more` lists the versions of other components.
     ///
     /// # Errors
     /// A file cannot be written; the error names it.
@@ -58,7 +57,7 @@ impl Report {
         self.save(more)
     }
 
-    /// Writes both files as far as there is something: a bench that takes an hour may be stopped.
+    /// Writes both files with the results so far, so that an interrupted benchmark keeps them.
     ///
     /// # Errors
     /// A file cannot be written; the error names it.
@@ -72,11 +71,11 @@ impl Report {
         write(&format!("{}.samples.json", self.area), &self.raw(more))
     }
 
-    /// Every sample and what it was taken with.
+    /// All samples, and the conditions under which they were taken.
     pub(crate) fn raw(&self, more: &[(&str, String)]) -> Value {
         let runs: BTreeMap<&str, usize> =
             self.samples.iter().map(|(series, values)| (series.as_str(), values.len())).collect();
-        // The profile is that of the program that measures.
+        // This is the profile of the benchmark binary.
         let profile = if cfg!(debug_assertions) { "debug" } else { "release" };
         let own = [("lbstack", env!("CARGO_PKG_VERSION").to_owned()), ("profile", profile.to_owned())];
         let versions: BTreeMap<&str, &String> = own.iter().chain(more).map(|(name, text)| (*name, text)).collect();
@@ -95,7 +94,7 @@ pub(crate) fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1e3
 }
 
-/// The quantile of values in any order, interpolated between the two samples that it lies between; nothing of no values.
+/// The linearly interpolated quantile of unsorted values; `None` if there are none.
 fn quantile_of(values: &[f64], quantile: f64) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -104,12 +103,12 @@ fn quantile_of(values: &[f64], quantile: f64) -> Option<f64> {
     Some(below + (above - below) * position.fract())
 }
 
-/// The load averages, as the kernel tells them.
+/// The kernel's load averages.
 fn load() -> Option<String> {
     std::fs::read_to_string("/proc/loadavg").map(|text| text.trim().to_owned()).ok()
 }
 
-/// The figures that a file has; none if there is no such file.
+/// The figures in a file; empty if the file does not exist.
 fn read(name: &str) -> Map<String, Value> {
     let text = std::fs::read_to_string(directory().join(name)).unwrap_or_default();
     serde_json::from_str(&text).unwrap_or_default()
@@ -123,7 +122,7 @@ fn write(name: &str, value: &Value) -> io::Result<()> {
         .map_err(|error| io::Error::new(error.kind(), format!("{} was not written: {error}", path.display())))
 }
 
-/// `target/bench` of the workspace, wherever cargo was called from. Every package with a bench lies two levels deep.
+/// The workspace's `target/bench`, from any working directory. Every package with a benchmark is two levels deep.
 fn directory() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
     target.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target")).join("bench")

@@ -5,10 +5,10 @@
 //! The lab measures what a client sees.
 
 #[path = "../tests/membership/answers.rs"]
-#[expect(dead_code, reason = "the failure detector alone uses more of it")]
+#[expect(dead_code, reason = "the detector tests use the rest")]
 mod answers;
 #[path = "../tests/membership/cluster/world.rs"]
-#[expect(dead_code, reason = "other stories are told by the tests")]
+#[expect(dead_code, reason = "the tests run the other scenarios")]
 mod cluster;
 #[path = "../../../tests/benches/report.rs"]
 #[expect(dead_code, reason = "no duration is measured here")]
@@ -20,7 +20,7 @@ mod queue;
 #[path = "../tests/membership/traffic.rs"]
 mod traffic;
 
-use cluster::{Outcome, Setup, Story};
+use cluster::{Outcome, Scenario, Setup};
 use figures::Report;
 
 const NODES: usize = 500;
@@ -36,17 +36,17 @@ fn main() -> std::io::Result<()> {
     }
     let minutes = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(MINUTES);
     let mut report = Report::begin("layer2");
-    let peace = |loss, seconds| Story::Peace { seconds }.tell(Setup::new(NODES, 1).losing(loss));
-    let (whole, lossy, worst) = std::thread::scope(|scope| {
-        let worst = scope.spawn(|| peace(20, 60 * minutes));
-        (peace(0, SECONDS), peace(1, SECONDS), worst.join().expect("it does not panic"))
+    let idle = |loss, seconds| Scenario::Idle { seconds }.run(Setup::new(NODES, 1).losing(loss));
+    let (lossless, lossy, worst) = std::thread::scope(|scope| {
+        let worst = scope.spawn(|| idle(20, 60 * minutes));
+        (idle(0, SECONDS), idle(1, SECONDS), worst.join().expect("it does not panic"))
     });
     report.sample("sim_500_minutes", minutes as f64);
     report.sample("sim_500_moved_from_live", worst.moved as f64);
-    report.sample("sim_500_two_answer_ms", worst.doubled as f64 / 1e6);
+    report.sample("sim_500_two_answer_ms", worst.overlap as f64 / 1e6);
     // The target applies to networks with at most 1 % loss.
     sample(&mut report, "sim_500", &lossy);
-    sample(&mut report, "sim_500_loss_0", &whole);
+    sample(&mut report, "sim_500_loss_0", &lossless);
     sample(&mut report, "sim_500_loss_20", &worst);
     for series in report.series() {
         report.quantile(&series, &series, 1.0);

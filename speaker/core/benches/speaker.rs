@@ -1,7 +1,8 @@
 //! Measures elections and responses in the core alone: `make bench AREA=speaker`, or
 //! `cargo bench -p speaker-core --bench speaker`.
 //!
-//! Writes `target/bench/speaker.json` and its samples (see `report.rs`). The lab's bench covers sockets and the network.
+//! Writes `target/bench/speaker.json` and its samples (see `report.rs`). The lab's bench covers sockets and the
+//! network.
 
 #![expect(clippy::disallowed_methods, reason = "measuring needs the clock that the core itself must not read")]
 
@@ -35,7 +36,7 @@ const HELD: usize = 10_000;
 /// The number of requests in one sample.
 const REQUESTS: usize = 10_000;
 /// Gossip payload sizes in bytes: about a heartbeat, and a full datagram.
-const CARRIED: [usize; 2] = [100, 1_000];
+const PAYLOADS: [usize; 2] = [100, 1_000];
 /// The number of datagrams or records in one sample.
 const DATAGRAMS: usize = 10_000;
 /// The responder's own address, and a client's.
@@ -55,7 +56,7 @@ fn main() -> std::io::Result<()> {
         for family in [ARP, NDP] {
             respond(&family, &mut report);
         }
-        for bytes in CARRIED {
+        for bytes in PAYLOADS {
             encrypt_and_decrypt(bytes, &mut report);
         }
         write_and_read_a_record(&mut report);
@@ -74,7 +75,7 @@ fn decide(services: usize, nodes: usize, report: &mut Report) {
     report.sample(format!("announce_{services}_services_{nodes}_nodes_ms"), millis(begun.elapsed()));
     let mine = announcements.addresses.values().filter(|decision| matches!(decision.outcome, Outcome::Announce { .. }));
     assert_eq!(announcements.addresses.len(), services);
-    assert!(mine.count() > 0, "the node answers for nothing: the measurement is of an empty cluster");
+    assert!(mine.count() > 0, "the node announces no address, so the measurement is meaningless");
 }
 
 /// A family's name in the figures, and its addresses by number.
@@ -82,7 +83,7 @@ struct Family {
     protocol: &'static str,
     takeover: &'static str,
     address: fn(usize) -> IpAddr,
-    /// Frames of an announcement.
+    /// The number of frames in one announcement.
     forms: usize,
 }
 
@@ -107,14 +108,14 @@ fn respond(family: &Family, report: &mut Report) {
     let start = Instant::now();
     let mut now = start;
     responder.handle_wanted(&wanted, now);
-    let mut said = drain(&mut responder, FrameKind::Gratuitous);
-    // Nothing is repeated before all was announced once.
-    while let Some(due) = responder.poll_timeout().filter(|_| said < HELD * forms) {
+    let mut announced = drain(&mut responder, FrameKind::Gratuitous);
+    // No announcement is repeated before every address has been announced once.
+    while let Some(due) = responder.poll_timeout().filter(|_| announced < HELD * forms) {
         now = due;
         responder.handle_timeout(now);
-        said += drain(&mut responder, FrameKind::Gratuitous);
+        announced += drain(&mut responder, FrameKind::Gratuitous);
     }
-    assert!(said >= HELD * forms, "only {said} frames announce {HELD} addresses");
+    assert!(announced >= HELD * forms, "only {announced} frames announce {HELD} addresses");
     report.sample(format!("{takeover}_{HELD}_work_ms"), millis(start.elapsed()));
     report.sample(format!("{takeover}_{HELD}_spread_ms"), millis(now.duration_since(start)));
 
@@ -147,17 +148,17 @@ fn encrypt_and_decrypt(bytes: usize, report: &mut Report) {
     let mut batch = Batch::default();
     batch.push(&Message::Gossip(vec![0xa5; bytes].into())).expect("it has room");
     let begun = Instant::now();
-    let mut heard = 0;
+    let mut received = 0;
     for _ in 0..DATAGRAMS {
         let mut datagram = encryptor.encrypt(&keyring, &envelope, &batch);
-        let opened = decryptor.decrypt(&keyring, &mut datagram).expect("it was encrypted for this speaker");
-        heard += opened.messages().filter(Result::is_ok).count();
+        let decrypted = decryptor.decrypt(&keyring, &mut datagram).expect("it was encrypted for this speaker");
+        received += decrypted.messages().filter(Result::is_ok).count();
     }
     report.sample(format!("seal_and_open_{bytes}_octets_us"), micros(begun.elapsed()) / count(DATAGRAMS));
-    assert_eq!(heard, DATAGRAMS);
+    assert_eq!(received, DATAGRAMS);
 }
 
-/// How a speaker is reached, learned from a datagram of its own.
+/// Learns a speaker's session from one of its datagrams.
 fn session(boot: BootId, keyring: &Keyring) -> Session {
     let decryptor = Decryptor::new(boot);
     let envelope = Envelope { node: NodeId(2), incarnation: Incarnation(1), epoch: decryptor.epoch(), to: None };
@@ -197,7 +198,7 @@ fn write_and_read_a_record(report: &mut Report) {
     report.sample("record_read_8_interfaces_us", micros(begun.elapsed()) / count(DATAGRAMS));
 }
 
-/// How many frames of that kind are to be sent.
+/// Drains the responder and counts the frames of this kind.
 fn drain(responder: &mut Responder, kind: FrameKind) -> usize {
     let mut found = 0;
     while let Some(output) = responder.poll_output() {
@@ -207,10 +208,11 @@ fn drain(responder: &mut Responder, kind: FrameKind) -> usize {
     found
 }
 
-/// A cluster on one segment: one pool, each Service with three endpoints, every other one `externalTrafficPolicy: Local`.
+/// A cluster on one segment: one pool, each Service with three endpoints, every other one `externalTrafficPolicy:
+/// Local`.
 fn cluster(services: usize, nodes: usize) -> View {
     let names: Vec<NodeName> = (0..nodes).map(|index| NodeName::from(format!("node-{index:03}").as_str())).collect();
-    let network: IpNet = "10.0.0.0/8".parse().expect("it is written as it must be");
+    let network: IpNet = "10.0.0.0/8".parse().expect("the prefix is valid");
     let pool = Pool { name: "production".into(), ranges: vec![network.into()], advertise: true };
     let advertisement =
         L2Advertisement { name: "lan".into(), pools: vec!["production".into()], ..L2Advertisement::default() };
@@ -249,7 +251,7 @@ fn service(index: usize, nodes: &[NodeName]) -> Service {
 
 fn member(index: usize) -> Member {
     let [.., high, low] = index.to_be_bytes();
-    let subnet = format!("10.255.{high}.{low}/8").parse().expect("it is written as it must be");
+    let subnet = format!("10.255.{high}.{low}/8").parse().expect("the prefix is valid");
     let interface = Interface {
         name: "eth0".into(),
         mac: Mac([2, 0, 0, 1, high, low]),

@@ -1,14 +1,14 @@
 //! Measures gossip's cost and speed: `cargo run --release -p speaker-core --example gossip_sim [nodes] [minutes] [seed]
 //! [others] [loss]`.
 //!
-//! Prints one row for each loss: how long a changed record takes to everybody, how long a newcomer is incomplete, what is sent with all
-//! around it, how long a death takes to be known to all, and how often somebody alive was held for gone. With `others`
-//! other than 0 also for other settings than the chosen one; with `loss`, in percent, for that one only. 100 nodes and 1 minute take
-//! a few seconds; of 500 and 10 minutes three rows took three quarters of an hour on a busy machine.
+//! Prints one row per loss rate: the time for a changed record to reach all nodes, the time for a new node to get all
+//! records, the traffic with headers, the time for all nodes to detect a death, and the number of live nodes marked
+//! down. A nonzero `others` compares alternative settings. `loss` selects one loss rate, in percent. 100 nodes for 1
+//! minute take a few seconds; 500 nodes for 10 minutes take about 15 minutes per row on a busy machine.
 
-#![expect(clippy::print_stdout, reason = "a table is what it is for")]
+#![expect(clippy::print_stdout, reason = "the program prints a table")]
 
-#[expect(dead_code, reason = "the tests do more with it")]
+#[expect(dead_code, reason = "the tests use the rest")]
 #[path = "../tests/gossip/network.rs"]
 mod network;
 
@@ -23,7 +23,7 @@ use speaker_core::layer2::membership::message::Incarnation;
 
 /// The size of a record in bytes.
 const RECORD: usize = 300;
-/// How often a record changes in the measured part.
+/// The number of record changes that are measured.
 const CHANGES: u64 = 30;
 const DEATHS: usize = 5;
 
@@ -32,11 +32,12 @@ fn main() {
     let nodes = arguments.first().map_or(500, |it| usize::try_from(*it).unwrap_or(500));
     let minutes = arguments.get(1).copied().unwrap_or(2);
     let seed = arguments.get(2).copied().unwrap_or(1);
-    let whole = parted(nodes, seed).map_or("not whole after 2 min".to_owned(), |time| format!("whole after {time:?}"));
-    println!("two halves that were parted for a minute, 1 % loss: {whole}");
-    println!("{nodes} nodes, records of {RECORD} bytes, {minutes} min of quiet, seed {seed}; times in ms");
+    let healed = partition(nodes, seed)
+        .map_or("not converged after 2 min".to_owned(), |time| format!("converged after {time:?}"));
+    println!("two halves partitioned for a minute, 1 % loss: {healed}");
+    println!("{nodes} nodes, records of {RECORD} bytes, {minutes} min idle, seed {seed}; times in ms");
     println!(
-        "| probe/answer/helpers | exchange  gossip | retellings | loss | record med/p99/max | newcomer | quiet pkt/s, B/s | 1 change/s pkt/s, B/s | death med/max | false downs | longest |"
+        "| probe/timeout/indirect | sync | gossip | transmissions | loss | record med/p99/max | new node | idle pkt/s, B/s | 1 change/s pkt/s, B/s | death med/max | false downs | longest |"
     );
     println!("|---|---|---|---|---|---|---|---|---|---|---|---|");
     let only = arguments.get(4).map(|percent| *percent as f64 / 100.0);
@@ -47,12 +48,12 @@ fn main() {
     }
 }
 
-/// Two halves do not hear each other for a minute; how long after that all know all.
-fn parted(nodes: usize, seed: u64) -> Option<Duration> {
+/// Partitions the cluster into halves for a minute, and returns the time that it then takes to converge.
+fn partition(nodes: usize, seed: u64) -> Option<Duration> {
     let before = resident();
     let mut network = Network::settled(nodes, RECORD, (Config::default(), 0.01, seed));
     let each = resident().saturating_sub(before) / nodes / nodes;
-    println!("memory: {each} bytes for each member that each knows, its record of {RECORD} and foca's share included");
+    println!("memory: {each} bytes per node and member, including a record of {RECORD} bytes and foca's state");
     network.speakers.iter_mut().take(nodes / 2).for_each(|speaker| speaker.side = 1);
     network.run_for(Duration::from_secs(60));
     network.speakers.iter_mut().for_each(|speaker| speaker.side = 0);
@@ -71,7 +72,7 @@ fn configs(which: u64) -> Vec<Config> {
         return vec![base];
     }
     let mut all = Vec::new();
-    for (probe, helpers, retellings, gossip, listeners, exchange) in [
+    for (probe, indirect, transmissions, gossip, fanout, exchange) in [
         (1_000, 8, 8, 100, 4, 1),
         (1_000, 5, 8, 100, 4, 1),
         (1_000, 5, 6, 100, 4, 1),
@@ -83,10 +84,10 @@ fn configs(which: u64) -> Vec<Config> {
     ] {
         all.push(Config {
             probe_interval: Duration::from_millis(probe),
-            indirect_probes: NonZeroUsize::new(helpers).unwrap_or(base.indirect_probes),
-            max_transmissions: NonZeroU8::new(retellings).unwrap_or(base.max_transmissions),
+            indirect_probes: NonZeroUsize::new(indirect).unwrap_or(base.indirect_probes),
+            max_transmissions: NonZeroU8::new(transmissions).unwrap_or(base.max_transmissions),
             gossip_interval: Duration::from_millis(gossip),
-            gossip_fanout: NonZeroUsize::new(listeners).unwrap_or(base.gossip_fanout),
+            gossip_fanout: NonZeroUsize::new(fanout).unwrap_or(base.gossip_fanout),
             sync_interval: Duration::from_secs(exchange),
             ..base
         });
@@ -94,21 +95,21 @@ fn configs(which: u64) -> Vec<Config> {
     all
 }
 
-fn row(nodes: usize, quiet: Duration, setting: (Config, f64, u64)) {
+fn row(nodes: usize, idle: Duration, setting: (Config, f64, u64)) {
     let (config, loss, _) = setting;
     let mut network = Network::settled(nodes, RECORD, setting);
-    network.run_for(quiet);
-    let mut wrong = network.false_downs();
-    let calm = rate(&mut network, nodes, quiet);
-    let (records, busy) = changes(&mut network, nodes);
-    wrong += network.false_downs();
+    network.run_for(idle);
+    let mut false_downs = network.false_downs();
+    let idle_rate = rate(&mut network, nodes, idle);
+    let (records, busy_rate) = changes(&mut network, nodes);
+    false_downs += network.false_downs();
     network.changes.clear();
     let newcomer = newcomer(&mut network);
-    wrong += network.false_downs();
+    false_downs += network.false_downs();
     let deaths = deaths(&mut network);
-    wrong += network.false_downs();
+    false_downs += network.false_downs();
     println!(
-        "| {}/{}/{} | {} | {}×{} | {} | {} % | {}/{}/{} | {} | {calm} | {busy} | {}/{} | {wrong} | {} |",
+        "| {}/{}/{} | {} | {}×{} | {} | {} % | {}/{}/{} | {} | {idle_rate} | {busy_rate} | {}/{} | {false_downs} | {} |",
         config.probe_interval.as_millis(),
         config.probe_timeout.as_millis(),
         config.indirect_probes,
@@ -127,29 +128,29 @@ fn row(nodes: usize, quiet: Duration, setting: (Config, f64, u64)) {
     );
 }
 
-/// One record changes each second: for each node and change the time until it is there, and what is sent meanwhile.
+/// Changes one record per second. Returns the time for each change to reach each node, and the traffic meanwhile.
 fn changes(network: &mut Network, nodes: usize) -> (Vec<Duration>, String) {
     let mut random = SmallRng::seed_from_u64(9);
     let mut times = Vec::new();
     network.sent = Traffic::default();
     let first = network.now;
     for change in 0..CHANGES {
-        let whose = random.random_range(0..nodes);
+        let owner = random.random_range(0..nodes);
         let begun = network.now;
         let before = network.changes.len();
-        network.act(whose, |gossip, now| gossip.handle_own(bytes(RECORD), 2 + change, now));
+        network.act(owner, |gossip, now| gossip.handle_own(bytes(RECORD), 2 + change, now));
         network.run_for(Duration::from_secs(1));
-        let heard = network
+        let received = network
             .changes
             .iter()
             .skip(before)
-            .filter(|(_, _, node, change)| *node == id(whose) && *change == Change::Record);
-        times.extend(heard.map(|(when, ..)| *when - begun));
+            .filter(|(_, _, node, change)| *node == id(owner) && *change == Change::Record);
+        times.extend(received.map(|(when, ..)| *when - begun));
         // Stragglers learn it by anti-entropy.
         let missing = |network: &Network| {
-            let here = (0..network.speakers.len()).filter(|at| *at != whose);
+            let here = (0..network.speakers.len()).filter(|at| *at != owner);
             here.filter(|at| {
-                let record = network.speakers[*at].gossip.member(id(whose)).and_then(|it| it.record.clone());
+                let record = network.speakers[*at].gossip.member(id(owner)).and_then(|it| it.record.clone());
                 record.is_none_or(|it| it.version != 2 + change)
             })
             .count()
@@ -167,10 +168,10 @@ fn changes(network: &mut Network, nodes: usize) -> (Vec<Duration>, String) {
 fn newcomer(network: &mut Network) -> Option<Duration> {
     let count = network.speakers.len() + 1;
     let number = network.start(Incarnation(1), RECORD, count);
-    network.run_until(Duration::from_secs(60), |network| network.lacking_at(number) == 0)
+    network.run_until(Duration::from_secs(60), |network| network.missing_members_at(number) == 0)
 }
 
-/// For each death how long until all know.
+/// Returns the time until all nodes know of each death.
 fn deaths(network: &mut Network) -> Vec<Duration> {
     let mut times = Vec::new();
     for number in 0..DEATHS.min(network.speakers.len() - 2) {

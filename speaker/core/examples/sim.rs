@@ -32,7 +32,7 @@ mod world;
 use std::process::ExitCode;
 use std::sync::Mutex;
 
-use cluster::{Outcome, Setup, Story};
+use cluster::{Outcome, Scenario, Setup};
 
 /// The longest allowed failover, and the longest time that an address may have two owners.
 const LIMIT_MS: f64 = 1000.0;
@@ -40,10 +40,10 @@ const MINUTES: u64 = 2;
 
 /// One line of the table.
 struct Row {
-    what: &'static str,
+    name: &'static str,
     network: &'static str,
     setup: Setup,
-    story: Story,
+    scenario: Scenario,
     /// The number of runs. They use consecutive seeds, starting with the setup's.
     runs: u64,
 }
@@ -65,11 +65,11 @@ fn main() -> ExitCode {
 
 /// The scenarios, with the slowest ones last.
 fn rows(minutes: u64) -> Vec<Row> {
-    let row = |what, network, setup: Setup, story| Row {
-        what,
+    let row = |name, network, setup: Setup, scenario| Row {
+        name,
         network,
         setup,
-        story,
+        scenario,
         runs: if setup.nodes < 20 { 20 } else { 1 },
     };
     let on = |nodes, loss| Setup::new(nodes, 1).losing(loss);
@@ -77,29 +77,29 @@ fn rows(minutes: u64) -> Vec<Row> {
     let mut rows = Vec::new();
     for nodes in [3, 5, 100] {
         for (loss, network) in losses {
-            rows.push(row("nodes die", network, on(nodes, loss), Story::Deaths { after: 60 }));
+            rows.push(row("nodes die", network, on(nodes, loss), Scenario::Deaths { after: 60 }));
         }
     }
     let (mut bursts, mut late) = (on(100, 1), on(100, 1));
     bursts.link.outages = Some((50, 200));
     late.link.spikes = Some((100, 100));
-    rows.push(row("nodes die", "200 ms out", bursts, Story::Deaths { after: 60 }));
-    rows.push(row("nodes die", "10 % 100 ms late", late, Story::Deaths { after: 60 }));
+    rows.push(row("nodes die", "200 ms out", bursts, Scenario::Deaths { after: 60 }));
+    rows.push(row("nodes die", "10 % 100 ms late", late, Scenario::Deaths { after: 60 }));
     for nodes in [3, 100] {
-        rows.push(row("two die at once", "1 % lost", on(nodes, 1), Story::TwoDeaths));
-        rows.push(row("one cannot send", "1 % lost", on(nodes, 1), Story::Mute));
-        let parted = Story::Parted { apart: nodes / 3, millis: 10_000 };
-        rows.push(row("healed partition", "1 % lost", on(nodes, 1), parted));
+        rows.push(row("two die at once", "1 % lost", on(nodes, 1), Scenario::TwoDeaths));
+        rows.push(row("one cannot send", "1 % lost", on(nodes, 1), Scenario::OutboundDropped));
+        let partition = Scenario::Partition { minority: nodes / 3, millis: 10_000 };
+        rows.push(row("healed partition", "1 % lost", on(nodes, 1), partition));
     }
-    rows.push(row("1 of 20 flaps", "1 % lost", on(100, 1), Story::Flapping { times: 20 }));
+    rows.push(row("1 of 20 flaps", "1 % lost", on(100, 1), Scenario::Flapping { times: 20 }));
     for nodes in [3, 20] {
-        rows.push(row("port never open", "1 % lost", on(nodes, 1), Story::PortNeverOpen));
-        rows.push(row("port closed to all", "1 % lost", on(nodes, 1), Story::PortClosed));
+        rows.push(row("port never open", "1 % lost", on(nodes, 1), Scenario::PortNeverOpen));
+        rows.push(row("port closed to all", "1 % lost", on(nodes, 1), Scenario::PortClosed));
     }
-    rows.push(row("a later release", "1 % lost", Setup { mixed: true, ..on(100, 1) }, Story::Deaths { after: 10 }));
+    rows.push(row("a later release", "1 % lost", Setup { mixed: true, ..on(100, 1) }, Scenario::Deaths { after: 10 }));
     for (loss, network) in losses {
         let after = if loss == 20 { 60 * minutes } else { 20 };
-        rows.push(row("nodes die", network, on(500, loss), Story::Deaths { after }));
+        rows.push(row("nodes die", network, on(500, loss), Scenario::Deaths { after }));
     }
     rows
 }
@@ -145,14 +145,14 @@ impl Row {
     fn run(&self) -> (String, Vec<String>) {
         let (mut all, mut missed) = (Outcome::default(), Vec::new());
         for seed in self.setup.seed..self.setup.seed + self.runs {
-            let mut one = self.story.tell(Setup { seed, ..self.setup });
-            if one.moved + one.astray > 0 || one.longest_ms() > LIMIT_MS {
-                let Self { what, network, setup, .. } = self;
-                missed.push(format!("{what}, {} nodes, {network}, seed {seed}: {one:?}", setup.nodes));
+            let mut one = self.scenario.run(Setup { seed, ..self.setup });
+            if one.moved + one.without_one_owner > 0 || one.longest_ms() > LIMIT_MS {
+                let Self { name, network, setup, .. } = self;
+                missed.push(format!("{name}, {} nodes, {network}, seed {seed}: {one:?}", setup.nodes));
             }
             all.taken_over.append(&mut one.taken_over);
             all.moved += one.moved;
-            all.doubled = all.doubled.max(one.doubled);
+            all.overlap = all.overlap.max(one.overlap);
             all.packets += one.packets / self.runs as f64;
             all.bytes += one.bytes / self.runs as f64;
         }
@@ -160,12 +160,12 @@ impl Row {
         let taken =
             |place: usize| all.taken_over.get(place).map_or("–".to_owned(), |it| format!("{:.0}", *it as f64 / 1e6));
         let (median, longest) = (taken(all.taken_over.len() / 2), taken(all.taken_over.len().saturating_sub(1)));
-        let Self { what, network, setup, runs, .. } = self;
+        let Self { name, network, setup, runs, .. } = self;
         let line = format!(
-            "{what:22}  {:5}  {network:17}  | {median:>18}  {longest:>10} | {:5}  {:13.1} | {:9.1}  {:8.0} | {}–{}",
+            "{name:22}  {:5}  {network:17}  | {median:>18}  {longest:>10} | {:5}  {:13.1} | {:9.1}  {:8.0} | {}–{}",
             setup.nodes,
             all.moved,
-            all.doubled as f64 / 1e6,
+            all.overlap as f64 / 1e6,
             all.packets,
             all.bytes,
             setup.seed,
@@ -178,6 +178,6 @@ impl Row {
 impl Outcome {
     /// The longest time for which an address had two owners or none.
     fn longest_ms(&self) -> f64 {
-        self.taken_over.iter().chain([&self.doubled]).max().map_or(0.0, |longest| *longest as f64 / 1e6)
+        self.taken_over.iter().chain([&self.overlap]).max().map_or(0.0, |longest| *longest as f64 / 1e6)
     }
 }

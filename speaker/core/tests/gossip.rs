@@ -1,4 +1,4 @@
-//! Speakers that gossip with each other, 3 and 100, over a network that loses, splits and stops. Each is the very machine.
+//! Runs the real gossip machine on up to 100 nodes, over a virtual network with loss, partitions and stalls.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ fn settled(count: usize, loss: f64, seed: u64) -> Network {
     Network::settled(count, RECORD, (Config::default(), loss, seed))
 }
 
-/// When this version of a record was at everybody.
-fn spread(network: &mut Network, whose: usize, version: u64) -> Option<Duration> {
-    network.act(whose, |gossip, now| gossip.handle_own(bytes(RECORD), version, now));
-    let node = id(whose);
+/// Publishes a version of a record, and returns the time until every running node has it.
+fn spread(network: &mut Network, owner: usize, version: u64) -> Option<Duration> {
+    network.act(owner, |gossip, now| gossip.handle_own(bytes(RECORD), version, now));
+    let node = id(owner);
     network.run_until(SECOND * 30, |network| {
         let others =
             network.speakers.iter().filter(|it| it.state == State::Running && it.gossip.identity().node() != node);
@@ -29,7 +29,7 @@ fn spread(network: &mut Network, whose: usize, version: u64) -> Option<Duration>
 }
 
 #[test]
-fn three_who_start_with_nothing_but_seeds_know_each_other_within_a_second() {
+fn three_nodes_with_only_seeds_converge_within_two_seconds() {
     let mut network = Network::new(Config::default(), 0.0, 1);
     (0..3).for_each(|_| {
         network.start(Incarnation(1), RECORD, 3);
@@ -39,31 +39,31 @@ fn three_who_start_with_nothing_but_seeds_know_each_other_within_a_second() {
 }
 
 #[test]
-fn seeds_that_come_later_than_the_speaker_are_enough() {
+fn seeds_that_arrive_after_the_start_suffice_to_join() {
     let mut network = Network::new(Config::default(), 0.0, 1);
     network.start(Incarnation(1), RECORD, 0);
     network.run_for(SECOND * 60);
     network.start(Incarnation(1), RECORD, 0);
     network.run_for(SECOND * 60);
-    assert_eq!(network.lacking(), 2);
+    assert_eq!(network.missing_members(), 2);
     let seeds = [network::seed(0)];
     network.act(1, |gossip, now| gossip.handle_seeds(&seeds, now));
     assert!(network.run_until(SECOND, Network::is_complete).is_some());
 }
 
 #[test]
-fn a_newcomer_among_a_hundred_is_complete_within_a_second_and_within_three_at_a_fifth_lost() {
+fn new_node_gets_100_records_within_a_second_or_three_at_20_percent_loss() {
     for (loss, limit) in [(0.0, SECOND), (0.2, SECOND * 3)] {
         let mut network = settled(100, loss, 2);
         let newcomer = network.start(Incarnation(1), RECORD, 101);
-        let complete = network.run_until(SECOND * 30, |network| network.lacking_at(newcomer) == 0);
+        let complete = network.run_until(SECOND * 30, |network| network.missing_members_at(newcomer) == 0);
         assert!(complete.is_some_and(|time| time <= limit), "{loss}: {complete:?}");
         assert!(network.longest <= MAX_PAYLOAD);
     }
 }
 
 #[test]
-fn a_changed_record_is_at_all_of_a_hundred_within_a_second() {
+fn changed_record_reaches_100_nodes_within_a_second() {
     let mut network = settled(100, 0.01, 3);
     let mut times: Vec<_> = (2..12).filter_map(|version| spread(&mut network, 7, version)).collect();
     times.sort();
@@ -72,7 +72,7 @@ fn a_changed_record_is_at_all_of_a_hundred_within_a_second() {
 }
 
 #[test]
-fn a_record_of_the_longest_kind_spreads_too() {
+fn record_of_maximum_size_reaches_all_nodes() {
     let mut network = settled(100, 0.01, 4);
     network.act(0, |gossip, now| gossip.handle_own(bytes(MAX_RECORD), 2, now));
     let all = network.run_until(SECOND * 10, |network| {
@@ -86,7 +86,7 @@ fn a_record_of_the_longest_kind_spreads_too() {
 }
 
 #[test]
-fn a_hundred_at_rest_cost_a_few_datagrams_each() {
+fn idle_cluster_of_100_sends_few_datagrams_per_node() {
     for (loss, packets, bytes) in [(0.01, 4, 1_000), (0.2, 12, 3_000)] {
         let mut network = settled(100, loss, 5);
         network.run_for(SECOND * 20);
@@ -97,7 +97,7 @@ fn a_hundred_at_rest_cost_a_few_datagrams_each() {
 }
 
 #[test]
-fn nobody_alive_is_held_for_gone_though_a_fifth_is_lost() {
+fn no_live_node_is_marked_down_at_20_percent_loss() {
     for (count, seconds) in [(3, 600), (100, 60)] {
         let mut network = settled(count, 0.2, 6);
         network.run_for(SECOND * seconds);
@@ -107,7 +107,7 @@ fn nobody_alive_is_held_for_gone_though_a_fifth_is_lost() {
 }
 
 #[test]
-fn the_dead_are_known_to_be_after_seconds() {
+fn dead_node_is_marked_down_within_seconds() {
     for (count, limit) in [(3, SECOND * 8), (100, SECOND * 20)] {
         let mut network = settled(count, 0.01, 7);
         network.set(1, State::Dead);
@@ -118,7 +118,7 @@ fn the_dead_are_known_to_be_after_seconds() {
 }
 
 #[test]
-fn the_dead_are_forgotten_after_ten_minutes_but_not_while_they_are_seeds() {
+fn dead_node_is_forgotten_after_ten_minutes_unless_it_is_a_seed() {
     let mut network = settled(3, 0.01, 7);
     let forgotten = |network: &Network, at: usize| {
         let expected = (id(1), Change::Forgotten);
@@ -133,11 +133,14 @@ fn the_dead_are_forgotten_after_ten_minutes_but_not_while_they_are_seeds() {
     assert!(!forgotten(&network, 2), "{:?}", network.changes);
     assert!(network.speakers[2].gossip.member(id(1)).is_some_and(|it| it.record.is_some()));
     network.act(2, |gossip, now| gossip.handle_seeds(&[network::seed(0)], now));
-    assert!(forgotten(&network, 2) && network.speakers[2].gossip.member(id(1)).is_none(), "at once: it is long dead");
+    assert!(
+        forgotten(&network, 2) && network.speakers[2].gossip.member(id(1)).is_none(),
+        "a long-dead node is forgotten immediately"
+    );
 }
 
 #[test]
-fn graceful_leave_reaches_a_hundred_within_a_second() {
+fn graceful_leave_reaches_100_nodes_within_a_second() {
     let mut network = settled(100, 0.01, 8);
     network.act(5, |gossip, now| gossip.handle_leave(now));
     network.set(5, State::Dead);
@@ -170,7 +173,7 @@ fn node_stalled_for_a_minute_returns_with_a_higher_incarnation() {
     let complete = network.run_until(SECOND * 30, Network::is_complete);
     assert!(complete.is_some_and(|time| time <= SECOND * 10), "{complete:?}");
     assert_eq!(network.new_incarnations, [(4, Incarnation(2))]);
-    assert_eq!(network.false_downs(), 0, "it took nobody for gone on waking");
+    assert_eq!(network.false_downs(), 0, "the resumed node marks no member down");
 }
 
 #[test]
@@ -186,24 +189,24 @@ fn node_stalled_for_two_seconds_is_not_marked_down() {
 }
 
 #[test]
-fn two_halves_that_were_parted_for_a_minute_are_one_again() {
+fn halves_partitioned_for_a_minute_converge_again() {
     for (count, limit) in [(4, SECOND * 5), (100, SECOND * 5)] {
         let mut network = settled(count, 0.01, 12);
         (0..count / 2).for_each(|number| network.speakers[number].side = 1);
         network.run_for(SECOND * 60);
-        assert_eq!(network.lacking(), count * count / 2, "each half holds the other for gone");
+        assert_eq!(network.missing_members(), count * count / 2, "each half has marked the other down");
         network.changes.clear();
         network.speakers.iter_mut().for_each(|speaker| speaker.side = 0);
         let complete = network.run_until(SECOND * 120, Network::is_complete);
         assert!(complete.is_some_and(|time| time <= limit), "{count}: {complete:?}");
-        assert_eq!(network.false_downs(), 0, "on becoming whole nobody seems to go");
+        assert_eq!(network.false_downs(), 0, "healing marks no member down");
     }
 }
 
 /// Only the third node can probe for them. If that probe is lost too, the node reported down refutes it at once, and
 /// heartbeats decide whether it is alive. With loss that happens about once in half an hour; without, never.
 #[test]
-fn two_who_do_not_hear_each_other_but_the_third_hold_nobody_for_gone_unless_it_is_not_heard_either() {
+fn broken_link_between_two_of_three_nodes_marks_none_down_without_loss() {
     let new_incarnations = |loss, seed| {
         let mut network = settled(3, loss, seed);
         network.blocked = Some((0, 1));
@@ -216,7 +219,7 @@ fn two_who_do_not_hear_each_other_but_the_third_hold_nobody_for_gone_unless_it_i
 }
 
 #[test]
-fn the_same_seed_runs_the_same() {
+fn same_seed_gives_the_same_run() {
     let run = || {
         let mut network = settled(20, 0.1, 14);
         network.run_for(SECOND * 20);
@@ -226,7 +229,7 @@ fn the_same_seed_runs_the_same() {
 }
 
 #[test]
-fn another_cluster_on_the_same_network_is_not_joined() {
+fn node_of_another_cluster_cannot_join() {
     let mut network = settled(3, 0.0, 15);
     network.cluster = 8;
     let foreign = network.start(Incarnation(1), RECORD, 4);

@@ -1,5 +1,5 @@
-//! Clusters on a virtual network: what they may never do, and how fast they are. `speakers` has whole speakers, all else failure
-//! detectors alone.
+//! Tests the invariants and the speed of membership on a virtual network. `speakers` runs complete speakers; the other
+//! test modules run the failure detector alone.
 
 #[path = "membership/answers.rs"]
 mod answers;

@@ -6,7 +6,7 @@ use speaker_core::layer2::membership::detector::Timing;
 
 use crate::world::{Setup, World};
 
-/// Nodes killed for one line of a table.
+/// The number of nodes that are killed for one line of the table.
 const KILLS: usize = 20;
 
 pub(crate) fn show() {
@@ -32,9 +32,9 @@ fn line(setup: Setup, idle: Duration) {
     world.run_for(idle);
     let report = &world.report;
     let (packets, most) = report.packets();
-    print!("{:13}  {:5}  {:5} | ", report.suspicions, report.wrong, report.declared_dead_healthy);
+    print!("{:13}  {:5}  {:5} | ", report.suspicions, report.false_deaths, report.declared_dead_healthy);
     print!("{packets:11.1}  {most:4.0} | ");
-    let (mut unaware, mut doubled) = (0, 0);
+    let (mut unaware, mut overlap) = (0, 0);
     for kill in 0..KILLS {
         let mut fresh = World::new(Setup { seed: setup.seed + kill as u64, ..setup });
         fresh.run_for(Duration::from_millis(37 * kill as u64));
@@ -42,10 +42,10 @@ fn line(setup: Setup, idle: Duration) {
         fresh.run_for(Duration::from_secs(2));
         world.report.known.append(&mut fresh.report.known);
         unaware += fresh.report.unknown();
-        doubled = doubled.max(fresh.answers.longest_doubled(fresh.now));
+        overlap = overlap.max(fresh.answers.longest_overlap(fresh.now));
     }
     let report = &world.report;
     let [median, p90, most] = [0.5, 0.9, 1.0].map(|quantile| report.known_ms(quantile));
-    let doubled = doubled.max(world.answers.longest_doubled(world.now)) as f64 / 1e6;
-    println!("{median:19.0}  {p90:5.0}  {most:5.0}  {unaware:7} | {doubled:7.0} ms");
+    let overlap = overlap.max(world.answers.longest_overlap(world.now)) as f64 / 1e6;
+    println!("{median:19.0}  {p90:5.0}  {most:5.0}  {unaware:7} | {overlap:7.0} ms");
 }

@@ -1,4 +1,4 @@
-//! Frames of any bytes into a responder that answers, hands over and yields: it must not panic, fill up or spin.
+//! Feeds arbitrary frames to a responder that answers, hands over and yields. It must not panic, overflow or spin.
 #![no_main]
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -13,7 +13,7 @@ use speaker_core::testing::epoch;
 const OURS: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const MEMBER: Mac = Mac([2, 0, 0, 0, 0, 2]);
 
-// The input is a sequence of frames: one byte of length, one of waiting in tens of milliseconds, then the frame.
+// The input is a sequence of frames: a length byte, a delay byte (in units of 10 ms), then the frame.
 fuzz_target!(|input: &[u8]| {
     let mut now = epoch();
     let mut responder = Responder::new(OURS, 1);

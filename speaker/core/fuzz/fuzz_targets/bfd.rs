@@ -1,4 +1,4 @@
-//! Any bytes as control packets: what is read can be written again, and the session must not panic or spin.
+//! Feeds arbitrary control packets to a session. Decoded packets round-trip, and the session must not panic or spin.
 #![no_main]
 
 use std::num::NonZeroU32;
@@ -8,7 +8,7 @@ use libfuzzer_sys::fuzz_target;
 use speaker_core::bfd::{Output, Packet, Profile, Session};
 use speaker_core::testing::epoch;
 
-// The input is a sequence of packets: one byte of waiting in tens of milliseconds, then up to 26 bytes of payload.
+// The input is a sequence of packets: a delay byte (in units of 10 ms), then up to 26 bytes of payload.
 fuzz_target!(|input: &[u8]| {
     let mut now = epoch();
     let mut session = Session::new(Profile::default(), NonZeroU32::MIN, now);

@@ -1,4 +1,4 @@
-//! Any bytes from a router, before and after the session is established: the session must not panic or spin.
+//! Feeds arbitrary bytes to a session, before and after it is established. It must not panic or spin.
 #![no_main]
 
 use std::net::{IpAddr, Ipv4Addr};

@@ -6,7 +6,7 @@ use speaker_core::layer2::membership::record::Record;
 
 fuzz_target!(|input: &[u8]| {
     let Ok(record) = Record::decode(input) else { return };
-    let written = record.encode().expect("what was read can be written");
-    let again = Record::decode(&written.bytes).expect("what was written can be read");
-    assert_eq!(again.encode().expect("it was read").bytes, written.bytes);
+    let written = record.encode().expect("a decoded record can be encoded");
+    let again = Record::decode(&written.bytes).expect("an encoded record can be decoded");
+    assert_eq!(again.encode().expect("a decoded record can be encoded").bytes, written.bytes);
 });

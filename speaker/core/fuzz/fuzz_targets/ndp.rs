@@ -1,8 +1,8 @@
-//! Frames of any bytes into a responder that answers, hands over, yields and asks for IPv6 addresses: it must not panic, fill
-//! up or spin.
+//! Feeds arbitrary frames to a responder that answers, hands over, yields and probes for IPv6 addresses. It must not
+//! panic, overflow or spin.
 //!
-//! What no random bytes would have is put right before: the EtherType, hop limit, lengths and checksum. One byte of
-//! each frame says whether that is done, so that what checks them is fuzzed too.
+//! Random bytes rarely have a valid EtherType, hop limit, length and checksum, so the target fixes those fields. One
+//! bit per frame turns that off, so that their checks are fuzzed too.
 #![no_main]
 
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use speaker_core::testing::epoch;
 const OURS: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const MEMBER: Mac = Mac([2, 0, 0, 0, 0, 2]);
 
-// The input is a sequence of frames: one byte of length, one of waiting in tens of milliseconds and whether to put the frame
-// right, then the frame.
+// The input is a sequence of frames: a length byte, a byte with the delay and the bit that turns off header fixing,
+// then the frame.
 fuzz_target!(|input: &[u8]| {
     let mut now = epoch();
     let mut responder = Responder::new(OURS, 1);
@@ -37,8 +37,8 @@ fuzz_target!(|input: &[u8]| {
         let (frame, next) = tail.split_at(tail.len().min(usize::from(*length)));
         rest = next;
         now += Duration::from_millis(u64::from(*wait / 2) * 20);
-        let right = if *wait % 2 == 0 { put_right(frame) } else { frame.to_vec() };
-        responder.handle_frame(&right, now);
+        let fixed = if *wait % 2 == 0 { fix_headers(frame) } else { frame.to_vec() };
+        responder.handle_frame(&fixed, now);
         responder.handle_timeout(now);
         while let Some(output) = responder.poll_output() {
             assert_ne!(output, Output::Dropped(DropReason::OutputsFull));
@@ -47,8 +47,8 @@ fuzz_target!(|input: &[u8]| {
     }
 });
 
-/// The same frame as neighbour discovery that passes the first checks: what is left to validate are type, addresses, options.
-fn put_right(frame: &[u8]) -> Vec<u8> {
+/// Fixes the headers so that the frame reaches the validation of neighbor discovery type, addresses and options.
+fn fix_headers(frame: &[u8]) -> Vec<u8> {
     let mut frame = frame.to_vec();
     if frame.len() < 78 {
         frame.resize(78, 0);

@@ -1,7 +1,7 @@
 //! A virtual network of gossiping speakers on virtual time, with loss, delay, partitions, crashes and stalls.
 //!
-//! Rule: the whole run follows from the seed. Time passes only in [`Network::run_for`] and [`Network::run_until`].
-//! Datagrams are not encrypted, but their size is counted as on the wire, with [`AROUND`].
+//! The seed determines the whole run. Time passes only in [`Network::run_for`] and [`Network::run_until`].
+//! Datagrams are not encrypted, but their size is counted as on the wire, with [`OVERHEAD`].
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,23 +16,23 @@ use speaker_core::layer2::membership::message::{Incarnation, Message, NodeId};
 use speaker_core::view::NodeName;
 
 /// The overhead of IPv4, UDP and encryption: version, key, nonce, sender, counter, tag.
-pub(crate) const AROUND: u64 = 28 + 90;
-/// One way, most of the time.
+pub(crate) const OVERHEAD: u64 = 28 + 90;
+/// The usual one-way delay, in microseconds.
 const DELAY: std::ops::Range<u64> = 150..350;
-/// One in so many datagrams takes [`SPIKE`] longer.
+/// One in this many datagrams is delayed by another [`SPIKE`].
 const SPIKES: u32 = 500;
 const SPIKE: Duration = Duration::from_millis(20);
 
 /// The number of a speaker, in the order in which they started.
 pub(crate) type Number = usize;
 
-/// Speakers and what is between them.
+/// The speakers and the network between them.
 pub(crate) struct Network {
     pub(crate) now: Instant,
     pub(crate) loss: f64,
-    /// These two do not hear each other.
+    /// Two speakers that cannot reach each other.
     pub(crate) blocked: Option<(Number, Number)>,
-    /// The cluster of who starts from now on.
+    /// The cluster ID for speakers that start from now on.
     pub(crate) cluster: u32,
     pub(crate) speakers: Vec<Speaker>,
     pub(crate) sent: Traffic,
@@ -41,7 +41,7 @@ pub(crate) struct Network {
     /// The changes that each speaker has reported since this was last cleared.
     pub(crate) changes: Vec<(Instant, Number, NodeId, Change)>,
     pub(crate) new_incarnations: Vec<(Number, Incarnation)>,
-    /// Things dropped, in all.
+    /// The drops that each speaker has reported.
     pub(crate) dropped: Vec<(Number, speaker_core::layer2::membership::gossip::DropReason)>,
     config: Config,
     random: SmallRng,
@@ -56,11 +56,11 @@ pub(crate) struct Traffic {
     pub(crate) bytes: u64,
 }
 
-/// A speaker and its place.
+/// A speaker and its connection to the network.
 pub(crate) struct Speaker {
     pub(crate) gossip: Gossip,
     pub(crate) state: State,
-    /// Those of the same side hear each other.
+    /// Its side of a partition.
     pub(crate) side: u8,
     wake: Option<Instant>,
 }
@@ -69,7 +69,7 @@ pub(crate) struct Speaker {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
     Running,
-    /// Stopped; what arrives waits in the socket until it is full.
+    /// The process is stopped and handles no datagrams.
     Stalled,
     Dead,
 }
@@ -109,7 +109,7 @@ impl Network {
             assert_eq!(number + 1, network.speakers.len());
         }
         let all = network.run_until(Duration::from_secs(60), Network::is_complete);
-        assert!(all.is_some(), "not complete within a minute: {}", network.lacking());
+        assert!(all.is_some(), "not complete within a minute: {}", network.missing_members());
         network.run_for(Duration::from_secs(30));
         network.loss = loss;
         network.sent = Traffic::default();
@@ -117,7 +117,7 @@ impl Network {
         network
     }
 
-    /// A new speaker, with all up to `seeds` as seeds.
+    /// Starts a speaker whose seeds are the first `seeds` speakers.
     pub(crate) fn start(&mut self, incarnation: Incarnation, record: usize, seeds: usize) -> Number {
         let number = self.speakers.len();
         let own = Identity::new(id(number), incarnation, self.random.random(), address(number));
@@ -139,7 +139,7 @@ impl Network {
         self.run_until(time, |_| false);
     }
 
-    /// Runs until this holds, looked at each 10 ms, or so much time has passed; how long it took.
+    /// Runs until the condition holds, checking every 10 ms. Returns the elapsed time, or `None` after `longest`.
     pub(crate) fn run_until(
         &mut self,
         longest: Duration,
@@ -167,18 +167,18 @@ impl Network {
         }
     }
 
-    /// Whether everybody running knows everybody running to be here, with their present record.
+    /// Whether every running speaker considers every other one up and has its current record.
     pub(crate) fn is_complete(&mut self) -> bool {
-        self.lacking() == 0
+        self.missing_members() == 0
     }
 
-    /// How much of that is lacking.
-    pub(crate) fn lacking(&self) -> usize {
-        (0..self.speakers.len()).map(|number| self.lacking_at(number)).sum()
+    /// The number of members that are missing or outdated, summed over all speakers.
+    pub(crate) fn missing_members(&self) -> usize {
+        (0..self.speakers.len()).map(|number| self.missing_members_at(number)).sum()
     }
 
-    /// How much of it is lacking at this speaker.
-    pub(crate) fn lacking_at(&self, number: Number) -> usize {
+    /// The number of members that are missing or outdated at this speaker.
+    pub(crate) fn missing_members_at(&self, number: Number) -> usize {
         if self.speakers[number].state != State::Running {
             return 0;
         }
@@ -187,13 +187,13 @@ impl Network {
         others.filter(|other| !self.knows(number, other)).count()
     }
 
-    /// Whether everybody running holds this one for gone.
+    /// Whether every running speaker has marked this one down or forgotten it.
     pub(crate) fn is_gone(&self, number: Number) -> bool {
         let running = self.speakers.iter().filter(|speaker| speaker.state == State::Running);
         running.map(|speaker| speaker.gossip.member(id(number))).all(|member| member.is_none_or(|it| !it.is_up()))
     }
 
-    /// How many times somebody running was held for gone by somebody running, since the changes were last emptied.
+    /// How often a running speaker has marked a running one down since `changes` was last cleared.
     pub(crate) fn false_downs(&self) -> usize {
         let gone = self.changes.iter().filter(|(_, at, _, change)| {
             self.speakers[*at].state == State::Running && matches!(change, Change::Down(_))
@@ -227,7 +227,7 @@ impl Network {
         number
     }
 
-    /// Sets what a speaker's process does.
+    /// Sets the state of a speaker's process.
     pub(crate) fn set(&mut self, number: Number, state: State) {
         self.speakers[number].state = state;
         self.speakers[number].wake = None;
@@ -288,7 +288,7 @@ impl Network {
         };
         self.longest = self.longest.max(bytes.len());
         self.sent.packets += 1;
-        self.sent.bytes += bytes.len() as u64 + AROUND;
+        self.sent.bytes += bytes.len() as u64 + OVERHEAD;
         let Some(to) = number(to).filter(|to| *to < self.speakers.len()) else { return };
         let blocked = self.blocked.is_some_and(|(one, other)| [(one, other), (other, one)].contains(&(from, to)));
         if blocked || self.speakers[from].side != self.speakers[to].side || self.random.random_bool(self.loss) {
@@ -335,7 +335,7 @@ fn number(address: SocketAddr) -> Option<Number> {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "there is no other way to an Instant; only differences to it are used")]
+#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn epoch() -> Instant {
     Instant::now()
 }

@@ -2,21 +2,21 @@
 
 use crate::queue::Moment;
 
-/// All addresses, by number, and who answers for them.
+/// The nodes that answer for each address, by address index.
 pub(crate) struct Answers {
     answering: Vec<Vec<usize>>,
-    /// Since when more than one, or none, does.
-    doubled: Vec<Option<Moment>>,
+    /// Since when several nodes, or none, have answered for each address.
+    overlap: Vec<Option<Moment>>,
     silent: Vec<Option<Moment>>,
-    /// Whether the network is in one part.
-    pub(crate) is_whole: bool,
+    /// False during a partition.
+    pub(crate) is_connected: bool,
     healed: Moment,
-    /// The longest time with two answerers while the network was whole, and with none.
-    longest_doubled: Moment,
+    /// The longest time with two answerers outside a partition, and the longest with none.
+    longest_overlap: Moment,
     longest_silent: Moment,
     /// For each address whose owner is gone: since when, and which node that was.
     orphans: Vec<Option<(Moment, usize)>>,
-    /// How long it took until another answered.
+    /// The time until another node answered for each such address.
     pub(crate) taken_over: Vec<Moment>,
 }
 
@@ -24,11 +24,11 @@ impl Answers {
     pub(crate) fn new(addresses: usize) -> Self {
         Self {
             answering: vec![Vec::new(); addresses],
-            doubled: vec![None; addresses],
+            overlap: vec![None; addresses],
             silent: vec![None; addresses],
-            is_whole: true,
+            is_connected: true,
             healed: 0,
-            longest_doubled: 0,
+            longest_overlap: 0,
             longest_silent: 0,
             orphans: vec![None; addresses],
             taken_over: Vec::new(),
@@ -38,19 +38,19 @@ impl Answers {
     /// Measures from now on.
     pub(crate) fn reset(&mut self, now: Moment) {
         self.healed = now;
-        (self.longest_doubled, self.longest_silent) = (0, 0);
+        (self.longest_overlap, self.longest_silent) = (0, 0);
         self.silent.iter_mut().for_each(|since| *since = since.map(|_| now));
         self.orphans.fill(None);
         self.taken_over.clear();
     }
 
-    /// The network is whole again: what is doubled is so from now on.
+    /// Ends a partition. Overlaps count from now on.
     pub(crate) fn heal(&mut self, now: Moment) {
-        self.is_whole = true;
+        self.is_connected = true;
         self.healed = now;
     }
 
-    /// Something happens to a node: from now on it is waited until others answer for what is its own.
+    /// Starts the failover timer for each address of a failed node.
     pub(crate) fn orphan(&mut self, node: usize, now: Moment) {
         for (orphan, _) in self.orphans.iter_mut().zip(&self.answering).filter(|(_, by)| by.contains(&node)) {
             *orphan = Some((now, node));
@@ -62,12 +62,12 @@ impl Answers {
         self.answering.iter().filter(|answering| answering.contains(&node)).count()
     }
 
-    /// How many addresses this many nodes answer for.
+    /// The number of addresses that have exactly this many answerers.
     pub(crate) fn with(&self, answerers: usize) -> usize {
         self.answering.iter().filter(|answering| answering.len() == answerers).count()
     }
 
-    /// How many there are.
+    /// The number of addresses.
     pub(crate) fn count(&self) -> usize {
         self.answering.len()
     }
@@ -77,7 +77,7 @@ impl Answers {
         &self.answering[address]
     }
 
-    /// Whether a node answers for an address from now on. Returns whether that is new.
+    /// Records whether a node answers for an address. Returns whether that changed.
     pub(crate) fn set(&mut self, address: usize, node: usize, answers: bool, now: Moment) -> bool {
         let answering = &mut self.answering[address];
         match answering.iter().position(|other| *other == node) {
@@ -95,9 +95,9 @@ impl Answers {
     fn measure(&mut self, address: usize, now: Moment) {
         let count = self.answering[address].len();
         if count > 1 {
-            self.doubled[address].get_or_insert(now);
-        } else if let Some(since) = self.doubled[address].take().filter(|_| self.is_whole) {
-            self.longest_doubled = self.longest_doubled.max(now - since.max(self.healed));
+            self.overlap[address].get_or_insert(now);
+        } else if let Some(since) = self.overlap[address].take().filter(|_| self.is_connected) {
+            self.longest_overlap = self.longest_overlap.max(now - since.max(self.healed));
         }
         if count == 0 {
             self.silent[address].get_or_insert(now);
@@ -106,13 +106,13 @@ impl Answers {
         }
     }
 
-    /// The longest time with two answerers, those that still last included.
-    pub(crate) fn longest_doubled(&self, now: Moment) -> Moment {
-        let lasting = self.doubled.iter().flatten().map(|since| now - (*since).max(self.healed));
-        lasting.chain([self.longest_doubled]).max().unwrap_or(0)
+    /// The longest time with two answerers, including ongoing overlaps.
+    pub(crate) fn longest_overlap(&self, now: Moment) -> Moment {
+        let lasting = self.overlap.iter().flatten().map(|since| now - (*since).max(self.healed));
+        lasting.chain([self.longest_overlap]).max().unwrap_or(0)
     }
 
-    /// The longest time without any answerer, those that still last included.
+    /// The longest time without an answerer, including ongoing gaps.
     pub(crate) fn longest_silent(&self, now: Moment) -> Moment {
         let lasting = self.silent.iter().flatten().map(|since| now - *since);
         lasting.chain([self.longest_silent]).max().unwrap_or(0)

@@ -1,28 +1,35 @@
-//! Links and ports that fail in one way or another.
+//! Broken links and blocked ports.
 
 use crate::s;
 use crate::world::{Setup, World};
 use speaker_core::layer2::membership::detector::State;
 
 #[test]
-fn two_that_do_not_reach_each_other_live_by_the_word_of_others() {
+fn broken_link_between_two_nodes_causes_no_death_notice() {
     for (nodes, loss) in [(3, 0), (5, 1), (5, 20), (100, 1)] {
         let mut world = World::new(Setup::new(nodes, 1).losing(loss));
         world.cut(0, 1);
         world.run_for(s(60));
-        assert_eq!((world.report.wrong, world.report.declared_dead_healthy), (0, 0), "{nodes} nodes, {loss} % loss");
+        assert_eq!(
+            (world.report.false_deaths, world.report.declared_dead_healthy),
+            (0, 0),
+            "{nodes} nodes, {loss} % loss"
+        );
     }
 }
 
 #[test]
-fn node_that_is_no_longer_heard_stops_when_others_take_over() {
+fn node_that_cannot_send_stops_answering_when_others_take_over() {
     for nodes in [3, 100] {
         let mut world = World::new(Setup::new(nodes, 1));
         world.block(0, false, true);
         world.run_for(s(5));
         assert!((1..nodes).all(|other| !world.state(0, other).is_some_and(State::is_present)));
         assert!(!world.is_answering(0));
-        assert!(world.answers.longest_doubled(world.now) < 10_000_000, "it hears the death notice when the others do");
+        assert!(
+            world.answers.longest_overlap(world.now) < 10_000_000,
+            "it receives the death notice when the others do"
+        );
         assert_eq!(world.answers.with(1), world.answers.count());
         world.block(0, false, false);
         world.run_for(s(3));
@@ -37,7 +44,7 @@ fn node_that_receives_nothing_declares_no_death_and_fails_over_within_a_second()
         world.block(0, true, false);
         for seconds in [1, 20] {
             world.run_for(s(seconds));
-            assert_eq!((world.report.wrong, world.report.declared_dead_healthy), (0, 0));
+            assert_eq!((world.report.false_deaths, world.report.declared_dead_healthy), (0, 0));
             for other in 1..nodes {
                 assert_eq!(world.state(other, 0), Some(State::Lost));
                 let held = world.state(0, other);
@@ -46,7 +53,7 @@ fn node_that_receives_nothing_declares_no_death_and_fails_over_within_a_second()
         }
         world.block(0, false, false);
         world.run_for(s(3));
-        assert!(!world.is_answering(0), "it has heard the death notice");
+        assert!(!world.is_answering(0), "it has received the death notice");
         assert!((1..nodes).all(|other| world.state(other, 0) == Some(State::Alive)));
         assert!((1..nodes).all(|other| world.state(0, other) == Some(State::Alive)), "it has returned");
     }
@@ -57,9 +64,9 @@ fn port_that_was_never_open_causes_no_death_notice() {
     for nodes in [3, 100] {
         let mut world = World::with(Setup::new(nodes, 1), |world| world.block(0, true, true));
         world.run_for(s(10));
-        assert_eq!((world.report.wrong, world.report.declared_dead_healthy, world.report.lost), (0, 0, 0));
+        assert_eq!((world.report.false_deaths, world.report.declared_dead_healthy, world.report.lost), (0, 0, 0));
         assert!((1..nodes).all(|other| world.state(0, other) == Some(State::Unreachable)));
-        assert_eq!(world.answers.with(1), world.answers.count(), "nobody answers for all");
+        assert_eq!(world.answers.with(1), world.answers.count(), "no node takes over all addresses");
     }
 }
 
@@ -74,7 +81,7 @@ fn port_closed_to_all_from_the_start_leaves_all_unreachable() {
 }
 
 #[test]
-fn a_port_that_is_closed_later_is_as_a_partition_of_one() {
+fn port_blocked_while_running_acts_as_a_partition_of_one_node() {
     let mut world = World::new(Setup::new(5, 1));
     world.block(0, true, true);
     world.run_for(s(5));
@@ -82,6 +89,6 @@ fn a_port_that_is_closed_later_is_as_a_partition_of_one() {
     assert!((1..5).all(|other| world.state(other, 0) == Some(State::Lost)));
     world.block(0, false, false);
     world.run_for(s(1));
-    assert!(!world.is_answering(0), "it has heard the death notice");
+    assert!(!world.is_answering(0), "it has received the death notice");
     assert_eq!(world.answers.with(1), world.answers.count());
 }

@@ -8,7 +8,7 @@ use speaker_core::layer2::membership::message::Incarnation;
 use super::{NEVER, World};
 
 impl World {
-    /// The node's process ends without a word.
+    /// Kills the node without a graceful leave.
     pub(crate) fn kill(&mut self, node: usize) {
         self.stations[node].incarnation =
             self.stations[node].detector.as_ref().map_or(Incarnation(1), Detector::incarnation);
@@ -33,11 +33,11 @@ impl World {
     /// The node does nothing until it is resumed (SIGSTOP).
     pub(crate) fn stop(&mut self, node: usize) {
         self.stations[node].stopped = Some(self.now);
-        self.stations[node].excused = true;
+        self.stations[node].faulty = true;
         self.refresh(node);
     }
 
-    /// It goes on (SIGCONT).
+    /// Resumes a stopped node (SIGCONT).
     pub(crate) fn resume(&mut self, node: usize) {
         let now = self.instant();
         let Some(since) = self.stations[node].stopped.take() else { return };
@@ -46,39 +46,39 @@ impl World {
             detector.handle_timeout(now);
         }
         self.stations[node].scheduled = NEVER;
-        self.follow(node);
+        self.drain(node);
         self.refresh(node);
     }
 
     /// Stalls the node's announcer, or lets it recover.
     pub(crate) fn stall(&mut self, node: usize, stalled: bool) {
         let now = self.instant();
-        self.stations[node].excused = true;
+        self.stations[node].faulty = true;
         if let Some(detector) = &mut self.stations[node].detector {
             detector.handle_stall(stalled, now);
         }
-        self.follow(node);
+        self.drain(node);
     }
 
-    /// Datagrams to it, or from it, are lost from now on, or no longer.
-    pub(crate) fn block(&mut self, node: usize, drops_inbound: bool, mute: bool) {
+    /// Starts or stops dropping the node's inbound and outbound datagrams.
+    pub(crate) fn block(&mut self, node: usize, drops_inbound: bool, drops_outbound: bool) {
         self.stations[node].drops_inbound = drops_inbound;
-        self.stations[node].mute = mute;
-        self.stations[node].excused = true;
+        self.stations[node].drops_outbound = drops_outbound;
+        self.stations[node].faulty = true;
     }
 
-    /// No datagram passes from one of these to another any more.
+    /// Drops all datagrams between two nodes.
     pub(crate) fn cut(&mut self, one: usize, other: usize) {
         self.setup.link.cut = Some((one, other));
     }
 
-    /// These are a part of their own from now on.
-    pub(crate) fn part(&mut self, nodes: impl Iterator<Item = usize>) {
+    /// Partitions these nodes from the others.
+    pub(crate) fn partition(&mut self, nodes: impl Iterator<Item = usize>) {
         nodes.for_each(|node| self.stations[node].group = 1);
-        self.answers.is_whole = false;
+        self.answers.is_connected = false;
     }
 
-    /// The network is whole again.
+    /// Heals the partition.
     pub(crate) fn heal(&mut self) {
         self.stations.iter_mut().for_each(|station| station.group = 0);
         self.answers.heal(self.now);

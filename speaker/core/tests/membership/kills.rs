@@ -6,7 +6,7 @@ use speaker_core::layer2::membership::detector::State;
 use speaker_core::layer2::membership::message::Incarnation;
 
 #[test]
-fn a_killed_node_is_known_to_all_within_350_ms_in_the_median_and_450_ms_at_most() {
+fn death_is_known_to_all_in_a_median_of_350_ms_and_at_most_450_ms() {
     for (nodes, loss) in [(3, 0), (5, 1), (100, 0), (100, 1)] {
         let (mut median, mut longest) = (Vec::new(), 0.0_f64);
         for seed in 0..7 {
@@ -14,7 +14,7 @@ fn a_killed_node_is_known_to_all_within_350_ms_in_the_median_and_450_ms_at_most(
             world.run_for(ms(seed * 11));
             world.kill(0);
             world.run_for(s(1));
-            assert_eq!((world.report.unknown(), world.report.wrong), (0, 0), "{nodes} nodes, seed {seed}");
+            assert_eq!((world.report.unknown(), world.report.false_deaths), (0, 0), "{nodes} nodes, seed {seed}");
             assert_eq!(world.answers.with(1), world.answers.count());
             median.push(world.report.known_ms(0.5));
             longest = longest.max(world.report.known_ms(1.0));
@@ -25,27 +25,27 @@ fn a_killed_node_is_known_to_all_within_350_ms_in_the_median_and_450_ms_at_most(
 }
 
 #[test]
-fn two_that_die_at_once_do_not_protect_each_other() {
+fn two_simultaneous_deaths_are_both_detected() {
     for seed in 0..10 {
         let mut world = World::new(Setup::new(5, seed).losing(1));
         world.kill(0);
         world.kill(1);
         world.run_for(ms(600));
-        assert_eq!((world.report.unknown(), world.report.wrong), (0, 0), "seed {seed}");
+        assert_eq!((world.report.unknown(), world.report.false_deaths), (0, 0), "seed {seed}");
     }
 }
 
 #[test]
-fn half_of_a_cluster_that_dies_at_once_is_known_dead_within_three_seconds() {
+fn death_of_half_the_cluster_is_detected_within_three_seconds() {
     let mut world = World::new(Setup::new(100, 1));
     (0..50).for_each(|node| world.kill(node));
     world.run_for(s(3));
-    assert_eq!((world.report.unknown(), world.report.wrong, world.report.lost), (0, 0, 0));
+    assert_eq!((world.report.unknown(), world.report.false_deaths, world.report.lost), (0, 0, 0));
     assert_eq!(world.answers.with(1), world.answers.count());
 }
 
 #[test]
-fn one_after_the_other_may_die_until_the_last_is_alone() {
+fn last_survivor_of_successive_deaths_answers_for_all_addresses() {
     let mut world = World::new(Setup::new(5, 1));
     for node in 0..3 {
         world.kill(node);
@@ -60,7 +60,7 @@ fn one_after_the_other_may_die_until_the_last_is_alone() {
 }
 
 #[test]
-fn a_node_that_starts_again_is_alive_to_all_when_its_record_is_there() {
+fn restarted_node_is_alive_to_all_once_its_record_has_spread() {
     for incarnation in [Incarnation(2), Incarnation(0)] {
         let mut world = World::new(Setup::new(5, 1));
         world.kill(0);
@@ -71,12 +71,12 @@ fn a_node_that_starts_again_is_alive_to_all_when_its_record_is_there() {
             assert_eq!(world.state(0, other), Some(State::Alive), "with {incarnation:?}, at node {other}");
         }
         assert!(world.incarnation(0) > Incarnation(1));
-        assert_eq!(world.answers.longest_doubled(world.now), 0);
+        assert_eq!(world.answers.longest_overlap(world.now), 0);
     }
 }
 
 #[test]
-fn five_of_a_hundred_that_flap_take_no_address_from_the_others() {
+fn five_flapping_nodes_of_100_take_no_address_from_the_others() {
     let mut world = World::new(Setup::new(100, 5).losing(1));
     for round in 0..5 {
         (0..5).for_each(|node| world.kill(node));
@@ -90,7 +90,7 @@ fn five_of_a_hundred_that_flap_take_no_address_from_the_others() {
     world.run_for(s(2));
     assert_eq!(world.report.moved, 0);
     assert_eq!(world.answers.with(1), world.answers.count());
-    assert_eq!(world.answers.longest_doubled(world.now), 0);
+    assert_eq!(world.answers.longest_overlap(world.now), 0);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn returning_node_learns_of_deaths_that_it_missed() {
         world.block(1, false, true);
         world.run_for(ms(500));
         world.block(1, false, false);
-        // Its record reaches one after the other from half a second on, for a second: it dies before, meanwhile and after.
+        // Its record reaches the others after 0.5 to 1.5 s. The seeds kill node 0 before, during and after that.
         world.run_for(ms(100 + 40 * seed));
         world.kill(0);
         world.run_for(s(3));

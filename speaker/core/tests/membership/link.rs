@@ -17,16 +17,16 @@ pub(crate) fn mix(mut bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// The network's quality, alike for all. A datagram takes 0.15 to 0.35 ms; two of a thousand take 20 ms more.
+/// The quality of every link. A datagram takes 0.15 to 0.35 ms, and two in a thousand take 20 ms more.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
-    /// Each datagram for itself.
+    /// The independent loss probability of each datagram.
     pub(crate) loss_permille: u64,
-    /// About once in `.0` times `.1` ms, for `.1` ms, a node's link loses all.
+    /// A node's link drops everything for `.1` ms, in about one of `.0` such periods.
     pub(crate) outages: Option<(u64, u64)>,
     /// Overrides the delay spikes: how many datagrams per thousand, and by how many ms.
     pub(crate) spikes: Option<(u64, u64)>,
-    /// These two do not reach each other.
+    /// Two nodes that cannot reach each other.
     pub(crate) cut: Option<(usize, usize)>,
 }
 
@@ -45,13 +45,13 @@ impl Link {
         Some(150_000 + (draw >> 40) % 200_000 + spike)
     }
 
-    /// Whether a node's link is in an outage: time is cut into slots of an outage's length, and some of them are out.
+    /// Whether a node's link is down. Time is divided into slots of an outage's length, and some slots are outages.
     fn is_out(&self, node: usize, now: u64) -> bool {
         let Some((one_in, millis)) = self.outages else { return false };
         let node = node as u64;
         let slot = (now / 1_000_000 + mix(node) % millis) / millis;
         let begins = |slot: u64| mix(slot ^ mix(node ^ 0x6f75_7467)).is_multiple_of(one_in);
-        // One does not follow another at once: that would be a longer one.
+        // Outages are never adjacent, because they would merge into a longer one.
         begins(slot) && !begins(slot.saturating_sub(1))
     }
 }

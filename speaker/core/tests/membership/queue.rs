@@ -14,7 +14,7 @@ pub(crate) struct Queue<T> {
 struct Due<T> {
     at: Moment,
     number: u64,
-    what: T,
+    event: T,
 }
 
 impl<T> Due<T> {
@@ -45,16 +45,16 @@ impl<T> Queue<T> {
         Self { due: BinaryHeap::new(), pushed: 0 }
     }
 
-    pub(crate) fn push(&mut self, at: Moment, what: T) {
+    pub(crate) fn push(&mut self, at: Moment, event: T) {
         self.pushed += 1;
-        self.due.push(Reverse(Due { at, number: self.pushed, what }));
+        self.due.push(Reverse(Due { at, number: self.pushed, event }));
     }
 
-    /// The next thing that is due by then.
+    /// Removes the next event that is due at or before `by`.
     pub(crate) fn pop(&mut self, by: Moment) -> Option<(Moment, T)> {
         if self.due.peek()?.0.at > by {
             return None;
         }
-        self.due.pop().map(|Reverse(due)| (due.at, due.what))
+        self.due.pop().map(|Reverse(due)| (due.at, due.event))
     }
 }

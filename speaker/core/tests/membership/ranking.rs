@@ -6,10 +6,10 @@ use crate::answers::Answers;
 use crate::link::mix;
 use crate::queue::Moment;
 
-/// How many addresses there are.
+/// The number of addresses.
 pub(crate) const ADDRESSES: usize = 128;
 
-/// Each address' nodes, the first owner first.
+/// The nodes for each address, in order of preference.
 pub(crate) struct Ranking(Vec<Vec<usize>>);
 
 impl Ranking {
@@ -22,20 +22,21 @@ impl Ranking {
         Self(ranking.collect())
     }
 
-    /// A node's view has changed; without candidates it answers for nothing. Returns how many addresses it takes from nodes that are well.
+    /// Runs a node's election after its view has changed. Without candidates it answers for nothing. Returns the number
+    /// of addresses that it takes from healthy nodes.
     pub(crate) fn elect(
         &self,
         (node, candidates): (usize, &[bool]),
         answers: &mut Answers,
-        well: &[bool],
+        healthy: &[bool],
         now: Moment,
     ) -> usize {
         let mut taken = 0;
         for (address, ranking) in self.0.iter().enumerate() {
             let owner = ranking.iter().find(|other| candidates.get(**other).is_some_and(|is| *is));
-            let from_well = answers.is_whole && answers.by(address).iter().any(|other| well[*other]);
+            let from_healthy = answers.is_connected && answers.by(address).iter().any(|other| healthy[*other]);
             let is_new = answers.set(address, node, owner == Some(&node), now);
-            taken += usize::from(is_new && owner == Some(&node) && from_well);
+            taken += usize::from(is_new && owner == Some(&node) && from_healthy);
         }
         taken
     }

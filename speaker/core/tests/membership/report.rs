@@ -8,18 +8,18 @@ use crate::traffic::Traffic;
 pub(crate) struct Report {
     pub(crate) until: u64,
     /// Death notices about healthy nodes, counted once per node that accepts one.
-    pub(crate) wrong: usize,
+    pub(crate) false_deaths: usize,
     /// Healthy nodes that stepped down.
     pub(crate) declared_dead_healthy: usize,
-    /// Addresses that moved from nodes that are well.
+    /// Addresses that moved away from healthy nodes.
     pub(crate) moved: usize,
     /// Suspicions, right or wrong.
     pub(crate) suspicions: usize,
-    /// Nodes that were held lost by nodes that are well.
+    /// How often a healthy node marked a member as lost.
     pub(crate) lost: usize,
     pub(crate) traffic: Traffic,
     pending: Vec<Kill>,
-    /// Nanoseconds from each kill until all knew.
+    /// The time from each kill until all nodes knew of it, in nanoseconds.
     pub(crate) known: Vec<u64>,
 }
 
@@ -33,7 +33,7 @@ impl Report {
     pub(crate) fn new(nodes: usize) -> Self {
         Self {
             until: 0,
-            wrong: 0,
+            false_deaths: 0,
             declared_dead_healthy: 0,
             moved: 0,
             suspicions: 0,
@@ -56,7 +56,7 @@ impl Report {
         self.pending.push(Kill { node, at, unaware: knowing });
     }
 
-    /// A killed node is back: whether all knew is not asked any more.
+    /// Stops tracking the kill of a node that has restarted.
     pub(crate) fn forget(&mut self, node: usize) {
         self.pending.retain(|kill| kill.node != node);
     }
@@ -74,12 +74,12 @@ impl Report {
         });
     }
 
-    /// Kills that somebody does not know of yet.
+    /// The number of kills that some node has not detected yet.
     pub(crate) fn unknown(&self) -> usize {
         self.pending.iter().filter(|kill| !kill.unaware.is_empty()).count()
     }
 
-    /// The quantile of the times from kill until all knew, in milliseconds.
+    /// A quantile of the times from a kill until all nodes knew of it, in milliseconds.
     pub(crate) fn known_ms(&self, quantile: f64) -> f64 {
         let mut known = self.known.clone();
         known.sort_unstable();
@@ -87,7 +87,7 @@ impl Report {
         known.get(place).map_or(f64::NAN, |nanos| *nanos as f64 / 1e6)
     }
 
-    /// Datagrams that a node sent in a second on the average: over all nodes, and of the busiest.
+    /// Datagrams sent per node and second: the mean over all nodes, and the rate of the busiest.
     pub(crate) fn packets(&self) -> (f64, f64) {
         self.traffic.packets(self.until)
     }

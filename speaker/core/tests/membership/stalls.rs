@@ -13,7 +13,7 @@ fn short_stall_moves_nothing() {
         world.run_for(ms(millis));
         world.resume(0);
         world.run_for(s(2));
-        assert_eq!((world.report.wrong, world.answers.longest_doubled(world.now)), (0, 0));
+        assert_eq!((world.report.false_deaths, world.answers.longest_overlap(world.now)), (0, 0));
         assert!(world.is_answering(0), "after {millis} ms");
         assert_eq!(world.incarnation(0), Incarnation(1));
     }
@@ -27,9 +27,9 @@ fn node_is_silent_after_a_long_stall_until_a_join_ack() {
             world.stop(0);
             world.run_for(ms(millis));
             world.resume(0);
-            assert!(!world.is_answering(0), "it is not known yet what became of its addresses");
+            assert!(!world.is_answering(0), "it does not know yet whether its addresses have moved");
             world.run_for(s(3));
-            assert_eq!(world.answers.longest_doubled(world.now), 0, "{nodes} nodes, {millis} ms");
+            assert_eq!(world.answers.longest_overlap(world.now), 0, "{nodes} nodes, {millis} ms");
             assert_eq!(world.answers.with(1), world.answers.count());
             assert_eq!(world.state(0, 1), Some(State::Alive));
             assert!(millis < 500 || world.incarnation(0) == Incarnation(2), "it was declared dead and stepped down");
@@ -62,5 +62,5 @@ fn node_with_a_stalled_announcer_fails_over_and_returns_on_recovery() {
     world.stall(0, false);
     world.run_for(s(3));
     assert!((1..5).all(|other| world.state(0, other) == Some(State::Alive)));
-    assert!(world.answers.longest_doubled(world.now) < 10_000_000, "it hears the death notice when the others do");
+    assert!(world.answers.longest_overlap(world.now) < 10_000_000, "it receives the death notice when the others do");
 }

@@ -9,7 +9,7 @@ pub(crate) struct Traffic {
     since: Moment,
     packets: Vec<u64>,
     bytes: u64,
-    /// The present second, and what each node has sent in it.
+    /// The current second, and the packets that each node has sent in it.
     second: u64,
     in_second: Vec<u64>,
     /// The most that one node sent in any second.
@@ -33,7 +33,7 @@ impl Traffic {
         self.busiest_second = self.busiest_second.max(self.in_second[node]);
     }
 
-    /// Packets that a node sent in a second on the average: over all nodes, and of the busiest.
+    /// Packets sent per node and second: the mean over all nodes, and the rate of the busiest.
     pub(crate) fn packets(&self, now: Moment) -> (f64, f64) {
         let most = self.packets.iter().max().copied().unwrap_or(0);
         let sum = self.packets.iter().sum::<u64>() as f64;

@@ -1,7 +1,7 @@
-//! A cluster of real detectors on a virtual network with a virtual clock. The whole run follows from the seed.
+//! A cluster of real detectors on a virtual network with a virtual clock. The seed determines the whole run.
 //!
-//! Not here: what goes wrong on the way of a datagram (`link`), who answers for which address (`answers`), what is measured (`report`).
-//! Gossip is ideal but slow: a changed record reaches each node after 0.5 to 1.5 s.
+//! `link` models loss and delay, `gossip` spreads records, `answers` tracks the owners of addresses, and `report`
+//! collects the measurements.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -39,37 +39,37 @@ impl Setup {
         Self { nodes, timing: Timing::DEFAULT, link: Link::default(), seed }
     }
 
-    /// Loses this part of the datagrams, each for itself.
+    /// Drops this percentage of datagrams, independently.
     pub(crate) fn losing(mut self, percent: u64) -> Self {
         self.link.loss_permille = percent * 10;
         self
     }
 }
 
-/// One node of it.
+/// A node and how it is connected.
 pub(crate) struct Station {
     pub(crate) id: NodeId,
     /// `None` while it is killed.
     detector: Option<Detector>,
-    /// Stopped since then: nothing is handled.
+    /// When it was stopped. A stopped node handles nothing.
     stopped: Option<u64>,
-    /// Which part of a partitioned network it is in.
+    /// Its side of a partition.
     group: usize,
-    /// Datagrams to it, and from it, are lost.
+    /// Whether its inbound and outbound datagrams are dropped.
     drops_inbound: bool,
-    mute: bool,
-    /// Something is wrong with it by the story: what happens to it is no fault.
-    excused: bool,
+    drops_outbound: bool,
+    /// A fault was injected into it, so it may be declared dead.
+    faulty: bool,
     incarnation: Incarnation,
     roster: Roster,
     scheduled: u64,
-    /// In its own eyes: it waits out its hold-down, which here never ends.
+    /// Whether it is in a hold-down, which never ends in this simulation.
     pub(crate) held: bool,
     /// The hold-downs of other nodes, as this one knows them.
     pub(crate) knows_held: Vec<bool>,
 }
 
-enum Happening {
+enum Event {
     Arrival { to: usize, from: usize, incarnation: Incarnation, message: Message },
     Timer(usize),
     Gossip { to: usize, about: usize },
@@ -81,7 +81,7 @@ pub(crate) struct World {
     pub(crate) now: u64,
     setup: Setup,
     random: Random,
-    queue: Queue<Happening>,
+    queue: Queue<Event>,
     pub(crate) stations: Vec<Station>,
     by_id: BTreeMap<NodeId, usize>,
     /// Each node's record; the flag is its hold-down.
@@ -94,7 +94,7 @@ pub(crate) struct World {
 impl World {
     /// A cluster whose nodes know each other's records and have run for two seconds.
     pub(crate) fn new(setup: Setup) -> Self {
-        let mut world = Self::bare(setup);
+        let mut world = Self::empty(setup);
         let segments: BTreeMap<_, _> = [(SEGMENT, Admission::Confirmed)].into();
         for record in &mut world.records {
             record.0 = RosterEntry { incarnation: Incarnation(1), leaving: false, segments: segments.clone() };
@@ -111,7 +111,7 @@ impl World {
 
     /// A cluster whose nodes start now and have yet to learn of each other.
     pub(crate) fn cold(setup: Setup) -> Self {
-        let mut world = Self::bare(setup);
+        let mut world = Self::empty(setup);
         let segments: BTreeMap<_, _> = [(SEGMENT, Admission::Unconfirmed)].into();
         for node in 0..setup.nodes {
             world.records[node].0 =
@@ -123,9 +123,9 @@ impl World {
     }
 
     /// Like [`World::new`], but injects faults before the nodes start.
-    pub(crate) fn with(setup: Setup, story: impl FnOnce(&mut Self)) -> Self {
-        let mut world = Self::bare(setup);
-        story(&mut world);
+    pub(crate) fn with(setup: Setup, scenario: impl FnOnce(&mut Self)) -> Self {
+        let mut world = Self::empty(setup);
+        scenario(&mut world);
         let segments: BTreeMap<_, _> = [(SEGMENT, Admission::Unconfirmed)].into();
         for record in &mut world.records {
             record.0 = RosterEntry { incarnation: Incarnation(1), leaving: false, segments: segments.clone() };
@@ -148,7 +148,7 @@ impl World {
         self.answers.reset(self.now);
     }
 
-    fn bare(setup: Setup) -> Self {
+    fn empty(setup: Setup) -> Self {
         let mut random = Random(setup.seed);
         let ids: Vec<NodeId> = (0..setup.nodes).map(|_| NodeId(random.draw())).collect();
         let stations = ids.iter().map(|id| Station {
@@ -157,8 +157,8 @@ impl World {
             stopped: None,
             group: 0,
             drops_inbound: false,
-            mute: false,
-            excused: false,
+            drops_outbound: false,
+            faulty: false,
             incarnation: Incarnation(1),
             roster: Roster { segments: [SEGMENT].into(), ..Roster::default() },
             scheduled: NEVER,
@@ -184,15 +184,15 @@ impl World {
         self.epoch + Duration::from_nanos(self.now)
     }
 
-    /// Lets time pass.
+    /// Advances the virtual clock.
     pub(crate) fn run_for(&mut self, time: Duration) {
         let end = self.now + nanos(time);
-        while let Some((at, happening)) = self.queue.pop(end) {
+        while let Some((at, event)) = self.queue.pop(end) {
             self.now = at;
-            match happening {
-                Happening::Arrival { to, from, incarnation, message } => self.arrive(to, (from, incarnation), &message),
-                Happening::Timer(node) => self.wake(node, at),
-                Happening::Gossip { to, about } => self.receive_record(to, about),
+            match event {
+                Event::Arrival { to, from, incarnation, message } => self.arrive(to, (from, incarnation), &message),
+                Event::Timer(node) => self.wake(node, at),
+                Event::Gossip { to, about } => self.receive_record(to, about),
             }
         }
         self.now = end;
@@ -205,16 +205,16 @@ impl World {
         station.stopped = None;
         station.scheduled = NEVER;
         station.detector = Some(Detector::new(station.id, incarnation, self.setup.timing, self.setup.seed));
-        self.introduce(node);
+        self.apply_roster(node);
     }
 
-    fn introduce(&mut self, node: usize) {
+    fn apply_roster(&mut self, node: usize) {
         let now = self.instant();
         let station = &mut self.stations[node];
         if let Some(detector) = &mut station.detector {
             detector.handle_members(&station.roster, now);
         }
-        self.follow(node);
+        self.drain(node);
     }
 
     fn arrive(&mut self, to: usize, from: (usize, Incarnation), message: &Message) {
@@ -226,7 +226,7 @@ impl World {
         }
         let Some(detector) = &mut station.detector else { return };
         detector.handle_message(id, from.1, message, now);
-        self.follow(to);
+        self.drain(to);
     }
 
     fn wake(&mut self, node: usize, at: u64) {
@@ -241,11 +241,11 @@ impl World {
             detector.handle_timeout(now);
             assert!(detector.poll_timeout().is_none_or(|due| due > now), "node {node} would spin");
         }
-        self.follow(node);
+        self.drain(node);
     }
 
-    /// Does what a detector asks, and sees to it that it is woken.
-    fn follow(&mut self, node: usize) {
+    /// Carries out a detector's outputs and schedules its next timeout.
+    fn drain(&mut self, node: usize) {
         let mut changed = false;
         while let Some(output) = self.stations[node].detector.as_mut().and_then(Detector::poll_output) {
             match output {
@@ -263,7 +263,7 @@ impl World {
                     changed = true;
                     self.publish(node);
                 }
-                Output::Overrun(left_out) => panic!("{left_out} messages of node {node} were left out"),
+                Output::Overrun(dropped) => panic!("node {node} dropped {dropped} messages"),
             }
         }
         if changed {
@@ -274,7 +274,7 @@ impl World {
         let due = due.max(self.now);
         if due < self.stations[node].scheduled {
             self.stations[node].scheduled = due;
-            self.queue.push(due, Happening::Timer(node));
+            self.queue.push(due, Event::Timer(node));
         }
     }
 
@@ -282,12 +282,12 @@ impl World {
         self.report.traffic.sent(from, 0, self.now);
         let Some(to) = self.by_id.get(&to).copied() else { return };
         let (sender, receiver) = (&self.stations[from], &self.stations[to]);
-        if sender.group != receiver.group || sender.mute || receiver.drops_inbound {
+        if sender.group != receiver.group || sender.drops_outbound || receiver.drops_inbound {
             return;
         }
         let incarnation = sender.detector.as_ref().map_or(sender.incarnation, Detector::incarnation);
         if let Some(delay) = self.setup.link.carry((from, to), self.now, &mut self.random) {
-            self.queue.push(self.now + delay, Happening::Arrival { to, from, incarnation, message });
+            self.queue.push(self.now + delay, Event::Arrival { to, from, incarnation, message });
         }
     }
 
@@ -296,20 +296,21 @@ impl World {
         match state {
             State::Dead { .. } => {
                 self.report.dead(by, about, self.now);
-                let fault =
-                    self.is_well(about) && self.is_well(by) && self.stations[by].group == self.stations[about].group;
-                if fault && !self.stations[about].held {
-                    self.report.wrong += 1;
+                let is_unexpected = self.is_healthy(about)
+                    && self.is_healthy(by)
+                    && self.stations[by].group == self.stations[about].group;
+                if is_unexpected && !self.stations[about].held {
+                    self.report.false_deaths += 1;
                 }
             }
             State::Suspect => self.report.suspicions += 1,
-            State::Lost if self.is_well(by) => self.report.lost += 1,
+            State::Lost if self.is_healthy(by) => self.report.lost += 1,
             State::Unreachable | State::Alive | State::Lost => {}
         }
     }
 
     fn declared_dead(&mut self, node: usize) {
-        if self.is_well(node) {
+        if self.is_healthy(node) {
             self.report.declared_dead_healthy += 1;
             self.report.moved += self.answers.held_by(node);
         }
@@ -317,17 +318,17 @@ impl World {
         self.publish(node);
     }
 
-    /// Whether it runs and nothing of the story is wrong with it.
-    pub(crate) fn is_well(&self, node: usize) -> bool {
+    /// Whether the node runs and has no injected fault.
+    pub(crate) fn is_healthy(&self, node: usize) -> bool {
         let station = &self.stations[node];
         station.detector.is_some()
             && station.stopped.is_none()
-            && !station.excused
+            && !station.faulty
             && !station.drops_inbound
-            && !station.mute
+            && !station.drops_outbound
     }
 
-    /// Whether a node answers for anything at all.
+    /// Whether a node may answer for addresses.
     pub(crate) fn is_answering(&self, node: usize) -> bool {
         let station = &self.stations[node];
         let admitted = station.detector.as_ref().is_some_and(|detector| detector.admission(SEGMENT).is_some());
@@ -353,8 +354,8 @@ impl World {
         } else {
             Vec::new()
         };
-        let well: Vec<bool> = (0..stations.len()).map(|other| self.is_well(other)).collect();
-        self.report.moved += self.ranking.elect((node, &candidates), &mut self.answers, &well, self.now);
+        let healthy: Vec<bool> = (0..stations.len()).map(|other| self.is_healthy(other)).collect();
+        self.report.moved += self.ranking.elect((node, &candidates), &mut self.answers, &healthy, self.now);
     }
 }
 
@@ -362,8 +363,8 @@ pub(crate) fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).expect("no run lasts 500 years")
 }
 
-/// A moment to count from: an `Instant` cannot be made otherwise, and only differences to it matter.
-#[expect(clippy::disallowed_methods, reason = "there is no other way to an Instant; only differences to it are used")]
+/// The origin of the virtual clock. Only differences from it matter.
+#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn epoch() -> Instant {
     Instant::now()
 }

@@ -8,7 +8,7 @@ impl Cluster {
         self.answers.orphan(node, self.now);
         let station = &mut self.stations[node];
         let Some(speaker) = station.speaker.take() else { return };
-        (station.incarnation, station.wake, station.troubled) = (speaker.incarnation(), None, true);
+        (station.incarnation, station.wake, station.faulty) = (speaker.incarnation(), None, true);
         for address in 0..self.answers.count() {
             self.answers.set(address, node, false, self.now);
         }
@@ -20,9 +20,9 @@ impl Cluster {
     }
 
     /// Drops everything that the node sends. It still receives.
-    pub(crate) fn silence(&mut self, node: usize) {
+    pub(crate) fn drop_outbound(&mut self, node: usize) {
         self.answers.orphan(node, self.now);
-        (self.stations[node].mute, self.stations[node].troubled) = (true, true);
+        (self.stations[node].drops_outbound, self.stations[node].faulty) = (true, true);
     }
 
     /// Blocks the gossip port on all nodes. ARP still passes.
@@ -31,9 +31,9 @@ impl Cluster {
     }
 
     /// Partitions these nodes from the others.
-    pub(crate) fn part(&mut self, nodes: impl Iterator<Item = usize>) {
-        nodes.for_each(|node| (self.stations[node].side, self.stations[node].troubled) = (1, true));
-        self.answers.is_whole = false;
+    pub(crate) fn partition(&mut self, nodes: impl Iterator<Item = usize>) {
+        nodes.for_each(|node| (self.stations[node].side, self.stations[node].faulty) = (1, true));
+        self.answers.is_connected = false;
     }
 
     /// Heals the partition.

@@ -17,12 +17,12 @@ use crate::queue::{Moment, Queue};
 use crate::traffic::Traffic;
 
 mod faults;
-mod later;
+mod later_release;
+mod scenarios;
 mod site;
 mod speaker;
-mod stories;
 
-pub(crate) use stories::{Outcome, Story};
+pub(crate) use scenarios::{Outcome, Scenario};
 
 use site::Site;
 use speaker::{Effect, Speaker};
@@ -64,16 +64,16 @@ struct Station {
     /// Its side of a partition.
     side: u8,
     /// Nothing that it sends arrives.
-    mute: bool,
+    drops_outbound: bool,
     /// Its gossip port is blocked; only frames pass.
     closed: bool,
     /// A fault was injected into it, so it may lose addresses.
-    troubled: bool,
-    /// When it is woken next.
+    faulty: bool,
+    /// The time of its next timeout.
     wake: Option<Moment>,
 }
 
-enum Happening {
+enum Event {
     Datagram { from: usize, to: usize, bytes: Vec<u8> },
     Frame { to: usize, bytes: Rc<[u8]> },
     Wake(usize),
@@ -85,7 +85,7 @@ pub(crate) struct Cluster {
     pub(crate) now: Moment,
     setup: Setup,
     random: Random,
-    queue: Queue<Happening>,
+    queue: Queue<Event>,
     site: Site,
     stations: Vec<Station>,
     pub(crate) answers: Answers,
@@ -97,9 +97,9 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Speakers that start within a second on a network that loses nothing, and know each other.
+    /// Starts the speakers within a second on a lossless network, and waits until they know each other.
     pub(crate) fn new(setup: Setup) -> Self {
-        let mut cluster = Self::bare(Setup { link: Link::default(), ..setup });
+        let mut cluster = Self::empty(Setup { link: Link::default(), ..setup });
         cluster.site.is_starting = true;
         cluster.start_all();
         cluster.settle();
@@ -115,16 +115,16 @@ impl Cluster {
     }
 
     /// Like [`Cluster::new`], but with faults from the start and without waiting for the members to meet.
-    pub(crate) fn with(setup: Setup, story: impl FnOnce(&mut Self)) -> Self {
-        let mut cluster = Self::bare(setup);
-        story(&mut cluster);
+    pub(crate) fn with(setup: Setup, scenario: impl FnOnce(&mut Self)) -> Self {
+        let mut cluster = Self::empty(setup);
+        scenario(&mut cluster);
         cluster.start_all();
         cluster.run_for(Duration::from_secs(10));
         cluster.measure();
         cluster
     }
 
-    fn bare(setup: Setup) -> Self {
+    fn empty(setup: Setup) -> Self {
         let addresses = (2 * setup.nodes).max(64);
         Self {
             epoch: epoch(),
@@ -159,7 +159,7 @@ impl Cluster {
     fn settle(&mut self) {
         let begun = self.now;
         while !self.is_settled() {
-            assert!(self.now - begun < nanos(LONGEST_START), "seed {}: they do not find each other", self.setup.seed);
+            assert!(self.now - begun < nanos(LONGEST_START), "seed {}: membership does not converge", self.setup.seed);
             self.run_for(Duration::from_millis(250));
         }
     }
@@ -174,23 +174,23 @@ impl Cluster {
         })
     }
 
-    /// Lets time pass.
+    /// Advances the virtual clock.
     pub(crate) fn run_for(&mut self, time: Duration) {
         let end = self.now + nanos(time);
-        while let Some((at, happening)) = self.queue.pop(end) {
+        while let Some((at, event)) = self.queue.pop(end) {
             self.now = at;
             let now = self.instant();
-            match happening {
-                Happening::Datagram { from, to, mut bytes } => {
+            match event {
+                Event::Datagram { from, to, mut bytes } => {
                     let datagram = (site::address(from), bytes.as_mut_slice());
                     self.act(to, |speaker, site| speaker.handle_datagram(site, datagram, now));
                 }
-                Happening::Frame { to, bytes } => self.act(to, |speaker, site| speaker.handle_frame(site, &bytes, now)),
-                Happening::Wake(node) if self.stations[node].wake == Some(at) => {
+                Event::Frame { to, bytes } => self.act(to, |speaker, site| speaker.handle_frame(site, &bytes, now)),
+                Event::Wake(node) if self.stations[node].wake == Some(at) => {
                     self.stations[node].wake = None;
                     self.act(node, |speaker, site| speaker.handle_timeout(site, now));
                 }
-                Happening::Wake(_) => {}
+                Event::Wake(_) => {}
             }
         }
         self.now = end;
@@ -220,22 +220,22 @@ impl Cluster {
                 Effect::Datagram(to, bytes) => self.send(node, to, bytes),
                 Effect::Frame(frame) => self.broadcast(node, frame.as_bytes()),
                 Effect::Answers(address, answers) => {
-                    let address = site::service(address).expect("it is one of ours");
+                    let address = site::service(address).expect("it is a Service address");
                     let changed = self.answers.set(address, node, answers, self.now);
-                    self.moved += usize::from(changed && !answers && !self.stations[node].troubled);
+                    self.moved += usize::from(changed && !answers && !self.stations[node].faulty);
                 }
-                Effect::SteppedDown => self.stepped_down += usize::from(!self.stations[node].troubled),
+                Effect::SteppedDown => self.stepped_down += usize::from(!self.stations[node].faulty),
             }
         }
         if let Some(due) = due.filter(|due| self.stations[node].wake.is_none_or(|wake| *due < wake)) {
             self.stations[node].wake = Some(due);
-            self.queue.push(due, Happening::Wake(node));
+            self.queue.push(due, Event::Wake(node));
         }
     }
 
     fn send(&mut self, from: usize, to: SocketAddr, mut bytes: Vec<u8>) {
         if self.setup.mixed && from.is_multiple_of(2) {
-            bytes = later::speak(bytes);
+            bytes = later_release::rewrite(bytes);
         }
         self.traffic.sent(from, bytes.len() + HEADERS, self.now);
         let Some(to) = site::node(to).filter(|to| *to < self.stations.len()) else { return };
@@ -243,7 +243,7 @@ impl Cluster {
             return;
         }
         if let Some(at) = self.arrival(from, to) {
-            self.queue.push(at, Happening::Datagram { from, to, bytes });
+            self.queue.push(at, Event::Datagram { from, to, bytes });
         }
     }
 
@@ -255,7 +255,7 @@ impl Cluster {
                 continue;
             }
             if let Some(at) = self.arrival(from, to) {
-                self.queue.push(at, Happening::Frame { to, bytes: Rc::clone(&bytes) });
+                self.queue.push(at, Event::Frame { to, bytes: Rc::clone(&bytes) });
             }
         }
     }
@@ -263,7 +263,7 @@ impl Cluster {
     /// The arrival time of a packet that is sent now; `None` if it is lost.
     fn arrival(&mut self, from: usize, to: usize) -> Option<Moment> {
         let (sender, receiver) = (&self.stations[from], &self.stations[to]);
-        if sender.side != receiver.side || sender.mute || receiver.speaker.is_none() {
+        if sender.side != receiver.side || sender.drops_outbound || receiver.speaker.is_none() {
             return None;
         }
         self.setup.link.carry((from, to), self.now, &mut self.random).map(|delay| self.now + delay)
@@ -274,8 +274,8 @@ fn nanos(time: Duration) -> Moment {
     u64::try_from(time.as_nanos()).expect("no run lasts 500 years")
 }
 
-/// A moment to count from: an `Instant` cannot be made otherwise, and only differences to it matter.
-#[expect(clippy::disallowed_methods, reason = "there is no other way to an Instant; only differences to it are used")]
+/// The origin of the virtual clock. Only differences from it matter.
+#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn epoch() -> Instant {
     Instant::now()
 }

@@ -12,18 +12,18 @@ const ASSOCIATED: usize = 9;
 const NONCE: usize = 24;
 const HEAD: usize = 48;
 const TAG: usize = 16;
-/// Length, a tag that no release has given yet, and a body.
+/// An unknown message: its length, an unassigned tag and a body.
 const UNKNOWN: [u8; 5] = [0, 3, 200, 1, 2];
 const MORE: [u8; 2] = [0xff, 0xff];
 
 /// The datagram that a later release would send instead, if there is room.
-pub(super) fn speak(datagram: Vec<u8>) -> Vec<u8> {
+pub(super) fn rewrite(datagram: Vec<u8>) -> Vec<u8> {
     let cipher = XChaCha20Poly1305::new(&KEY.into());
     let (outside, encrypted) = datagram.split_at(ASSOCIATED + NONCE);
     let (associated, nonce) = outside.split_at(ASSOCIATED);
-    let nonce: [u8; NONCE] = nonce.try_into().expect("so long");
+    let nonce: [u8; NONCE] = nonce.try_into().expect("the split has this length");
     let (content, tag) = encrypted.split_at(encrypted.len() - TAG);
-    let (tag, mut content): ([u8; TAG], _) = (tag.try_into().expect("so long"), content.to_vec());
+    let (tag, mut content): ([u8; TAG], _) = (tag.try_into().expect("the split has this length"), content.to_vec());
     cipher
         .decrypt_inout_detached(&nonce.into(), associated, content.as_mut_slice().into(), &tag.into())
         .expect("it was encrypted with the shared key");
@@ -31,7 +31,7 @@ pub(super) fn speak(datagram: Vec<u8>) -> Vec<u8> {
     let mut written = head.to_vec();
     while let [high, low, rest @ ..] = messages {
         let (message, after) = rest.split_at(usize::from(u16::from_be_bytes([*high, *low])));
-        let length = u16::try_from(message.len() + MORE.len()).expect("a datagram is shorter");
+        let length = u16::try_from(message.len() + MORE.len()).expect("the message fits in a datagram");
         written.extend([&length.to_be_bytes(), message, &MORE].concat());
         messages = after;
     }
