@@ -37,7 +37,7 @@ async fn an_api_server_that_is_busy_or_still_starting_is_asked_until_it_answers(
 }
 
 #[tokio::test]
-async fn an_api_server_that_is_away_is_waited_for() {
+async fn startup_waits_for_an_unreachable_api_server() {
     let nobody = kube::Config::new("http://127.0.0.1:1".parse().unwrap());
     let client = kube::Client::try_from(nobody).unwrap();
     assert!(timeout(POLL_PERIOD / 2, check(&client, "alone")).await.is_err());

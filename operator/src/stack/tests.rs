@@ -263,7 +263,7 @@ async fn a_replica_whose_lease_is_lost_writes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drift_is_put_back_and_what_others_added_stays() {
+async fn drift_is_reverted_and_foreign_additions_stay() {
     let api = with_stack();
     let _operator = Operator::start(&api).await;
     settle(&api).await;

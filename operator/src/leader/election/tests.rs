@@ -69,7 +69,7 @@ fn a_renewal_restarts_the_wait() {
 }
 
 #[test]
-fn a_holder_that_asks_for_longer_gets_longer() {
+fn longer_lease_duration_of_the_holder_is_respected() {
     let (mut election, now) = election();
     let long = LeaseSpec { lease_duration_seconds: Some(30), ..lease("other", 1) };
     election.step(Some(&long), at(now));

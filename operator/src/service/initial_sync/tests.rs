@@ -44,7 +44,7 @@ fn the_sync_waits_for_every_required_input() {
 }
 
 #[test]
-fn speakers_are_waited_for_a_little_but_not_where_there_is_no_configuration() {
+fn sync_waits_briefly_for_speakers_only_with_a_configuration() {
     let start = Instant::now();
     let without = |number| InitialSync {
         services: true,

@@ -43,7 +43,7 @@ async fn a_change_that_takes_addresses_waits_two_seconds_for_the_rest_of_its_com
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pool_that_a_user_applies_over_ours_is_theirs_once_the_stack_has_it_no_more() {
+async fn pool_overwritten_by_a_user_becomes_theirs_when_the_stack_drops_it() {
     let (api, _operator) = renumbering().await;
     api.edit(POOL, |pool| pool["metadata"]["annotations"][annotation::LAST_APPLIED] = json!("{}"));
     settle(&api).await;
@@ -69,7 +69,7 @@ async fn a_secret_created_with_a_lost_response_is_found() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stack_that_is_deleted_goes_wholly_also_if_a_request_fails_meanwhile() {
+async fn deleted_stack_is_removed_completely_despite_a_failed_request() {
     for lost in ["DELETE daemonsets", "customresourcedefinitions/loadbalancerstacks"] {
         let api = with_stack();
         let operator = Operator::start(&api).await;

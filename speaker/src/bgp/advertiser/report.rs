@@ -87,7 +87,7 @@ impl Report {
     }
 }
 
-/// Why no session sends a route that some peers should have. Each address is judged by its own family.
+/// Why no session sends a route that some peers should have. Each address is evaluated for its own family.
 fn why_not_sent(decision: &Decision, sessions: &[SessionStatus]) -> Option<Reason> {
     let (peers, family) = (decision.peers.as_ref().ok()?, AddressFamily::of(decision.address));
     let established = || sessions.iter().filter(|it| it.state == SessionState::Established && peers.contains(&it.peer));

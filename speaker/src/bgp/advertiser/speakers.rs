@@ -19,7 +19,7 @@ pub(super) fn sessions(snapshot: &Snapshot) -> BTreeMap<&NodeName, &Established>
     ready(snapshot).map(|(node, speaker)| (node, &speaker.established)).collect()
 }
 
-/// The signs by which the speaker in `pod` judges whether its node can forward.
+/// The signs that the speaker in `pod` uses to decide whether its node can forward.
 pub(super) fn signs<'a>(
     snapshot: &'a Snapshot,
     (node, pod): (&NodeName, &str),

@@ -105,11 +105,11 @@ async fn drain_signals_trigger_a_snapshot_only_on_their_own_node() {
     world.send(Event::Apply(node("b", false)));
     world.sync();
     world.send(Event::Apply(node("b", false)));
-    for (name, is_news) in [("b", false), ("a", true)] {
+    for (name, publishes) in [("b", false), ("a", true)] {
         let _published = world.snapshot();
         world.intake.publish_at = None;
         world.send(Event::Apply(node(name, true)));
-        assert_eq!(world.intake.publish_at.is_some(), is_news, "{name}");
+        assert_eq!(world.intake.publish_at.is_some(), publishes, "{name}");
     }
 }
 

@@ -226,7 +226,7 @@ fn thousands_of_groups_are_joined_and_left() {
 }
 
 #[test]
-fn where_groups_are_refused_all_are_let_in_and_that_ends_with_the_socket() {
+fn refused_group_falls_back_to_all_multicast_until_the_socket_closes() {
     in_own_network(|| async {
         let (mut ours, _theirs) = pair().await;
         let handle = netlink();

@@ -264,7 +264,7 @@ fn speaker_is_dead_to_the_others_while_its_announcer_is_stalled() {
 }
 
 #[test]
-fn with_the_last_advertisement_a_speaker_leaves_and_closes_its_port_and_with_the_next_it_is_back() {
+fn speaker_leaves_and_closes_its_port_without_advertisements_and_rejoins_with_one() {
     in_own_network(|| async {
         lo_is_up().await;
         let directory = keys("unneeded", &[1; 32]);

@@ -35,7 +35,7 @@ async fn a_moved_service_is_not_announced_until_a_speaker_reports_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_service_that_is_not_there_any_more_is_written_to_once() {
+async fn deleted_service_gets_only_one_write() {
     let mut world = World::start(Fence::held_for_tests());
     world.create("a", "");
     world.sync();

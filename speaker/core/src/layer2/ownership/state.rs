@@ -234,11 +234,11 @@ impl Yield {
     /// Takes a member's reply or announcement. Returns whether the report changes.
     fn handle_heard(&mut self, from: Mac, now: Instant) -> bool {
         // The other load balancer may move the address between its own nodes.
-        let is_news = now >= self.since + YIELD_TIMEOUT && !(self.is_lasting && self.to == from);
-        if is_news {
+        let is_changed = now >= self.since + YIELD_TIMEOUT && !(self.is_lasting && self.to == from);
+        if is_changed {
             (self.to, self.is_lasting) = (from, true);
         }
-        is_news
+        is_changed
     }
 
     fn reason(self) -> Withheld {

@@ -9,7 +9,7 @@ fn all<const N: usize>(nodes: [&str; N]) -> BTreeMap<NodeName, HoldDownScope> {
 }
 
 #[test]
-fn a_node_whose_hold_down_has_ended_may_take_more_and_more_for_three_seconds() {
+fn node_takes_addresses_back_gradually_for_three_seconds_after_its_hold_down() {
     let (mut returns, start) = (Returns::default(), epoch());
     returns.handle_holding(all(["a", "b"]), start);
     assert_eq!((returns.allowed(), returns.poll_timeout()), (BTreeMap::new(), None), "both are in hold-down");

@@ -87,7 +87,7 @@ fn neighbouring_addresses_are_spread_over_three_nodes() {
 
 proptest! {
     #[test]
-    fn a_node_that_goes_moves_only_what_it_owned(count in 2..40_usize, gone in any::<prop::sample::Index>(), base in any::<u32>()) {
+    fn removing_a_node_moves_only_its_addresses(count in 2..40_usize, gone in any::<prop::sample::Index>(), base in any::<u32>()) {
         let nodes = names(count);
         let mut left = nodes.clone();
         let gone = left.remove(gone.index(count));
@@ -100,7 +100,7 @@ proptest! {
     }
 
     #[test]
-    fn a_node_that_comes_takes_addresses_only_to_itself(count in 1..40_usize, base in any::<u32>()) {
+    fn adding_a_node_moves_addresses_only_to_it(count in 1..40_usize, base in any::<u32>()) {
         let nodes = names(count);
         let mut more = nodes.clone();
         more.push("the-new-one".into());

@@ -84,7 +84,7 @@ fn a_node_that_lacks_the_named_interface_is_no_candidate() {
 }
 
 #[test]
-fn an_advertisement_without_interfaces_frees_from_those_that_another_names() {
+fn advertisement_without_interfaces_lifts_the_restriction_of_another() {
     let mut facts = Facts::new(&["a"]);
     let free = facts.advertisement().clone();
     facts.advertisement().interfaces = vec!["eth5".into()];

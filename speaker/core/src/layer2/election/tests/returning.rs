@@ -4,7 +4,7 @@ use super::*;
 use crate::view::Return;
 
 #[test]
-fn a_node_that_returned_gets_its_addresses_back_one_after_the_other_and_nobody_elses_move() {
+fn returned_node_gets_its_addresses_back_gradually_and_no_others_move() {
     let mut facts = Facts::new(&["a", "b", "c"]);
     let addresses: Vec<_> = (10..100).map(|last| format!("192.0.2.{last}")).collect();
     let held: Vec<_> = addresses.iter().map(String::as_str).collect();
@@ -34,7 +34,7 @@ fn a_node_that_returned_gets_its_addresses_back_one_after_the_other_and_nobody_e
 }
 
 #[test]
-fn a_node_that_is_not_all_back_takes_at_once_what_nobody_else_can() {
+fn returning_node_immediately_takes_addresses_without_another_candidate() {
     let mut facts = Facts::new(&["a", "b"]);
     let first = Return::steps().next().unwrap();
     let waits = |last: &u8| !first.may_take(ip(&format!("192.0.2.{last}")));

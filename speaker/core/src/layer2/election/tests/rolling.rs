@@ -34,7 +34,7 @@ fn an_address_does_not_go_where_kube_proxy_has_no_rules_yet_unless_it_must() {
 }
 
 #[test]
-fn for_a_service_that_is_cluster_it_does_not_matter_where_pods_begin_and_end() {
+fn starting_and_terminating_pods_do_not_move_a_cluster_policy_service() {
     let mut facts = with(&[("a", READY), ("b", TERMINATING)]);
     facts.services[0].traffic_policy = TrafficPolicy::Cluster;
     facts.arriving.insert(ServiceName::new("web", "shop"), vec!["b".into()]);

@@ -105,7 +105,7 @@ fn golden_datagram_decrypts() {
 }
 
 #[test]
-fn two_speakers_come_to_talk_directly() {
+fn two_speakers_establish_a_session() {
     let (mut new, mut old) = (Speaker::start(1, 10), Speaker::start(2, 20));
     let mut join_request = new.join_request(None);
     let Ok(Decrypted::UnknownSender(sender, _)) = old.hear(&mut join_request) else {

@@ -21,7 +21,7 @@ fn each_return_waits_twice_as_long_up_to_ten_minutes() {
 }
 
 #[test]
-fn it_holds_until_the_end_and_no_longer() {
+fn hold_down_lasts_exactly_until_its_deadline() {
     let (mut hold_down, now) = (HoldDown::default(), epoch());
     hold_down.returned(now);
     assert!(hold_down.is_holding(now + SHORTEST - Duration::from_nanos(1)));
@@ -29,7 +29,7 @@ fn it_holds_until_the_end_and_no_longer() {
 }
 
 #[test]
-fn each_quiet_hour_halves_what_the_next_return_doubles() {
+fn each_quiet_hour_halves_the_next_hold_down() {
     for (quiet_hours, seconds) in [(0, 320), (1, 160), (2, 80), (3, 40), (4, 20), (5, 10), (6, 10), (1000, 10)] {
         let (mut hold_down, start) = (HoldDown::default(), epoch());
         for _ in 0..5 {

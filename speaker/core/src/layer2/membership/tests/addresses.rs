@@ -67,7 +67,7 @@ fn node_that_inherits_a_down_members_address_is_reached_there() {
 }
 
 #[test]
-fn a_node_that_alone_has_a_second_and_lower_subnet_is_missed_as_soon_as_any_other() {
+fn death_of_the_only_node_with_a_second_lower_subnet_is_detected_without_delay() {
     let mut network = Network::of(4);
     names(&mut network, 3, &["192.0.2.4/24", "10.0.0.4/24"]);
     network.until(JOINED, Network::is_whole);
@@ -88,7 +88,7 @@ fn second_lower_subnet_does_not_change_the_segment() {
 }
 
 #[test]
-fn hosts_whose_addresses_have_no_subnet_miss_a_dead_one_as_soon_as_any_other() {
+fn hosts_without_a_subnet_detect_a_death_without_delay() {
     let mut network = Network::of(4);
     for node in 0..4 {
         let mut facts = facts(node);

@@ -59,7 +59,7 @@ fn survivor_of_two_marks_the_other_lost_and_keeps_answering() {
 }
 
 #[test]
-fn a_restart_that_remembers_no_incarnation_returns_and_holds_nobody_up() {
+fn node_restarted_without_its_incarnation_returns_and_delays_no_member() {
     let mut network = joined(3);
     network.kill(1);
     network.run_for(Duration::from_secs(2));
@@ -144,7 +144,7 @@ fn node_that_starts_after_a_death_learns_of_it_before_it_answers() {
 
 /// The API server is unreachable and last reported the dead node ready, so only other members can contradict it.
 #[test]
-fn a_death_is_known_for_as_long_as_the_dead_one_is_named_also_to_those_who_start_after_it() {
+fn death_is_known_even_to_later_nodes_while_the_dead_node_is_listed() {
     let mut network = joined(4);
     network.kill(3);
     network.run_for(LONG);
@@ -235,7 +235,7 @@ fn a_blocked_port_makes_all_lost_and_none_dead_and_opens_again() {
 }
 
 #[test]
-fn a_port_that_is_blocked_from_the_start_keeps_nobody_silent() {
+fn port_blocked_from_the_start_silences_no_node() {
     let mut network = Network::that_loses(3, |_, _| true);
     network.run_for(Duration::from_secs(2));
     for of in 0..3 {

@@ -93,7 +93,7 @@ fn node_that_loses_the_node_network_withdraws_until_it_is_back() {
 }
 
 #[test]
-fn where_all_lose_the_network_of_their_own_addresses_each_goes_on() {
+fn no_node_withdraws_when_all_lose_the_node_network() {
     for nodes in [2, 4] {
         let mut network = of_two_networks(nodes);
         network.cut_off = (0..nodes).collect();

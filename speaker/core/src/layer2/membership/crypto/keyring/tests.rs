@@ -95,7 +95,7 @@ fn a_key_that_comes_back_into_the_secret_is_not_forgotten() {
 }
 
 #[test]
-fn however_often_the_keys_are_replaced_there_are_no_more_than_a_record_names() {
+fn repeated_rotation_keeps_no_more_keys_than_a_record_can_list() {
     let mut held = keyring(&[0]);
     for byte in 1..20 {
         held.replace(keyring(&[byte]), crate::testing::epoch());

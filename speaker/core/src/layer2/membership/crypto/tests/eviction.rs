@@ -44,7 +44,7 @@ fn evicted_boots_are_rejected_and_tracked_ones_continue() {
 }
 
 #[test]
-fn a_thousand_starts_at_once_get_in_within_one_epoch_though_the_memory_is_full() {
+fn thousand_simultaneous_boots_are_admitted_within_one_epoch_despite_a_full_table() {
     let mut receiver = Speaker::start(2, 0xffff_ffff);
     for datagram in many_senders(1..MANY + 2, receiver.session()) {
         receiver.hears(&datagram).unwrap();
@@ -99,7 +99,7 @@ fn receiver_evicted_by_the_sender_still_decrypts_its_datagrams() {
 }
 
 #[test]
-fn no_nonce_comes_twice_though_receivers_and_keys_change_and_are_forgotten() {
+fn nonce_never_repeats_when_receivers_and_keys_change_or_expire() {
     let mut sender = Speaker::start(1, 10);
     let mut nonces = BTreeSet::new();
     for round in 0..2 {

@@ -94,7 +94,7 @@ fn a_message_of_broadcasts_has_no_count_of_updates() {
 }
 
 #[test]
-fn what_is_cut_off_within_is_refused() {
+fn truncated_datagram_is_rejected() {
     let bytes = written(Message::Gossip, &updates(), &[Entry::Down(identity(7))]);
     let header_end = written(Message::Gossip, &[], &[]).len() - 2;
     let updates_end = written(Message::Gossip, &updates(), &[]).len();

@@ -65,7 +65,7 @@ fn equal_tables_produce_no_digest() {
 }
 
 #[test]
-fn one_that_differs_is_found_by_either_side() {
+fn differing_entry_is_found_by_either_side() {
     for (ours, theirs) in [((1, 1), (1, 2)), ((1, 2), (1, 1)), ((1, 9), (2, 1)), ((2, 1), (1, 9))] {
         let (mut asker, mut asked) = (known(0..500), known(0..500));
         asker.insert(77, ours);
@@ -91,12 +91,12 @@ fn a_newcomer_among_five_hundred_is_complete_after_few_rounds() {
 
 #[test]
 fn oversized_bucket_is_sent_over_several_rounds() {
-    let mut crowded = Table::new(identity(0));
-    (1..=200).for_each(|node| crowded.note(identity(node), State::Up));
+    let mut large = Table::new(identity(0));
+    (1..=200).for_each(|node| large.note(identity(node), State::Up));
     let mut newcomer = Table::new(identity(0));
     let mut rounds = 0;
-    while newest(&newcomer) != newest(&crowded) {
-        let (sent, wanted) = round(&mut newcomer, &mut crowded, rounds);
+    while newest(&newcomer) != newest(&large) {
+        let (sent, wanted) = round(&mut newcomer, &mut large, rounds);
         assert!(sent + wanted <= MAX_DIGESTS * DIGEST_STAMPS, "{sent} {wanted}");
         rounds += 1;
         assert!(rounds < 10, "{} of 200", newest(&newcomer).len());

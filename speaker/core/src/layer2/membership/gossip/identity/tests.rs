@@ -28,14 +28,14 @@ fn a_renewed_identity_wins_over_the_former() {
 }
 
 #[test]
-fn scope_and_flow_are_not_part_of_it_because_they_are_not_written() {
+fn identity_ignores_ipv6_scope_and_flow_label() {
     let scoped = SocketAddr::V6(std::net::SocketAddrV6::new("fe80::1".parse().expect("an address"), 7945, 3, 4));
     let plain: SocketAddr = "[fe80::1]:7945".parse().expect("an address");
     assert_eq!(Identity::new(NodeId(1), Incarnation(1), 1, scoped), Identity::new(NodeId(1), Incarnation(1), 1, plain));
 }
 
 #[test]
-fn it_is_written_with_its_numbers_in_order() {
+fn identity_is_encoded_with_its_fields_in_order() {
     let mut bytes = Vec::new();
     foca::Codec::encode_member(&mut foca::PostcardCodec, &foca::Member::alive(identity(0x21)), &mut bytes)
         .expect("room enough");

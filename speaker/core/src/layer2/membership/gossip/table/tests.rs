@@ -69,7 +69,7 @@ fn entry_holds_only_a_record_of_the_current_incarnation() {
 }
 
 #[test]
-fn the_dead_are_forgotten_after_ten_minutes_unless_they_are_seeds_and_the_living_never() {
+fn only_dead_members_that_are_not_seeds_are_forgotten_after_ten_minutes() {
     let now = epoch();
     let mut table = Table::new(identity(1));
     table.note(identity(2), State::Up);

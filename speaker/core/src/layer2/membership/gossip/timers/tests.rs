@@ -7,7 +7,7 @@ use crate::testing::epoch;
 use foca::Timer;
 
 #[test]
-fn the_earlier_comes_first_and_the_second_stage_before_the_next_probe() {
+fn timers_fire_in_order_with_the_second_stage_before_the_next_probe() {
     let now = epoch();
     let mut timers = Timers::default();
     timers.set(Purpose::Probe, now + Duration::from_secs(1), Timer::ProbeRandomMember(0));
@@ -21,7 +21,7 @@ fn the_earlier_comes_first_and_the_second_stage_before_the_next_probe() {
 }
 
 #[test]
-fn of_one_purpose_the_last_counts_and_none_is_due_early() {
+fn last_timer_of_a_kind_wins_and_none_fires_early() {
     let now = epoch();
     let mut timers = Timers::default();
     timers.set(Purpose::Probe, now, Timer::ProbeRandomMember(0));

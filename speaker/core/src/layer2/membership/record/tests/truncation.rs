@@ -26,7 +26,7 @@ fn read(record: &Record) -> (Vec<String>, Omitted) {
 }
 
 #[test]
-fn of_200_interfaces_those_with_addresses_stay_then_those_with_carrier() {
+fn oversized_record_prefers_interfaces_with_addresses_then_with_carrier() {
     // Bridges of containers, with carrier and without, and in the midst of them three that matter.
     let mut interfaces: Vec<Interface> = (0..200_u8)
         .map(|number| Interface { carrier: number % 50 == 3, ..interface(&format!("veth{number:03}"), number, &[]) })
@@ -46,7 +46,7 @@ fn of_200_interfaces_those_with_addresses_stay_then_those_with_carrier() {
 }
 
 #[test]
-fn of_200_interfaces_with_addresses_those_with_carrier_stay() {
+fn oversized_record_prefers_carrier_among_interfaces_with_addresses() {
     let interfaces = (0..200_u8)
         .map(|number| Interface {
             carrier: number >= 195,
@@ -75,7 +75,7 @@ fn an_interface_with_more_subnets_than_there_is_room_for_keeps_the_first() {
 }
 
 #[test]
-fn of_several_addresses_in_a_subnet_the_first_stands_for_all() {
+fn first_address_of_a_subnet_represents_the_others() {
     let uplink = interface("eth0", 1, &["192.0.2.12/24", "192.0.2.11/24", "192.0.2.11/25", "192.0.2.13/24"]);
     let record = Record { facts: MemberRecord { interfaces: vec![uplink], ..MemberRecord::default() }, ..record() };
     let encoded = record.encode().unwrap();

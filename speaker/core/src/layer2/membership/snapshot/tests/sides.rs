@@ -14,7 +14,7 @@ fn missing_members_are_a_minority_only_against_a_larger_side() {
 }
 
 #[test]
-fn of_equal_sides_one_is_right_and_of_two_nodes_both_are() {
+fn one_of_two_equal_sides_wins_except_in_a_two_node_cluster() {
     assert_ne!(minority_macs("*add").is_empty(), minority_macs("dd*a").is_empty());
     assert_eq!((minority_macs("?l"), minority_macs("l?")), (vec![1], vec![0]));
 }
