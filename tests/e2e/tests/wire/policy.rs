@@ -79,6 +79,27 @@ fn operator_token(lab: &Lab) -> Result<()> {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "type": kind, "metadata": metadata});
         ensure_refused(create(&secret), "lbstack-operator-secret").with_context(|| format!("{name}, {kind}"))?;
     }
+    services_and_endpoints(create)
+}
+
+/// The operator may create the API server's Service and endpoints, but none that capture other traffic.
+fn services_and_endpoints(create: impl Fn(&Value) -> Result<String>) -> Result<()> {
+    let service = |name: &str, external: &[&str]| {
+        let spec = json!({"ports": [{"port": 6443}], "externalIPs": external});
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec})
+    };
+    create(&service("lbstack-api-server", &[]))?;
+    for refused in [service("other", &[]), service("lbstack-api-server", &["192.0.2.1"])] {
+        ensure_refused(create(&refused), "lbstack-operator-services").with_context(|| refused.to_string())?;
+    }
+    let slice = |name: &str, service: &str| {
+        let metadata = json!({"name": name, "namespace": NAMESPACE, "labels": {"kubernetes.io/service-name": service}});
+        json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": metadata, "addressType": "IPv4"})
+    };
+    create(&slice("lbstack-api-server-ipv4", "lbstack-api-server"))?;
+    for refused in [slice("other", "lbstack-api-server"), slice("lbstack-api-server-ipv4", "lbstack-speakers")] {
+        ensure_refused(create(&refused), "lbstack-operator-endpoints").with_context(|| refused.to_string())?;
+    }
     Ok(())
 }
 
