@@ -13,6 +13,7 @@ pub mod facts;
 pub mod holdings;
 pub mod intervals;
 pub mod ledger;
+pub mod map;
 mod named;
 pub mod notation;
 mod overwrites;

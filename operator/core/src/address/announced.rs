@@ -5,7 +5,7 @@
 //! should announce it and lbstack fails to. Messages are stable while nothing changes.
 
 use super::warnings::{self, Warning};
-use super::{Holdings, Unannounced};
+use super::{AddressRange, Holdings, Unannounced, difference};
 use crds::SpeakerStatus;
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::speaker::Protocol;
@@ -106,6 +106,16 @@ impl Announcements {
         let rank = |why: &&Why| (!is_in(&OF_SESSIONS, why), is_in(&OF_ONE_NODE, why));
         let why = groups().filter_map(|group| group.withheld.as_ref()).min_by_key(rank)?;
         Some(Outcome::Withheld { reason: &why.reason, message: &why.message })
+    }
+
+    /// The addresses that a node announces with a protocol, in ascending order.
+    #[must_use]
+    pub fn announced_by(&self, node: &str, protocol: Protocol) -> Vec<AddressRange> {
+        let groups =
+            self.groups.iter().filter(|it| it.node == node && it.protocol == protocol && it.withheld.is_none());
+        let ranges: Vec<_> = groups.flat_map(|group| &group.ranges).cloned().map(AddressRange::spanning).collect();
+        // This joins adjacent ranges.
+        difference(&ranges, &[])
     }
 
     /// Whether any speaker is alive.
