@@ -38,7 +38,7 @@ CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes
   rebooting_node --skip link_local_peer
 
 # Steps that fail quickly come first.
-STEPS := setup fmt shellcheck workflows clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
+STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
 .PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
 .PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release
@@ -66,6 +66,9 @@ shellcheck: ## Lint the shell scripts
 
 workflows: ## Lint the GitHub Actions workflows, and check that they only call these recipes
 	@.ci/workflows
+
+javascript: ## Lint and type-check the page of `lbstack ui`
+	@.ci/javascript
 
 clippy: ## Lint everything; a warning fails
 	@$(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
@@ -145,6 +148,7 @@ e2e: ## Run the lab tests except those marked long, in two labs side by side (ne
 
 # The `busy` test saturates every CPU, so it runs alone.
 e2e-all: ## Run all lab tests against the release image (needs `make tools debug-image image`)
+	@tests/e2e/tools/setup chromium:chromium
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
 	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
 	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LANES) -- --skip busy::

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use runtime::probe::Check;
 
-use crate::{convert, init, ledger, manifests, plan, status, validate, why};
+use crate::{convert, init, ledger, manifests, plan, status, ui, validate, why};
 
 /// GitOps-native load balancer for bare-metal Kubernetes.
 ///
@@ -48,6 +48,8 @@ pub(crate) enum Command {
     Status(status::Args),
     /// Explain how a Service or an address is announced, or why it is not
     Why(why::Args),
+    /// Serve a live, read-only page of pools, nodes, sessions and Services on 127.0.0.1
+    Ui(ui::Args),
     /// Print the holder of each address, as a manifest for a rebuilt cluster
     Ledger(ledger::Args),
     /// Print the completion script for a shell

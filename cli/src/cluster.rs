@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::api::{GetParams, ListParams};
+use kube::client::ClientBuilder;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::Request;
 use kube::{Client, Config};
@@ -48,7 +49,9 @@ impl ClusterArgs {
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.read_timeout = Some(READ_TIMEOUT);
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
-        let client = runtime.block_on(async { Client::try_from(config) });
+        let client = runtime.block_on(async {
+            ClientBuilder::try_from(config).map(|builder| builder.with_layer(&::runtime::utf8::layer()).build())
+        });
         let client = client.with_context(|| format!("cannot connect to {server}"))?;
         Ok(Some(Cluster { client, server, runtime }))
     }
@@ -97,6 +100,15 @@ impl Cluster {
     /// The namespace of the kubeconfig's context.
     pub(crate) fn default_namespace(&self) -> &str {
         self.client.default_namespace()
+    }
+
+    pub(crate) fn client(&self) -> Client {
+        self.client.clone()
+    }
+
+    /// Runs `task` on the runtime that drives the client.
+    pub(crate) fn block_on<T>(&self, task: impl Future<Output = T>) -> T {
+        self.runtime.block_on(task)
     }
 
     /// The version of the API server.
@@ -159,14 +171,20 @@ impl Cluster {
 
     /// Waits for an answer; `None` for 404.
     fn wait<T>(&self, plural: &str, request: impl Future<Output = kube::Result<T>>) -> anyhow::Result<Option<T>> {
-        let cause = match self.runtime.block_on(request) {
-            Ok(answer) => return Ok(Some(answer)),
-            Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
-            Err(kube::Error::Api(status)) => status.message.clone(),
-            Err(error) => anyhow::Error::new(error).root_cause().to_string(),
-        };
-        Err(anyhow!("cannot read {plural} from {}: {cause}", self.server))
+        match self.runtime.block_on(request) {
+            Ok(answer) => Ok(Some(answer)),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+            Err(error) => Err(anyhow!("cannot read {plural} from {}: {}", self.server, cause(&error))),
+        }
     }
+}
+
+/// The API server's message, or else the innermost error.
+pub(crate) fn cause(error: &kube::Error) -> String {
+    if let kube::Error::Api(status) = error {
+        return status.message.clone();
+    }
+    anyhow::Chain::new(error).next_back().unwrap_or(error).to_string()
 }
 
 fn resource(api_version: &str, plural: &str, namespace: Option<&str>) -> Request {

@@ -17,9 +17,36 @@ use crate::repository::kinds::items;
 /// The namespace into which the manifests and the documentation install lbstack.
 pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";
 
+/// Where objects are read from: the API server, or the cache of `lbstack ui`.
+pub(crate) trait Source {
+    /// The URL of the API server.
+    fn server(&self) -> &str;
+    fn list(&self, api_version: &str, plural: &str, namespace: Option<&str>) -> anyhow::Result<Vec<Value>>;
+    fn config_map(&self, namespace: &str, name: &str) -> anyhow::Result<Option<Value>>;
+    fn services(&self) -> anyhow::Result<Vec<ServiceView>>;
+}
+
+impl Source for Cluster {
+    fn server(&self) -> &str {
+        &self.server
+    }
+
+    fn list(&self, api_version: &str, plural: &str, namespace: Option<&str>) -> anyhow::Result<Vec<Value>> {
+        Cluster::list(self, api_version, plural, namespace)
+    }
+
+    fn config_map(&self, namespace: &str, name: &str) -> anyhow::Result<Option<Value>> {
+        self.get("v1", "configmaps", Some(namespace), name)
+    }
+
+    fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
+        self.list_as("v1", "services")
+    }
+}
+
 /// An installation of lbstack, which may be empty.
 pub(crate) struct Installation<'a> {
-    pub(crate) cluster: &'a Cluster,
+    pub(crate) cluster: &'a dyn Source,
     pub(crate) namespace: String,
     pub(crate) stack: Option<Value>,
     /// The active configuration.
@@ -28,12 +55,12 @@ pub(crate) struct Installation<'a> {
 
 impl<'a> Installation<'a> {
     /// Looks in `namespace`, or else in the namespace of the active stack.
-    pub(crate) fn find(cluster: &'a Cluster, namespace: Option<&str>) -> anyhow::Result<Self> {
+    pub(crate) fn find(cluster: &'a dyn Source, namespace: Option<&str>) -> anyhow::Result<Self> {
         let stacks = cluster.list(&api_version(), "loadbalancerstacks", namespace)?;
         let stack = stacks.into_iter().max_by_key(|stack| stack["status"]["configuration"].is_object());
         let of_stack = stack.as_ref().and_then(|stack| stack["metadata"]["namespace"].as_str());
         let namespace = namespace.or(of_stack).unwrap_or(DEFAULT_NAMESPACE).to_owned();
-        let stored = cluster.get("v1", "configmaps", Some(&namespace), object::CONFIGURATION)?;
+        let stored = cluster.config_map(&namespace, object::CONFIGURATION)?;
         let configuration =
             if let Stored::Intact(intact) = Stored::read(stored.as_ref()) { Some(*intact) } else { None };
         Ok(Self { cluster, namespace, stack, configuration })
@@ -44,7 +71,7 @@ impl<'a> Installation<'a> {
         ensure!(
             self.stack.is_some() || self.configuration.is_some(),
             "{} has no LoadBalancerStack, and no configuration in namespace {}; commit a stack, or check --context and -n",
-            self.cluster.server,
+            self.cluster.server(),
             self.namespace
         );
         Ok(())
@@ -61,11 +88,11 @@ impl<'a> Installation<'a> {
     }
 
     pub(crate) fn config_map(&self, name: &str) -> anyhow::Result<Option<Value>> {
-        self.cluster.get("v1", "configmaps", Some(&self.namespace), name)
+        self.cluster.config_map(&self.namespace, name)
     }
 
     pub(crate) fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
-        self.cluster.list_as("v1", "services")
+        self.cluster.services()
     }
 
     pub(crate) fn speakers(&self) -> anyhow::Result<Vec<Speaker>> {

@@ -27,6 +27,7 @@ mod plan;
 mod repository;
 mod schema;
 mod status;
+mod ui;
 mod validate;
 mod why;
 
@@ -53,6 +54,7 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Manifests(args) => manifests::run(&args)?,
         Command::Status(args) => status::run(&args)?,
         Command::Why(args) => why::run(&args)?,
+        Command::Ui(args) => ui::run(&args)?,
         Command::Ledger(args) => ledger::run(&args)?,
         Command::Completion { shell } => {
             let mut script = Vec::new();

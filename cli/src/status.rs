@@ -1,15 +1,18 @@
 //! `lbstack status`: the state of the load balancer on one screen.
 
+use std::net::IpAddr;
+
 use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
-use crds::speaker::SessionStatus;
-use crds::stack_status::PoolStatus;
+use crds::speaker::{Protocol, SessionStatus};
+use crds::stack_status::{PeerStatus, PoolStatus};
 use crds::{LoadBalancerStackStatus, Speaker};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
+use operator_core::address::map::{PoolMap, pool_maps};
 use operator_core::address::request::is_ours;
 use operator_core::address::view::ServiceView;
-use operator_core::address::warnings;
+use operator_core::address::{Announcements, warnings};
 use serde::{Deserialize as _, Serialize};
 
 use crate::cluster::ClusterArgs;
@@ -49,7 +52,9 @@ pub(crate) struct Args {
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Status {
+pub(crate) struct Status {
+    /// The URL of the API server.
+    server: String,
     namespace: String,
     /// The name of the stack.
     stack: Option<String>,
@@ -62,10 +67,13 @@ struct Status {
     /// The speakers' remarks that affect no condition.
     notes: Vec<String>,
     pools: Vec<PoolStatus>,
+    pool_maps: Vec<PoolMap>,
     nodes: Vec<Node>,
+    peers: Vec<PeerStatus>,
     sessions: Vec<Session>,
     /// The number of Services that lbstack serves.
     services: usize,
+    served: Vec<Served>,
     waiting: Vec<Waiting>,
 }
 
@@ -78,7 +86,21 @@ struct Node {
     /// The numbers of addresses that it announces.
     layer2: i64,
     bgp: i64,
+    announces: Announces,
     problems: Vec<String>,
+}
+
+/// The addresses, ranges and CIDRs that a node announces, in ascending order.
+#[derive(Debug, Serialize)]
+struct Announces {
+    layer2: Vec<String>,
+    bgp: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct Served {
+    service: String,
+    addresses: Vec<IpAddr>,
 }
 
 #[derive(Debug, Serialize)]
@@ -103,8 +125,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     args.output.print(&read(&live)?, |status| render::text(status, args.all))
 }
 
-fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
-    let mut status = Status { namespace: live.namespace.clone(), ..Status::default() };
+pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
+    let mut status =
+        Status { server: live.cluster.server().to_owned(), namespace: live.namespace.clone(), ..Status::default() };
     if let Some(stack) = &live.stack {
         let reported = LoadBalancerStackStatus::deserialize(&stack["status"]).unwrap_or_default();
         status.stack = stack["metadata"]["name"].as_str().map(str::to_owned);
@@ -115,6 +138,7 @@ fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
         status.conditions =
             reported.conditions.into_iter().filter(|found| is_ready(found) || needs_attention(found)).collect();
         status.pools = reported.pools;
+        status.peers = reported.peers;
     } else {
         for mut pool in live.objects("ipaddresspools")? {
             pool["status"]["name"] = pool["metadata"]["name"].clone();
@@ -124,14 +148,23 @@ fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     let ready_nodes = live.ready_nodes()?;
     let speakers = live.speakers()?;
     let reports = speakers.iter().filter_map(|it| Some((it.metadata.name.as_deref()?, it.status.as_ref()?)));
-    let found = warnings::collect(reports.filter(|(node, _)| ready_nodes.contains(*node)));
+    let services = live.services()?;
+    if let Some(active) = &live.configuration {
+        status.pool_maps =
+            pool_maps(&active.content, services.iter().map(ServiceView::facts), reports.clone(), &live.ledger()?);
+    }
+    let reports = reports.filter(|(node, _)| ready_nodes.contains(*node));
+    let announcements = Announcements::of(reports.clone());
+    let found = warnings::collect(reports);
     status.notes = found.iter().filter(|warning| !warning.degrades()).map(ToString::to_string).collect();
     for speaker in speakers {
         let is_ready = ready_nodes.contains(&speaker.name_any());
-        status.add_speaker(speaker, is_ready);
+        status.add_speaker(speaker, is_ready, &announcements);
     }
-    for service in live.services()?.iter().filter(|service| is_ours(&service.facts(), live.class())) {
+    for service in services.iter().filter(|service| is_ours(&service.facts(), live.class())) {
         status.services += 1;
+        let addresses = service.observed_status().addresses;
+        status.served.push(Served { service: service.key().to_string(), addresses });
         status.waiting.extend(waiting(service));
     }
     Ok(status)
@@ -139,19 +172,22 @@ fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
 
 impl Status {
     /// The status of a speaker that is not ready may be out of date, so its figures and sessions are left out.
-    fn add_speaker(&mut self, speaker: Speaker, ready: bool) {
+    fn add_speaker(&mut self, speaker: Speaker, ready: bool, announcements: &Announcements) {
         let name = speaker.name_any();
         let reported = speaker.status.unwrap_or_default();
         let problems = reported.conditions.iter().filter(|found| needs_attention(found));
         let problems = problems.map(|found| format!("{}: {}", found.reason, found.message)).collect();
         let bgp = reported.bgp.filter(|_| ready).unwrap_or_default();
         self.sessions.extend(bgp.sessions.into_iter().map(|status| Session { node: name.clone(), status }));
+        let ranges = |protocol| announcements.announced_by(&name, protocol).iter().map(ToString::to_string).collect();
+        let announces = Announces { layer2: ranges(Protocol::Layer2), bgp: ranges(Protocol::Bgp) };
         self.nodes.push(Node {
             name,
             ready,
             draining: reported.member.is_some_and(|member| member.draining),
             layer2: reported.announcing_count.filter(|_| ready).unwrap_or(0),
             bgp: bgp.announcing_count,
+            announces,
             problems,
         });
     }

@@ -13,7 +13,7 @@ use serde::Deserialize as _;
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
 use crate::cluster::ClusterArgs;
-use crate::input::vars::VarArgs;
+use crate::input::vars::{VarArgs, Vars};
 use crate::live::Installation;
 use crate::output::{Format, Tone, list, safe};
 
@@ -53,10 +53,47 @@ pub(crate) struct Args {
     cluster: ClusterArgs,
 }
 
+/// The Service or address to explain.
+pub(crate) struct Question<'a> {
+    pub(crate) subject: &'a str,
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) default_namespace: &'a str,
+    pub(crate) connect: bool,
+}
+
+/// A directory that may hold the cluster's manifests.
+pub(crate) struct Checkout {
+    pub(crate) path: PathBuf,
+    pub(crate) vars: Vars,
+}
+
+impl Checkout {
+    /// Whether it is in a clone, and has the manifests of at most one cluster.
+    pub(crate) fn is_usable(&self) -> bool {
+        Blamer::open(&self.path, &self.vars).is_some()
+    }
+}
+
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
     let live = Installation::find(&cluster, None)?;
     live.ensure_exists()?;
+    let question = Question {
+        subject: &args.subject,
+        namespace: args.cluster.namespace.as_deref(),
+        default_namespace: cluster.default_namespace(),
+        connect: args.connect,
+    };
+    let checkout = Checkout { path: args.path.clone(), vars: args.vars.load()? };
+    args.output.print(&explain(&live, &question, Some(&checkout))?, text)
+}
+
+pub(crate) fn explain(
+    live: &Installation<'_>,
+    question: &Question<'_>,
+    checkout: Option<&Checkout>,
+) -> anyhow::Result<Chain> {
+    let &Question { subject, namespace, default_namespace, connect } = question;
     let services = live.services()?;
     let ready = live.ready_nodes()?;
     let speakers = live.speakers()?.into_iter().map(|speaker| {
@@ -70,20 +107,17 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
     slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
     let facts = Facts { content: &content, speakers: speakers.collect(), ledger: live.ledger()?, slow_failover };
-    let mut chain = match args.subject.parse::<IpAddr>() {
+    let mut chain = match subject.parse::<IpAddr>() {
         Ok(address) => trace::address(&facts, address, &services),
-        Err(_) => {
-            let namespace = args.cluster.namespace.as_deref();
-            trace::service(&facts, find(&services, &args.subject, namespace, cluster.default_namespace())?)
-        }
+        Err(_) => trace::service(&facts, find(&services, subject, namespace, default_namespace)?),
     };
-    if args.connect {
+    if connect {
         connect::check(&facts, &mut chain);
     }
-    if let Some(blamer) = Blamer::open(&args.path, &args.vars.load()?) {
+    if let Some(blamer) = checkout.and_then(|checkout| Blamer::open(&checkout.path, &checkout.vars)) {
         chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));
     }
-    args.output.print(&chain, text)
+    Ok(chain)
 }
 
 /// Finds a Service as kubectl does. If no namespace is given and the context's has none, a unique name is enough.

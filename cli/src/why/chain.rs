@@ -35,7 +35,7 @@ impl Facts<'_> {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Chain {
+pub(crate) struct Chain {
     pub(super) subject: String,
     pub(super) announced: bool,
     /// Whether every connection of `--connect` succeeded; `None` if none was checked.

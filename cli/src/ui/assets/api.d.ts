@@ -1,0 +1,61 @@
+// The parts of `lbstack status -o json` and `lbstack why -o json` that the page reads.
+
+interface Status {
+  server: string;
+  namespace: string;
+  stack: string | null;
+  ready: boolean;
+  isCurrent: boolean;
+  revision: string | null;
+  conditions: { type: string; status: string; reason: string; message: string }[];
+  notes: string[];
+  poolMaps: PoolMap[];
+  nodes: NodeStatus[];
+  peers: { name: string; sessions?: string }[];
+  sessions: Session[];
+  served: { service: string; addresses: string[] }[];
+  waiting: { service: string; reason: string; message: string }[];
+}
+
+type AddressState = "held" | "draining" | "retained" | "reserved" | "blocked" | "excluded" | "free";
+
+interface PoolMap {
+  name: string;
+  addresses: string[];
+  runs: { first: string; last: string; state: AddressState }[];
+}
+
+interface NodeStatus {
+  name: string;
+  ready: boolean;
+  draining: boolean;
+  layer2: number;
+  bgp: number;
+  announces: { layer2: string[]; bgp: string[] };
+  problems: string[];
+}
+
+interface Session {
+  node: string;
+  peer: string;
+  address?: string;
+  state: string;
+  since?: string;
+  prefixesSent: number;
+  bfd?: string;
+  lastError?: string;
+}
+
+interface Chain {
+  subject: string;
+  announced: boolean;
+  links: ChainLink[];
+}
+
+interface ChainLink {
+  step: string;
+  state: "ok" | "info" | "warning" | "broken";
+  message: string;
+  fix?: string;
+  source?: { file: string; line: number; commit: { id: string; author: string; date: string; subject: string } | null };
+}

@@ -1,0 +1,111 @@
+// Asks `lbstack ui` for changes, and draws the page or says why it cannot.
+
+import { closeChain, followFragment, refreshChain } from "./chain.js";
+import { byId, el, fill, number } from "./dom.js";
+import { drawNodes, drawSessions } from "./nodes.js";
+import { drawPools } from "./pools.js";
+import { drawProblems } from "./problems.js";
+import { drawServices, index } from "./services.js";
+
+/** The server answers from its cache, and sends no body while nothing has changed. */
+const POLL_MS = 1000;
+const TIMEOUT_MS = 10_000;
+
+/** @type {{status: Status, index: import("./services.js").Index} | undefined} */
+let shown;
+/** The entity tag of `shown`; empty while that may be out of date. */
+let tag = "";
+/** When the server last confirmed `shown`. */
+let confirmed = new Date();
+
+function draw() {
+  if (!shown) return;
+  const { status, index } = shown;
+  drawFacts(status);
+  drawProblems(status);
+  drawPools(status, index.holders);
+  drawNodes(status, index);
+  drawSessions(status);
+  drawServices(index);
+  document.querySelector("main")?.removeAttribute("hidden");
+}
+
+/** @param {Status} status */
+function drawFacts({ server, namespace, stack, revision, served }) {
+  const commit = revision?.replace(/sha\d+:([0-9a-f]{7})[0-9a-f]*/, "$1");
+  const facts = {
+    Commit: el("code", { title: revision ?? "Flux has not applied this stack" }, commit ?? "unknown"),
+    Stack: stack ? `${namespace}/${stack}` : "none",
+    Cluster: server.replace("https://", ""),
+    Services: number(served.length),
+  };
+  const items = Object.entries(facts).map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value)));
+  fill(byId("facts"), ...items);
+}
+
+/**
+ * @param {Status} status
+ * @returns {[string, string]}
+ */
+function health({ stack, ready, isCurrent, conditions }) {
+  if (stack && !isCurrent) return ["warning", "Unknown"];
+  if (!ready) return ["bad", "Not ready"];
+  return conditions.some((it) => it.type === "Degraded") ? ["warning", "Degraded"] : ["good", "Ready"];
+}
+
+/**
+ * @param {string} tone
+ * @param {string} text
+ */
+function drawHealth(tone, text) {
+  byId("health").className = `badge ${tone}`;
+  fill(byId("health"), text);
+  document.title = `${text} · lbstack`;
+}
+
+/**
+ * @param {string} headline
+ * @param {string} detail
+ */
+function showNotice(headline, detail) {
+  const age = shown && ` The data below is from ${confirmed.toLocaleString()} and may be wrong.`;
+  tag = "";
+  byId("notice").hidden = false;
+  fill(byId("notice"), el("b", {}, headline), age, el("div", {}, detail));
+  drawHealth("", "Unknown");
+}
+
+async function poll() {
+  const headers = tag ? { "If-None-Match": tag } : undefined;
+  const response = await fetch("api/status", { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const body = await response.text();
+  if (response.status === 204) return shown && showNotice("Reading the cluster again.", "");
+  if (response.status >= 400) return showNotice("Cannot read the cluster.", body);
+  confirmed = new Date();
+  if (response.status === 304) return;
+  /** @type {Status} */
+  const status = JSON.parse(body);
+  shown = { status, index: index(status) };
+  draw();
+  drawHealth(...health(status));
+  tag = response.headers.get("ETag") ?? "";
+  byId("notice").hidden = true;
+  refreshChain();
+}
+
+addEventListener("redraw", draw);
+addEventListener("hashchange", followFragment);
+addEventListener("keydown", (event) => {
+  if (event.key === "Escape") closeChain();
+  if (event.key === "/" && event.target !== byId("filter")) {
+    event.preventDefault();
+    byId("filter").focus();
+  }
+});
+byId("close").addEventListener("click", closeChain);
+followFragment();
+
+for (;;) {
+  await poll().catch((error) => showNotice("lbstack ui does not answer.", `Check that it still runs (${error}).`));
+  await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+}

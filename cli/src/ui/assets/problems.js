@@ -1,0 +1,98 @@
+// Lists what needs attention, the worst first.
+
+import { button, byId, count, el, fill, firstOf, number, title, whyLink } from "./dom.js";
+import { isUp } from "./nodes.js";
+import { showServices } from "./services.js";
+
+/** @typedef {{tone: "bad" | "warning" | "info", subject: string, message: string, links?: HTMLElement}} Problem */
+
+const TONES = ["bad", "warning", "info"];
+const MAX_NAMES = 4;
+
+/** @param {Status} status */
+export function drawProblems(status) {
+  /** @type {Problem[]} */
+  const notes = status.notes.map((message) => ({ tone: "info", subject: "Note", message }));
+  const all = [...ofStack(status), ...ofNodes(status), ...ofSessions(status), ...ofServices(status), ...notes];
+  all.sort((a, b) => TONES.indexOf(a.tone) - TONES.indexOf(b.tone));
+  const [shown, more] = firstOf("problems", all, 8);
+  const items = shown.map(({ tone, subject, message, links }) => {
+    return el("li", { class: tone }, el("b", {}, subject), el("div", {}, message, links));
+  });
+  byId("problems").hidden = all.length === 0;
+  fill(byId("problems"), title("Problems"), el("ul", {}, ...items), more);
+}
+
+/**
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+function ofStack({ stack, ready, isCurrent, conditions }) {
+  if (!stack) return [{ tone: "bad", subject: "No stack", message: "No speaker runs, and no address is announced." }];
+  const message = "The operator has not seen this version of the stack.";
+  /** @type {Problem[]} */
+  const found = isCurrent ? [] : [{ tone: "warning", subject: "Stack", message }];
+  const readiness = conditions.find((it) => it.type === "Ready");
+  if (readiness && isCurrent && !ready)
+    found.push({ tone: "bad", subject: readiness.reason, message: readiness.message });
+  for (const { reason, message } of conditions.filter((it) => it.message !== readiness?.message)) {
+    found.push({ tone: "warning", subject: reason, message });
+  }
+  return found;
+}
+
+/**
+ * Nodes with the same problem share a line.
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+function ofNodes({ nodes }) {
+  const notReady = "The speaker is not ready.";
+  const all = nodes.flatMap(({ name, ready, problems }) =>
+    (ready ? problems : [notReady]).map((text) => ({ name, text })),
+  );
+  return [...Map.groupBy(all, (it) => it.text)].map(([message, group]) => {
+    const subject = `${group.length > 1 ? "Nodes" : "Node"} ${named(group.map((it) => it.name))}`;
+    return { tone: message === notReady ? "bad" : "warning", subject, message };
+  });
+}
+
+/**
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+function ofSessions({ sessions }) {
+  const cause = (/** @type {Session} */ it) => it.lastError ?? it.state;
+  const groups = Map.groupBy(
+    sessions.filter((it) => !isUp(it)),
+    (it) => `${it.peer} ${cause(it)}`,
+  );
+  return [...groups.values()].map((group) => {
+    const first = /** @type {Session} */ (group[0]);
+    const message = `No session with ${named(group.map((it) => it.node))}: ${cause(first)}`;
+    return { tone: "bad", subject: `Peer ${first.peer}`, message };
+  });
+}
+
+/**
+ * Services with the same reason share a line, which quotes the first one.
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+function ofServices({ waiting }) {
+  return [...Map.groupBy(waiting, (it) => it.reason)].map(([reason, group]) => {
+    const others = group.length - MAX_NAMES;
+    const more = others > 0 && button(`reason ${reason}`, `+${number(others)}`, () => showServices(reason));
+    const shown = group.slice(0, MAX_NAMES).map((it) => whyLink("problem", it.service));
+    const isSame = group.every((it) => it.message === group[0]?.message);
+    const message = `${reason}${isSame ? "" : `, such as ${group[0]?.service}`}: ${group[0]?.message}`;
+    const links = el("div", { class: "links" }, ...shown, more);
+    return { tone: "bad", subject: count(group.length, "Service"), message, links };
+  });
+}
+
+/** @param {string[]} names */
+function named(names) {
+  const others = names.length - MAX_NAMES;
+  return names.slice(0, MAX_NAMES).join(", ") + (others > 0 ? ` and ${number(others)} more` : "");
+}

@@ -1,0 +1,88 @@
+//! A copy of the objects that `status` and `why` read, which answers in place of the API server.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use kube::ResourceExt as _;
+use kube::api::DynamicObject;
+use kube::runtime::watcher::Event;
+use operator_core::address::ServiceKey;
+use operator_core::address::view::ServiceView;
+use serde_json::{Value, json};
+
+use crate::live::{Installation, Source};
+
+/// Copies share their objects, so a request can keep one while the watches go on.
+#[derive(Clone)]
+pub(super) struct Cache {
+    server: String,
+    /// The namespace of lbstack, and of all `objects`.
+    pub(super) namespace: String,
+    services: BTreeMap<ServiceKey, Arc<ServiceView>>,
+    /// By plural and name.
+    objects: BTreeMap<&'static str, BTreeMap<String, Arc<Value>>>,
+}
+
+/// An event of one watch.
+pub(super) enum Change {
+    Service(Event<ServiceView>),
+    /// With the plural of the resource.
+    Object(&'static str, Event<DynamicObject>),
+}
+
+impl Cache {
+    pub(super) fn new(server: &str, namespace: &str) -> Self {
+        let (server, namespace) = (server.to_owned(), namespace.to_owned());
+        Self { server, namespace, services: BTreeMap::new(), objects: BTreeMap::new() }
+    }
+
+    /// Each watch must list only once: a second list would not remove the objects that it lacks.
+    pub(super) fn apply(&mut self, change: Change) {
+        match change {
+            Change::Service(Event::InitApply(service) | Event::Apply(service)) => {
+                self.services.insert(service.key(), Arc::new(service));
+            }
+            Change::Service(Event::Delete(service)) => _ = self.services.remove(&service.key()),
+            Change::Service(Event::Init | Event::InitDone) => {}
+            Change::Object(plural, event) => {
+                let objects = self.objects.entry(plural).or_default();
+                match event {
+                    Event::InitApply(object) | Event::Apply(object) => {
+                        objects.insert(object.name_any(), Arc::new(json!(object)));
+                    }
+                    Event::Delete(object) => _ = objects.remove(&object.name_any()),
+                    Event::Init | Event::InitDone => {}
+                }
+            }
+        }
+    }
+
+    pub(super) fn installation(&self) -> anyhow::Result<Installation<'_>> {
+        let live = Installation::find(self, Some(&self.namespace))?;
+        live.ensure_exists()?;
+        Ok(live)
+    }
+
+    fn resource(&self, plural: &str) -> anyhow::Result<&BTreeMap<String, Arc<Value>>> {
+        self.objects.get(plural).with_context(|| format!("the page does not watch {plural}"))
+    }
+}
+
+impl Source for Cache {
+    fn server(&self) -> &str {
+        &self.server
+    }
+
+    fn list(&self, _: &str, plural: &str, _: Option<&str>) -> anyhow::Result<Vec<Value>> {
+        Ok(self.resource(plural)?.values().map(|object| Value::clone(object)).collect())
+    }
+
+    fn config_map(&self, _: &str, name: &str) -> anyhow::Result<Option<Value>> {
+        Ok(self.resource("configmaps")?.get(name).map(|object| Value::clone(object)))
+    }
+
+    fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
+        Ok(self.services.values().map(|service| ServiceView::clone(service)).collect())
+    }
+}

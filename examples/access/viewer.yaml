@@ -1,0 +1,21 @@
+# Read-only access that is enough for `lbstack ui`, `status` and `why`. It includes no Secret. Grant it with:
+#
+#   kubectl create clusterrolebinding lbstack-viewer --clusterrole=lbstack-viewer --group=network-team
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: lbstack-viewer
+rules:
+  - apiGroups: [lbstack.dev]
+    resources: [loadbalancerstacks, ipaddresspools, speakers]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [lbstack-configuration, lbstack-ledger]
+    verbs: [get, list, watch]
