@@ -35,6 +35,8 @@ mod sessions;
 mod shell;
 #[path = "bgp/shutdown_and_boot.rs"]
 mod shutdown_and_boot;
+#[path = "bgp/ui.rs"]
+mod ui;
 
 fn main() {
     // The examples come first: their routers know five nodes, and the lab never gives out a node's address twice.
@@ -52,6 +54,7 @@ fn main() {
         ("shell", shell::TESTS),
         ("outbid", outbid::TESTS),
         ("dead_pods", dead_pods::TESTS),
+        ("ui", ui::TESTS),
         ("busy", busy::TESTS),
     ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::default() });
