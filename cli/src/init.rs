@@ -2,6 +2,8 @@
 //!
 //! [`survey`] does all the reading. [`subnets`], [`pools`] and [`neighbors`] draw their conclusions from its result.
 
+use std::net::IpAddr;
+
 use anyhow::bail;
 use crds::names::{GROUP, LOAD_BALANCER_CLASS, VERSION, label};
 use operator_core::address::AddressRange;
@@ -110,6 +112,10 @@ fn add_class(survey: &Survey, proposal: &mut Proposal) {
 }
 
 fn add_pools(survey: &Survey, args: &Args, proposal: &mut Proposal) -> anyhow::Result<()> {
+    if let Some(addresses) = subnets::of_only_node(survey).filter(|_| args.subnet.is_empty()) {
+        add_node_pool(&addresses, proposal);
+        return Ok(());
+    }
     let segments = subnets::segments(survey, &args.subnet, &mut proposal.warnings)?;
     let mut proposed = Vec::new();
     proposal.line("  # Pools are announced with ARP and NDP, so the network needs no configuration.");
@@ -131,6 +137,17 @@ fn add_pools(survey: &Survey, args: &Args, proposal: &mut Proposal) -> anyhow::R
         output::list(proposed)
     ));
     Ok(())
+}
+
+fn add_node_pool(addresses: &[IpAddr], proposal: &mut Proposal) {
+    proposal.line("  # The only node is in no known subnet with spare addresses, so Services share its own.");
+    proposal.line("  # They need different ports, and cannot use those of SSH, the API server, etcd or the kubelet.");
+    proposal.stack += "  pools:\n    - name: default\n      allowNodeAddresses: true\n      addresses:\n";
+    addresses.iter().for_each(|address| proposal.line(&format!("        - \"{address}\"")));
+    proposal.warnings.push(format!(
+        "Services will take over their ports on the node's own {}; if its network has unused addresses, pass --subnet",
+        output::list(addresses)
+    ));
 }
 
 #[cfg(test)]

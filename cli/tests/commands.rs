@@ -20,6 +20,8 @@ mod bgp;
 mod cases;
 #[path = "commands/layouts.rs"]
 mod layouts;
+#[path = "commands/node_addresses.rs"]
+mod node_addresses;
 #[path = "commands/plan.rs"]
 mod plan;
 #[path = "commands/repositories.rs"]

@@ -76,6 +76,11 @@ reasons! {
     AllNodesExcluded = "AllNodesExcluded", Warning,
         "every node that could answer has the label node.kubernetes.io/exclude-from-external-load-balancers",
         "remove the label from one node, or set speakers.ignoreExcludeLabel";
+    NodeAddress = "NodeAddress", Info,
+        "the address is the node's own, so no speaker announces it and it cannot fail over",
+        "if you need failover, run several nodes and use a pool of unused addresses";
+    AddressOfOtherNode = "AddressOfOtherNode", Error, "the address is another node's own and cannot fail over",
+        "check that the node with the address and its speaker are running";
     NodeUnknown = "NodeUnknown", Error, "the API server has no Node with this speaker's node name",
         "check that the kubelet registers the Node under this name";
     SpeakerNotAlive = "SpeakerNotAlive", Error,

@@ -195,7 +195,8 @@ string_enum! {
         AddressNotInPool = "AddressNotInPool",
         /// A requested address is held by another Service.
         AddressHeld = "AddressHeld",
-        /// A requested address is a Node address, an external IP, or a network or broadcast address.
+        /// A requested address is a Node address, an external IP, or a network or broadcast address; or a port of the
+        /// Service would capture the traffic of the node whose address it would get.
         AddressBlocked = "AddressBlocked",
         /// A requested address is reserved for another Service.
         AddressReserved = "AddressReserved",

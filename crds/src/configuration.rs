@@ -141,6 +141,18 @@ pub struct AcceptedPool {
     /// The addresses and ranges that were removed from the pool but that Services still hold.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub draining: Vec<String>,
+    /// The entries of `draining` that Services got as a node's own address, if the pool no longer allows those. The pool
+    /// does not offer them, even if `addresses` still contains them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub draining_node_addresses: Vec<String>,
+}
+
+impl AcceptedPool {
+    /// Removes everything that is kept only for the holders of removed addresses.
+    pub fn clear_draining(&mut self) {
+        self.draining.clear();
+        self.draining_node_addresses.clear();
+    }
 }
 
 /// An accepted layer-2 advertisement.

@@ -48,6 +48,11 @@ pub struct IPAddressPoolSpec {
     /// Reserves addresses for specific Services. No other Service gets a reserved address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reservations: Vec<Reservation>,
+    /// Also allocates the pool's addresses that a node has on an interface. Such an address is not announced and cannot
+    /// fail over. Services share it if their ports differ, and none gets it with a port of the node's SSH server, API
+    /// server, etcd or kubelet. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_node_addresses: Option<bool>,
 }
 
 /// The Services that may use a pool.

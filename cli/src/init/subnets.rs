@@ -94,10 +94,8 @@ fn of_flags(survey: &Survey, given: &[AddressRange], warnings: &mut Vec<String>)
 fn of_nodes(survey: &Survey, warnings: &mut Vec<String>) -> anyhow::Result<Vec<Subnet>> {
     let (mut subnets, mut unknown) = (Vec::new(), Vec::new());
     for node in survey.announcing_nodes() {
-        let internal = items(&node["status"]["addresses"]).filter(|entry| entry["type"] == "InternalIP");
-        for address in internal.filter_map(node_address) {
-            let found = annotated(node, address).or_else(|| assumed(address));
-            match found.filter(|(range, _)| range.len() >= MIN_SUBNET_SIZE) {
+        for address in internal_addresses(node) {
+            match usable_subnet(node, address) {
                 Some((range, source)) => subnets.push(Subnet { range, source, nodes: vec![name(node).to_owned()] }),
                 None => unknown.push(address),
             }
@@ -112,6 +110,22 @@ fn of_nodes(survey: &Survey, warnings: &mut Vec<String>) -> anyhow::Result<Vec<S
         (false, true) => {}
     }
     Ok(subnets)
+}
+
+/// The addresses of a cluster's only node, if none of them is in a usable subnet.
+pub(super) fn of_only_node(survey: &Survey) -> Option<Vec<IpAddr>> {
+    let [node] = &survey.nodes[..] else { return None };
+    let addresses: Vec<_> = internal_addresses(node).collect();
+    let has_subnet = addresses.iter().any(|address| usable_subnet(node, *address).is_some());
+    (!addresses.is_empty() && !has_subnet).then_some(addresses)
+}
+
+fn internal_addresses(node: &Value) -> impl Iterator<Item = IpAddr> {
+    items(&node["status"]["addresses"]).filter(|entry| entry["type"] == "InternalIP").filter_map(node_address)
+}
+
+fn usable_subnet(node: &Value, address: IpAddr) -> Option<(AddressRange, Source)> {
+    annotated(node, address).or_else(|| assumed(address)).filter(|(range, _)| range.len() >= MIN_SUBNET_SIZE)
 }
 
 fn annotated(node: &Value, address: IpAddr) -> Option<(AddressRange, Source)> {

@@ -100,9 +100,21 @@ fn annotations_of_network_plugins_give_the_prefix_length() {
 }
 
 #[test]
-fn nodes_without_a_known_subnet_need_the_flag() {
+fn only_node_without_a_usable_subnet_gets_a_pool_of_its_own_addresses() {
     let host_route = annotated("10.0.0.5", "projectcalico.org/IPv4Address", "10.0.0.5/32");
-    for survey in [cluster(&["203.0.113.9"]), cluster(&["node.example.com"]), host_route] {
+    let public = || cluster(&["203.0.113.9 2001:db8::9"]);
+    for (survey, addresses) in [(public(), json!(["203.0.113.9", "2001:db8::9"])), (host_route, json!(["10.0.0.5"]))] {
+        let output = init(&survey, "").unwrap();
+        let pool = json!({"name": "default", "allowNodeAddresses": true, "addresses": addresses});
+        assert_eq!(output.stack["spec"], json!({"pools": [pool]}));
+        assert_contains(&output.warnings, &["the node's own", "--subnet"]);
+    }
+    assert_eq!(init(&public(), "--subnet 203.0.113.0/24").unwrap().pools(), json!([["203.0.113.240-203.0.113.249"]]));
+}
+
+#[test]
+fn nodes_without_a_known_subnet_need_the_flag() {
+    for survey in [cluster(&["203.0.113.9", "203.0.113.10"]), cluster(&["node.example.com"])] {
         assert_contains(&init(&survey, "").unwrap_err(), &["pass --subnet"]);
     }
     assert_contains(&init(&cluster(&[]), "").unwrap_err(), &["no nodes"]);

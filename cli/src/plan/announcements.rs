@@ -87,8 +87,10 @@ pub(super) fn compare(
     let (ways_before, ways_after) = (ways(before, &coverage_before, old), ways(after, &coverage_after, new));
     let peers: Vec<_> = coverage_after.content.bgp_peers.iter().map(|peer| Way::Peer(&peer.name)).collect();
     let (mut withdrawn, nothing) = (BTreeMap::new(), BTreeSet::new());
+    // A node's own address works without an announcement.
+    let is_of_node = |address| before.node_addresses.contains(address) || after.node_addresses.contains(address);
     for (key, outcome) in &after.services {
-        for address in &outcome.addresses {
+        for address in outcome.addresses.iter().filter(|address| !is_of_node(address)) {
             let remaining = ways_after.get(address).unwrap_or(&nothing);
             // The list of sessions shows a removed peer. Its addresses are listed only if no peer gets them any more.
             let is_replaced = |way: &Way<'_>| {

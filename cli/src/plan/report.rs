@@ -127,6 +127,10 @@ impl Plan {
             "The nodes are unknown, so this plan assumes that each selector and interface matches some node.",
         );
         note(
+            nodes.is_empty() && !(before.node_addresses.is_empty() && after.node_addresses.is_empty()),
+            "The nodes are unknown, so this plan assumes that they have every address of a pool with allowNodeAddresses.",
+        );
+        note(
             self.unknown.removes,
             "The change removes addresses or announcements, and the repository does not show every Service. For a certain \
              answer, plan with a cluster, or pass the output of `kubectl get svc -A -o yaml` to --services.",

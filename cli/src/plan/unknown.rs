@@ -109,6 +109,7 @@ pub(super) fn removes(old: &Content, new: &Content) -> bool {
             let is_kept =
                 |(protocol, spec): &(&str, Value)| kept.iter().any(|it| it.0 == *protocol && includes(&it.1, spec));
             (pool.spec.avoid_buggy_ips == Some(true) && former.spec.avoid_buggy_ips != Some(true))
+                || (former.spec.allow_node_addresses == Some(true) && pool.spec.allow_node_addresses != Some(true))
                 || !includes(&json!(pool.spec.service_allocation), &json!(former.spec.service_allocation))
                 || !advertisements(old, former).iter().all(is_kept)
         }

@@ -17,8 +17,16 @@ const MAX_NODES: usize = 8;
 /// One speaker's report about an address.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Report<'a> {
-    Announces { interfaces: &'a [String], claimed_by: Option<&'a str> },
-    Withholds { reason: &'a str, message: &'a str },
+    Announces {
+        interfaces: &'a [String],
+        claimed_by: Option<&'a str>,
+    },
+    /// The address is the node's own, and works.
+    Has,
+    Withholds {
+        reason: &'a str,
+        message: &'a str,
+    },
     NotReady,
 }
 
@@ -31,7 +39,7 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
             groups.entry(report).or_default().push(node);
         }
     }
-    let is_announced = groups.keys().any(|report| matches!(report, Report::Announces { .. }));
+    let is_announced = groups.keys().any(|report| matches!(report, Report::Announces { .. } | Report::Has));
     if groups.is_empty() {
         let reason =
             if facts.speakers.is_empty() { AnnouncementReason::NoSpeaker } else { AnnouncementReason::NotYetAnnounced };
@@ -56,6 +64,7 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
                 let on = if interfaces.is_empty() { String::new() } else { format!(" on {}", list(interfaces)) };
                 Link::new("Node", State::Ok, format!("{nodes}: answering {packets}{on}"))
             }
+            Report::Has => Link::new("Node", State::Ok, format!("{nodes}: has the address itself")),
             Report::Withholds { reason, message } => {
                 let known = AnnouncementReason::parse(reason);
                 // The link shows the fix on a line of its own.
@@ -75,6 +84,16 @@ pub(super) fn announces(facts: &Facts<'_>, node: &str, address: IpAddr, protocol
     matches!(status.and_then(|status| report(status, address, protocol)), Some(Report::Announces { .. }))
 }
 
+/// Whether the speakers treat the address as a node's own (`allowNodeAddresses`).
+pub(super) fn is_node_address(facts: &Facts<'_>, address: IpAddr) -> bool {
+    facts.ready_speakers().any(|(_, status)| {
+        let mut notes = status.warnings.iter().filter(|it| it.reason == AnnouncementReason::NodeAddress.as_str());
+        notes.any(|note| note.ranges().any(|range| range.contains(&address)))
+            || matches!(report(status, address, Protocol::Layer2), Some(Report::Withholds { reason, .. })
+                if reason == AnnouncementReason::AddressOfOtherNode.as_str())
+    })
+}
+
 fn report(status: &SpeakerStatus, address: IpAddr, protocol: Protocol) -> Option<Report<'_>> {
     let is_it = |text: &str| protocol == Protocol::Layer2 && text.parse() == Ok(address);
     let announced = status.announcing.iter().find(|found| is_it(&found.address));
@@ -91,7 +110,10 @@ fn report(status: &SpeakerStatus, address: IpAddr, protocol: Protocol) -> Option
             None => Report::Announces { interfaces: &[], claimed_by: None },
             Some(reason) => Report::Withholds { reason, message: group.message.as_deref().unwrap_or_default() },
         });
-    announced.or(withheld).or(grouped)
+    announced.or(withheld).or(grouped).map(|report| match report {
+        Report::Withholds { reason, .. } if reason == AnnouncementReason::NodeAddress.as_str() => Report::Has,
+        Report::Announces { .. } | Report::Has | Report::Withholds { .. } | Report::NotReady => report,
+    })
 }
 
 /// Adds, for each peer, one link for each group of nodes whose sessions are in the same state.

@@ -96,6 +96,12 @@ fn announcement(
         return BTreeSet::new();
     };
     links.push(pool_link(pool, address));
+    if nodes::is_node_address(facts, address) {
+        // Advertisements do not matter: the node's kernel answers ARP and NDP.
+        let works = nodes::add_nodes(facts, address, Protocol::Layer2, links);
+        warnings::add(facts, address, &[], links);
+        return works.then_some(Protocol::Layer2).into_iter().collect();
+    }
     let labels: Vec<_> = holders.iter().map(|holder| holder.metadata.labels.clone().unwrap_or_default()).collect();
     let mut layer2: Vec<_> = labels.iter().flat_map(|labels| coverage.layer2(address, labels)).collect();
     let mut bgp: Vec<_> = labels.iter().flat_map(|labels| coverage.bgp(address, labels)).collect();
@@ -193,6 +199,8 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
     } else if let Some(index) = reservation {
         info(format!("it is reserved for {}", pool.spec.reservations[index].service))
             .by(rule(format!(".reservations[{index}]")))
+    } else if let Some(node) = facts.node_with(address).filter(|_| pool.spec.allow_node_addresses == Some(true)) {
+        info(format!("no Service holds it; it is the own address of node {node} and cannot fail over"))
     } else if let Some((node, _)) = node {
         info(format!("it is an address or gateway of node {node}, so no Service gets it"))
     } else if let Some(holder) = last_holder {

@@ -38,6 +38,8 @@ pub struct Pool {
     pub ranges: Vec<AddressRange>,
     /// False for `advertise: None`: none of its addresses is announced.
     pub advertise: bool,
+    /// The ranges in which Services may hold an address that a node has.
+    pub node_ranges: Vec<AddressRange>,
 }
 
 /// The ranges of a list of pools, sorted by first address, each with the position of its pool.

@@ -27,7 +27,9 @@ pub fn pool(accepted: &AcceptedPool) -> Result<Pool, PoolError> {
         parsed.map_err(|source| PoolError { pool: accepted.name.clone(), field, source })
     };
     let mut ranges = read("addresses", &accepted.spec.addresses)?;
-    for excluded in read("exclude", &accepted.spec.exclude)? {
+    let draining_node_addresses = read("draining", &accepted.draining_node_addresses)?;
+    // These return as draining ranges, and no address may be in two ranges.
+    for excluded in read("exclude", &accepted.spec.exclude)?.into_iter().chain(draining_node_addresses.clone()) {
         ranges = ranges.into_iter().flat_map(|range| without(range, excluded)).collect();
     }
     ranges.extend(read("draining", &accepted.draining)?);
@@ -35,7 +37,9 @@ pub fn pool(accepted: &AcceptedPool) -> Result<Pool, PoolError> {
         Advertise::Auto => true,
         Advertise::None => false,
     };
-    Ok(Pool { name: accepted.name.as_str().into(), ranges, advertise })
+    let allows_node_addresses = accepted.spec.allow_node_addresses.unwrap_or(false);
+    let node_ranges = if allows_node_addresses { ranges.clone() } else { draining_node_addresses };
+    Ok(Pool { name: accepted.name.as_str().into(), ranges, advertise, node_ranges })
 }
 
 fn parse(entry: &str) -> Result<AddressRange, RangeError> {

@@ -98,6 +98,7 @@ const POOL: &[Row] = &[
     ("addresses[]", ORDER_OF_RANGES),
     ("exclude[]", ORDER_OF_RANGES),
     ("avoidBuggyIPs", ORDER_OF_RANGES),
+    ("allowNodeAddresses", Proven("operator-core: services_share_a_node_address_if_their_ports_differ")),
     ("autoAssign", Proven("operator-core: the_most_temporary_reason_is_reported_and_every_pool_is_named")),
     (
         "serviceAllocation.priority",

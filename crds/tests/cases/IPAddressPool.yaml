@@ -54,6 +54,7 @@
       quota: 3
     advertise: None
     paused: true
+    allowNodeAddresses: true
     reservations: [{service: web/shop, addresses: [192.0.2.10, "2001:db8::10"]}, {service: web/blog, addresses: [192.0.2.11]}]
 - name: a pool without addresses is refused
   form: Direct

@@ -18,6 +18,7 @@
         serviceAllocation: {priority: 10, namespaces: [web], namespaceSelectors: [], serviceSelectors: [], quota: 8}
         advertise: Auto
         paused: false
+        allowNodeAddresses: false
         reservations: [{service: web/shop, addresses: [192.0.2.10]}]
     l2Advertisements: [{name: lan, ipAddressPools: [production], interfaces: [], nodeSelectors: []}]
     bgpPeers:

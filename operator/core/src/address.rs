@@ -15,6 +15,7 @@ pub mod intervals;
 pub mod ledger;
 pub mod map;
 mod named;
+mod node_address;
 pub mod notation;
 mod overwrites;
 mod pool;
@@ -37,7 +38,7 @@ pub use blocked::Blocker;
 pub use facts::{Family, FamilyPolicy, Protocol, ServiceFacts, ServicePort, StatusFacts};
 pub use holdings::{Holdings, PoolCounters, Unannounced};
 pub use ledger::Ledger;
-pub(crate) use pool::{difference, is_buggy, offered_ranges};
+pub(crate) use pool::{difference, is_buggy, offered_addresses, offered_ranges};
 pub use range::{AddressRange, RangeError};
 pub use service_key::ServiceKey;
 

@@ -3,6 +3,7 @@
 //! The operator reacts to watch events and waits for its writes. A [`Simulation`] runs the same evaluation, allocator
 //! and settle loop, completes every write at once, and returns the state to which the operator converges.
 
+use self::assumed::Assumed;
 use crate::address::settle::Settle;
 use crate::address::view::NodeView;
 use crate::address::{Allocation, Allocator, Blocker, Ledger, ServiceFacts, ServiceKey};
@@ -18,6 +19,8 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Instant;
+
+mod assumed;
 
 /// A decision includes what the allocator does within this time, such as moving a Service that may no longer share.
 const HORIZON: SignedDuration = SignedDuration::from_secs(3);
@@ -67,6 +70,8 @@ pub struct Decision {
     pub configuration: Option<Configuration>,
     /// Every Service of type `LoadBalancer`.
     pub services: BTreeMap<ServiceKey, Outcome>,
+    /// The held addresses that a node has, which work without an announcement.
+    pub node_addresses: BTreeSet<IpAddr>,
 }
 
 /// The state of one Service.
@@ -85,6 +90,7 @@ pub struct Outcome {
 pub struct Simulation {
     allocator: Allocator,
     configuration: Option<Configuration>,
+    assumed: Assumed,
     allocations: BTreeMap<ServiceKey, Allocation>,
     due: BTreeSet<ServiceKey>,
     instant: Instant,
@@ -107,11 +113,14 @@ impl Simulation {
         for speaker in &inputs.speakers {
             allocator.speaker(&speaker.name_any(), speaker.status.as_ref());
         }
+        let mut assumed = Assumed::new(&inputs.nodes, &inputs.speakers);
+        assumed.extend(inputs.configuration.as_ref(), &mut allocator);
         for facts in inputs.services {
             allocator.observe(facts, instant);
         }
         let (allocations, due) = Default::default();
-        let mut simulation = Self { allocator, configuration: inputs.configuration, allocations, due, instant, now };
+        let mut simulation =
+            Self { allocator, configuration: inputs.configuration, assumed, allocations, due, instant, now };
         simulation.settle(now);
         simulation
     }
@@ -147,6 +156,7 @@ impl Simulation {
             evaluation: Evaluation::default(),
             configuration: self.configuration.clone(),
             services: self.outcomes(),
+            node_addresses: self.allocator.holdings().node_addresses,
         }
     }
 
@@ -171,6 +181,7 @@ impl Simulation {
             if is_frozen || wanted.as_ref() == active || round == MAX_ROUNDS {
                 return Evaluation { approval, ..evaluation };
             }
+            self.assumed.extend(wanted.as_ref(), &mut self.allocator);
             self.allocator.configure(wanted.as_ref().unwrap_or(&empty_configuration(active, "")));
             let former = std::mem::replace(&mut self.configuration, wanted);
             self.follow_api_server(former.as_ref());

@@ -213,7 +213,8 @@ fn drain(responder: &mut Responder, kind: FrameKind) -> usize {
 fn cluster(services: usize, nodes: usize) -> View {
     let names: Vec<NodeName> = (0..nodes).map(|index| NodeName::from(format!("node-{index:03}").as_str())).collect();
     let network: IpNet = "10.0.0.0/8".parse().expect("the prefix is valid");
-    let pool = Pool { name: "production".into(), ranges: vec![network.into()], advertise: true };
+    let pool =
+        Pool { name: "production".into(), ranges: vec![network.into()], advertise: true, node_ranges: Vec::new() };
     let advertisement =
         L2Advertisement { name: "lan".into(), pools: vec!["production".into()], ..L2Advertisement::default() };
     View {

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use resolved::PoolIndex;
 
 use crate::view::{
-    Configuration, EXCLUDE_LABEL, Few, Node, NodeName, Pool, PoolName, Selector, Service, ServiceName, Settings,
+    Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Selector,
+    Service, ServiceName, Settings,
 };
 
 mod arrivals;
@@ -164,5 +165,12 @@ impl<'a> Pools<'a> {
     pub(crate) fn announcing(&self, address: IpAddr) -> Result<&'a Pool, Withheld> {
         let pool = &self.pools[self.index.position(address).ok_or(Withheld::NotInAnyPool)?];
         if pool.advertise { Ok(pool) } else { Err(Withheld::PoolSilenced) }
+    }
+
+    /// The node that has the address as its own, if the pool allows that. No protocol announces such an address.
+    pub(crate) fn node_with<'n>(&self, address: IpAddr, all: &'n NodeAddresses) -> Option<&'n NodeAddress> {
+        let found = all.get(&address).filter(|found| found.role != NodeRole::Gateway)?;
+        let pool = &self.pools[self.index.position(address)?];
+        pool.node_ranges.iter().any(|range| range.contains(address)).then_some(found)
     }
 }

@@ -15,6 +15,7 @@ mod interface_filter;
 mod med_counter;
 mod member;
 mod names;
+mod node_address;
 mod speakers;
 
 pub(crate) use availability::HoldDownScope;
@@ -25,6 +26,7 @@ pub use interface_filter::{InterfaceFilter, InterfacePatternError};
 pub use med_counter::{MedCounter, MedState};
 pub use member::{Interface, KubeProxy, Liveness, Member, MemberRecord};
 pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
+pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use resolved::{
     AddressRange, AddressRangeError, BgpAdvertisement, Labels, Operator, Pool, PoolName, Requirement, Selector,
     any_matches,
@@ -56,9 +58,6 @@ pub struct View {
     /// Addresses that are never announced, because a node or gateway uses them.
     pub node_addresses: NodeAddresses,
 }
-
-/// The addresses of the nodes and of their gateways, each with a description such as "a gateway of node a on eth0".
-pub type NodeAddresses = BTreeMap<IpAddr, Arc<str>>;
 
 impl View {
     /// Maps the MAC address of every member's interface to its node, to identify the sender of a frame.

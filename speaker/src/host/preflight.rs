@@ -102,7 +102,9 @@ pub(crate) fn missing_capability(error: &PacketSocketError) -> Option<Finding> {
 }
 
 fn kernel_answers(host: &Host, links: &[&Link], announcements: &Announcements) -> Option<Finding> {
-    let bound = host.addresses.iter().filter(|(address, _)| announcements.addresses.contains_key(address));
+    let is_held = |address: &IpAddr| announcements.addresses.contains_key(address);
+    // The kernel is meant to answer for the node's own addresses.
+    let bound = host.addresses.iter().filter(|(address, _)| is_held(address) && !announcements.own.contains(address));
     let answered: Vec<_> = bound
         .filter_map(|(address, on)| {
             let receiving =

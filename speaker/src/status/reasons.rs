@@ -12,6 +12,8 @@ pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
         Withheld::NoAdvertisement => AnnouncementReason::NoAdvertisement,
         Withheld::NoCommonNode => AnnouncementReason::NoCommonNode,
         Withheld::AllNodesExcluded => AnnouncementReason::AllNodesExcluded,
+        Withheld::NodeAddress => AnnouncementReason::NodeAddress,
+        Withheld::AddressOfOtherNode => AnnouncementReason::AddressOfOtherNode,
         Withheld::NodeUnknown => AnnouncementReason::NodeUnknown,
         Withheld::SpeakerNotAlive => AnnouncementReason::SpeakerNotAlive,
         Withheld::NodeNetworkUnavailable => AnnouncementReason::NodeNetworkUnavailable,

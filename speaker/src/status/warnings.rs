@@ -19,6 +19,8 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
     };
     warnings.extend(off_subnet(decision));
     warnings.extend_from_slice(&decision.api_server_warnings);
+    let (own, note) = (&decision.announcements.own, AnnouncementReason::NodeAddress);
+    warnings.extend((!own.is_empty()).then(|| Warning::new(note, note.meaning()).for_addresses(own)));
     warnings
 }
 

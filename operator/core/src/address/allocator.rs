@@ -33,6 +33,7 @@ mod claim;
 mod conclude;
 mod exchange;
 mod holders;
+mod node_addresses;
 mod queue;
 mod records;
 mod snapshot;
@@ -163,6 +164,7 @@ impl Allocator {
         // Most Services have neither, and skipping the work keeps a burst of new Services fast.
         let has_external = !external.is_empty() || !record.facts.external_ips.is_empty();
         let has_status = !facts.status.addresses.is_empty() || !record.facts.status.addresses.is_empty();
+        let has_new_ports = record.facts.ports != facts.ports;
         let turn = facts.turn();
         let is_another = record.facts.created != facts.created;
         if is_another {
@@ -194,6 +196,9 @@ impl Allocator {
             self.reindex_shared(&key);
             // Different Services may now share its external IPs.
             external.iter().for_each(|address| self.offer_if_pooled(*address));
+        }
+        if has_new_ports && (has_status || has_external || !assigned.is_empty()) {
+            self.handle_new_ports(&key);
         }
         if has_external {
             self.block(Blocker::ExternalIp(key.clone()), external);

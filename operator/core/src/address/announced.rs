@@ -48,6 +48,8 @@ struct Why {
 enum Outcome<'a> {
     /// These nodes announce it.
     By(Vec<&'a str>),
+    /// It is this node's own address, which works without an announcement.
+    OnNode(&'a str),
     Withheld {
         reason: &'a str,
         message: &'a str,
@@ -59,8 +61,12 @@ enum Outcome<'a> {
 struct Outcomes<'a>(Vec<(Protocol, Outcome<'a>)>);
 
 /// The reasons that concern only the reporting node and do not explain why no other node announces the address.
-const OF_ONE_NODE: [AnnouncementReason; 3] =
-    [AnnouncementReason::NodeExcluded, AnnouncementReason::NodeNotSelected, AnnouncementReason::NoPeer];
+const OF_ONE_NODE: [AnnouncementReason; 4] = [
+    AnnouncementReason::AddressOfOtherNode,
+    AnnouncementReason::NodeExcluded,
+    AnnouncementReason::NodeNotSelected,
+    AnnouncementReason::NoPeer,
+];
 /// The reasons of a node that would announce the address if its BGP sessions worked.
 const OF_SESSIONS: [AnnouncementReason; 2] = [AnnouncementReason::FamilyNotSent, AnnouncementReason::NoSession];
 /// How many nodes a message names. Nodes beyond these come and go without a write to every Service.
@@ -100,6 +106,10 @@ impl Announcements {
         let nodes: Vec<_> = announcing.take(NAMED_NODES + 1).collect();
         if !nodes.is_empty() {
             return Some(Outcome::By(nodes));
+        }
+        let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
+        if let Some(group) = groups().find(|group| group.withheld.as_ref().is_some_and(is_own)) {
+            return Some(Outcome::OnNode(&group.node));
         }
         // Quote the first node, unless another node's reason is more informative.
         let is_in = |reasons: &[AnnouncementReason], why: &Why| reasons.iter().any(|it| it.as_str() == why.reason);
@@ -160,7 +170,7 @@ impl Announcements {
 impl<'a> Outcomes<'a> {
     /// The reason for which the address does not count as announced.
     fn failure(&self) -> Option<&'a str> {
-        let is_announced = self.0.iter().any(|(_, outcome)| matches!(outcome, Outcome::By(_)));
+        let is_announced = self.0.iter().any(|(_, outcome)| matches!(outcome, Outcome::By(_) | Outcome::OnNode(_)));
         self.0.iter().find_map(|(protocol, outcome)| {
             let Outcome::Withheld { reason, .. } = outcome else { return None };
             (!is_announced || (*protocol == Protocol::Layer2 && Severity::of(reason) == Severity::Error))
@@ -178,6 +188,7 @@ impl<'a> Outcomes<'a> {
             Outcome::By(nodes) => {
                 format!("announcing {address} from {} with protocol {}", name(nodes), protocol.as_str())
             }
+            Outcome::OnNode(node) => format!("serving {address} on node {node}"),
             Outcome::Withheld { reason, message } => {
                 let from =
                     if self.0.len() > 1 { format!(" from protocol {}", protocol.as_str()) } else { String::new() };

@@ -5,6 +5,7 @@
 //! §2.6.1). Until a node's speaker has reported, every possible network or broadcast address is blocked.
 //!
 //! An address is blocked while any source blocks it. Blocking never takes an address from its holder.
+//! `node_address.rs` has the exception for pools with `allowNodeAddresses`.
 
 use super::{ServiceKey, take_out};
 use crds::SpeakerStatus;
@@ -50,6 +51,11 @@ impl Blocker {
     /// Whether a machine uses the address: a node or its gateway.
     pub(crate) const fn is_host(&self) -> bool {
         matches!(self, Self::Node(_) | Self::Interface { .. } | Self::Gateway(_))
+    }
+
+    /// The node whose own address it is.
+    pub(crate) fn owner(&self) -> Option<&str> {
+        if let Self::Node(node) | Self::Interface { node, .. } = self { Some(node) } else { None }
     }
 
     /// The Service that blocks the address. It blocks it only for other Services.

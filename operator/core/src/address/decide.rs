@@ -16,12 +16,13 @@ use super::named::Named;
 use super::pool::Pool;
 use super::pool_index::{Place, PoolIndex};
 use super::request::Request;
-use super::sharing::Sharing;
+use super::sharing::{Clash, Sharing};
 use crds::condition::WaitingReason;
 use crds::stack::OnRemoval;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+mod node_addresses;
 mod pools;
 
 /// A read-only view of the allocator, for choosing the addresses of one Service.
@@ -35,6 +36,8 @@ pub(crate) struct Chooser<'a> {
     pub(crate) named: &'a Named,
     pub(crate) ledger: &'a Ledger,
     pub(crate) sharing: &'a Sharing,
+    /// Checks whether the Service may share an address with another Service.
+    pub(crate) may_share: &'a dyn Fn(&ServiceKey, IpAddr) -> Result<(), Clash>,
     pub(crate) namespace_labels: &'a BTreeMap<String, String>,
     pub(crate) facts: &'a ServiceFacts,
     /// The Service's current addresses.
@@ -190,7 +193,9 @@ impl Chooser<'_> {
         let pool = match self.pool_index.locate(address) {
             Place::Offered(pool) => pool,
             Place::LeftOut(pool) => {
-                let message = format!("{address} is excluded from pool {} (exclude, avoidBuggyIPs)", pool.name);
+                let is_of_node = pool.draining_node_addresses.iter().any(|range| range.contains(address));
+                let fields = if is_of_node { "allowNodeAddresses is off" } else { "exclude, avoidBuggyIPs" };
+                let message = format!("{address} is excluded from pool {} ({fields})", pool.name);
                 return refuse(WaitingReason::AddressNotInPool, message);
             }
             Place::Draining(pool) => {
@@ -199,8 +204,7 @@ impl Chooser<'_> {
             }
             Place::Nowhere => return refuse(WaitingReason::AddressNotInPool, format!("{address} is in no pool")),
         };
-        let holders = self.holders.get(&address).map_or(&[][..], Vec::as_slice);
-        if let Some((holder, clash)) = self.sharing.clash(&self.facts.key, holders).filter(|_| !self.ignores_holders) {
+        if let Some((holder, clash)) = self.clash(address).filter(|_| !self.ignores_holders) {
             let is_own_promise = |source: &Blocker| matches!(source, Blocker::Exchange(to) if *to == self.facts.key);
             let message = match self.blocked.blockers(address).any(is_own_promise) {
                 true => format!("{address} is held by {holder}, which is releasing it in an exchange of addresses"),
@@ -213,21 +217,33 @@ impl Chooser<'_> {
             let message = format!("{address} is reserved for {owner} in pool {}", pool.name);
             return refuse(WaitingReason::AddressReserved, message);
         }
-        if let Some(blocker) = self.blocked.blockers(address).find(|source| self.is_kept_out_by(source)) {
-            return refuse(WaitingReason::AddressBlocked, format!("{address} {blocker}"));
+        if let Some(blocker) = self.blocked.blockers(address).find(|source| self.is_kept_out_by(source, address)) {
+            return refuse(WaitingReason::AddressBlocked, self.explain_block(address, blocker, pool));
         }
+        self.node_address(address).map_or(Ok(()), |found| found.check_ports(self.facts))?;
         if !self.is_within_quota(pool, address) {
             return Err(self.over_quota(pool));
         }
         Ok(grant(address, pool))
     }
 
+    /// The first holder of `address` that this Service may not share it with.
+    fn clash(&self, address: IpAddr) -> Option<(&ServiceKey, Clash)> {
+        let mut others = self.holders.get(&address)?.iter().filter(|holder| **holder != self.facts.key);
+        others.find_map(|other| Some((other, (self.may_share)(other, address).err()?)))
+    }
+
     /// Whether `source` blocks a requested address for this Service. Services that may share do not block each other.
-    fn is_kept_out_by(&self, source: &Blocker) -> bool {
-        let own = &self.facts.key;
-        let is_partner = matches!(source, Blocker::ExternalIp(other) | Blocker::Exchange(other)
-            if self.sharing.may_share(own, other).is_ok());
-        source.service() != Some(own) && !is_partner
+    fn is_kept_out_by(&self, source: &Blocker, address: IpAddr) -> bool {
+        let of_node = self.node_address(address);
+        let conflicts = |other: &ServiceKey| *other != self.facts.key && (self.may_share)(other, address).is_err();
+        match source {
+            Blocker::Node(_) | Blocker::Interface { .. } => of_node.is_none_or(|found| !found.is_bound),
+            // The ServiceLB of k3s leaves a node's address in the status of all its Services.
+            Blocker::Status(other) if of_node.is_none() => *other != self.facts.key,
+            Blocker::Status(other) | Blocker::ExternalIp(other) | Blocker::Exchange(other) => conflicts(other),
+            Blocker::Gateway(_) | Blocker::Subnet { .. } | Blocker::Supposed(_) => true,
+        }
     }
 }
 

@@ -31,9 +31,9 @@ pub struct ServiceFacts {
     pub policy: FamilyPolicy,
     /// `spec.externalIPs`.
     pub external_ips: Vec<IpAddr>,
-    /// Its ports. This field and the next two are filled only if the Service allows sharing.
+    /// Its ports, if it can have an address outside the cluster or allows sharing.
     pub ports: BTreeSet<ServicePort>,
-    /// `spec.externalTrafficPolicy` is `Local`.
+    /// `spec.externalTrafficPolicy` is `Local`. This field and the next are filled only if the Service allows sharing.
     pub local: bool,
     /// `spec.selector`.
     pub selector: BTreeMap<String, String>,

@@ -17,6 +17,8 @@ pub struct Holdings {
     pub by_address: BTreeMap<IpAddr, Vec<ServiceKey>>,
     /// The held addresses that are in no active pool, with the pool that each was allocated from.
     pub forgotten: BTreeMap<IpAddr, String>,
+    /// The held addresses that a node has, by `allowNodeAddresses`.
+    pub node_addresses: BTreeSet<IpAddr>,
     /// The counters of every active pool, including removed pools that are draining.
     pub pools: BTreeMap<String, PoolCounters>,
     /// The held addresses that no speaker announces, sorted by Service.

@@ -19,6 +19,7 @@ pub(crate) struct Pool {
     pub(crate) name: String,
     pub(crate) auto_assign: bool,
     pub(crate) paused: bool,
+    pub(crate) allows_node_addresses: bool,
     pub(crate) allocation: Option<ServiceAllocation>,
     namespace_selectors: Vec<Selector>,
     service_selectors: Vec<Selector>,
@@ -33,6 +34,8 @@ pub(crate) struct Pool {
     pub(crate) reserved: BTreeMap<IpAddr, ServiceKey>,
     /// The ranges that were removed from the pool but still have holders.
     pub(crate) draining: Vec<AddressRange>,
+    /// The part of `draining` that was allocated while the pool allowed node addresses.
+    pub(crate) draining_node_addresses: Vec<AddressRange>,
 }
 
 /// One range of a pool.
@@ -52,13 +55,16 @@ impl Pool {
     pub(crate) fn read(accepted: &AcceptedPool) -> Self {
         let spec = &accepted.spec;
         let allocation = spec.service_allocation.as_ref();
-        let exclude = ranges(&accepted.name, "exclude", &spec.exclude);
+        let draining_node_addresses = ranges(&accepted.name, "draining", &accepted.draining_node_addresses);
+        let mut exclude = ranges(&accepted.name, "exclude", &spec.exclude);
+        exclude.extend(&draining_node_addresses);
         let avoid_buggy = spec.avoid_buggy_ips.unwrap_or(false);
         let slots = ranges(&accepted.name, "addresses", &spec.addresses);
         Self {
             name: accepted.name.clone(),
             auto_assign: spec.auto_assign.unwrap_or(true),
             paused: spec.paused.unwrap_or(false),
+            allows_node_addresses: spec.allow_node_addresses.unwrap_or(false),
             allocation: allocation.cloned(),
             namespace_selectors: allocation.map(|a| selector::compile(&a.namespace_selectors)).unwrap_or_default(),
             service_selectors: allocation.map(|a| selector::compile(&a.service_selectors)).unwrap_or_default(),
@@ -68,6 +74,7 @@ impl Pool {
             slots: slots.iter().map(|range| Slot::new(range, &exclude, avoid_buggy)).collect(),
             reserved: reserved(&accepted.name, spec),
             draining: ranges(&accepted.name, "draining", &accepted.draining),
+            draining_node_addresses,
         }
     }
 
@@ -155,6 +162,12 @@ impl Pool {
 pub(crate) fn offered_ranges(accepted: &AcceptedPool) -> Vec<AddressRange> {
     let pool = Pool::read(accepted);
     pool.offered(Family::V4).chain(pool.offered(Family::V6)).map(AddressRange::spanning).collect()
+}
+
+/// The first `limit` addresses of each family that a pool offers.
+pub(crate) fn offered_addresses(accepted: &AcceptedPool, limit: usize) -> Vec<IpAddr> {
+    let pool = Pool::read(accepted);
+    [Family::V4, Family::V6].into_iter().flat_map(|family| pool.available(family).take(limit)).collect()
 }
 
 /// The addresses of `ranges` that `others` lack, in ascending order.

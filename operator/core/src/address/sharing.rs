@@ -160,21 +160,6 @@ impl Sharing {
         own.ports.intersection(&others.ports).next().map_or(Ok(()), |port| Err(Clash::Port(*port)))
     }
 
-    /// The first of `holders` that a Service may not share an address with.
-    pub(crate) fn clash<'a>(&self, service: &ServiceKey, holders: &'a [ServiceKey]) -> Option<(&'a ServiceKey, Clash)> {
-        self.clashes(service, holders).next()
-    }
-
-    /// All of `holders` that a Service may not share an address with.
-    pub(crate) fn clashes<'a>(
-        &self,
-        service: &ServiceKey,
-        holders: &'a [ServiceKey],
-    ) -> impl Iterator<Item = (&'a ServiceKey, Clash)> {
-        let others = holders.iter().filter(move |holder| *holder != service);
-        others.filter_map(move |other| Some((other, self.may_share(service, other).err()?)))
-    }
-
     fn combined_terms(&self, holders: &[ServiceKey]) -> Option<Terms> {
         let (first, rest) = holders.split_first()?;
         let mut combined_terms = self.terms.get(first)?.clone();

@@ -100,8 +100,9 @@ impl ServiceView {
         let annotations = self.metadata.annotations.iter().flatten().filter(|(key, _)| is_request_annotation(key));
         let created = self.metadata.creation_timestamp.as_ref();
         let annotations: BTreeMap<_, _> = annotations.map(|(key, value)| (key.clone(), value.clone())).collect();
-        // The ports, traffic policy and selector matter only for sharing.
+        // The traffic policy and the selector matter only for sharing.
         let shares = sharing_key(&annotations).is_some();
+        let needs_ports = shares || load_balancer || !spec.external_ips.is_empty();
         ServiceFacts {
             key: self.key(),
             created: created.map_or(0, |time| time.0.as_second()),
@@ -118,7 +119,7 @@ impl ServiceView {
                 Some(_) | None => FamilyPolicy::SingleStack,
             },
             external_ips: addresses(&spec.external_ips),
-            ports: if shares { self.ports().collect() } else { BTreeSet::new() },
+            ports: if needs_ports { self.ports().collect() } else { BTreeSet::new() },
             local: shares && spec.external_traffic_policy.as_deref() == Some("Local"),
             selector: if shares { spec.selector.clone() } else { BTreeMap::new() },
             status: self.status_facts(),

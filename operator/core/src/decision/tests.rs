@@ -61,3 +61,45 @@ fn a_gateway_that_a_speaker_reports_is_not_predicted_for_a_service() {
     let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
     assert_eq!(addresses(&simulation.apply(commit("192.0.2.1-192.0.2.3", "Drain"))), ["192.0.2.2"]);
 }
+
+/// Services `a` and `b` share the address of a node, 192.0.2.1.
+#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
+fn on_a_node() -> Simulation {
+    let own = json!({"address": "192.0.2.1", "interface": "eth0", "role": "Interface"});
+    let speaker = json!({"metadata": {"name": "n"}, "spec": {}, "status": {"nodeAddresses": [own]}});
+    let speakers = vec![serde_json::from_value(speaker).unwrap()];
+    let inputs = Inputs { services: vec![service("a"), service("b")], speakers, ..Inputs::default() };
+    let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
+    let spec = json!({"pools": [{"name": "main", "addresses": ["192.0.2.1"], "allowNodeAddresses": true}]});
+    let stack = Some(Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec})));
+    assert_eq!(addresses(&simulation.apply(Commit { stack, ..Commit::default() })), ["192.0.2.1"; 2]);
+    simulation
+}
+
+#[test]
+fn turning_node_addresses_off_follows_on_removal() {
+    for range in ["192.0.2.1-192.0.2.3", "192.0.2.2-192.0.2.3"] {
+        for (policy, expected) in [
+            ("Drain", ["192.0.2.1"; 2]),
+            ("Release", ["192.0.2.2", "192.0.2.3"]),
+            ("Renumber", ["192.0.2.2 192.0.2.1", "192.0.2.3 192.0.2.1"]),
+        ] {
+            let decision = on_a_node().apply(commit(range, policy));
+            assert_eq!(addresses(&decision), expected, "{policy} to {range}");
+            let pool = crds::resolve::pool(&decision.configuration.unwrap().content.pools[0]).unwrap();
+            assert_eq!(pool.node_ranges.len(), usize::from(policy != "Release"), "{policy} to {range}");
+        }
+    }
+}
+
+#[test]
+fn draining_node_address_takes_no_new_service_and_no_protected_port() {
+    let mut simulation = on_a_node();
+    simulation.apply(commit("192.0.2.1", "Drain"));
+    let ssh = crate::address::ServicePort { protocol: crate::address::Protocol::Tcp, number: 22 };
+    let services = vec![ServiceFacts { ports: [ssh].into(), ..service("b") }, service("c")];
+    assert_eq!(
+        addresses(&simulation.apply(Commit { services, ..commit("192.0.2.1", "Drain") })),
+        ["192.0.2.1", "", ""]
+    );
+}

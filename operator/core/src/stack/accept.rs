@@ -19,7 +19,7 @@ use crds::{
     LoadBalancerStackSpec,
 };
 use k8s_openapi::jiff::Timestamp;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 mod advertisements;
@@ -111,6 +111,8 @@ pub struct AcceptInput<'a> {
     pub holders: &'a BTreeMap<IpAddr, Vec<ServiceKey>>,
     /// The held addresses that are in no active pool, with the pool that each was allocated from.
     pub forgotten: &'a BTreeMap<IpAddr, String>,
+    /// The held addresses that a node has, by `allowNodeAddresses`.
+    pub node_addresses: &'a BTreeSet<IpAddr>,
 }
 
 /// The result of [`accept`].
@@ -154,6 +156,7 @@ pub fn accept(input: &AcceptInput<'_>) -> Accepted {
     api_server::choose_advertisements(&mut content);
     advertisements::add_implicit(&mut content);
     draining::keep(input, &mut content);
+    draining::keep_node_addresses(input.node_addresses, &mut content);
     direct::validate_references(input.direct, &content, &mut results);
     direct::warn_if_unadvertised(&content, &mut results);
     sort(&mut content);
@@ -190,7 +193,7 @@ fn stack_part(input: &AcceptInput<'_>, passwords: &mut Passwords) -> (Content, V
 fn last_good(present: &Content) -> Content {
     let mut content = present.clone();
     content.pools.retain(|pool| pool.origin == Origin::Stack && !pool.spec.addresses.is_empty());
-    content.pools.iter_mut().for_each(|pool| pool.draining.clear());
+    content.pools.iter_mut().for_each(AcceptedPool::clear_draining);
     content.l2_advertisements.retain(|adv| adv.origin == Origin::Stack && adv.implicit.is_none());
     content.bgp_advertisements.retain(|adv| adv.origin == Origin::Stack && adv.implicit.is_none());
     content.bgp_peers.retain(|peer| peer.origin == Origin::Stack);
@@ -213,7 +216,7 @@ pub fn digest_of_offered(content: &Content) -> String {
 fn without_draining(content: &Content) -> Content {
     let mut offered = content.clone();
     offered.pools.retain(|pool| !pool.spec.addresses.is_empty());
-    offered.pools.iter_mut().for_each(|pool| pool.draining.clear());
+    offered.pools.iter_mut().for_each(AcceptedPool::clear_draining);
     offered
 }
 

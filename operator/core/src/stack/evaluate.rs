@@ -104,6 +104,7 @@ pub fn evaluate(
         present,
         holders: &holdings.by_address,
         forgotten: &holdings.forgotten,
+        node_addresses: &holdings.node_addresses,
     });
     errors.extend(accepted.errors);
     let spec = merged.filter(|_| errors.is_empty());

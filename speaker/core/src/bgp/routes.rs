@@ -102,6 +102,10 @@ pub fn routes<'a>(input: &Input<'a>) -> Routes<'a> {
     let (mut announced, mut addresses) = (Vec::new(), Vec::new());
     for holding in holdings(input.services) {
         let Ok(pool) = pools.announcing(holding.address) else { continue };
+        // The layer-2 election reports a node's own address, whatever the advertisements.
+        if pools.node_with(holding.address, input.node_addresses).is_some() {
+            continue;
+        }
         let served = covering(input, pool, holding.served(Needs::UsableEndpoint));
         if served.is_empty() && covering(input, pool, holding.services()).is_empty() {
             continue;

@@ -3,6 +3,8 @@
 //! If several apply, the first one below is reported: reasons about the address come before reasons about this node.
 //! Their public strings, messages and fixes are in `crds::announcement`.
 
+use crate::view::{NodeAddress, NodeRole};
+
 /// Why this node does not answer for an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Withheld {
@@ -18,6 +20,10 @@ pub enum Withheld {
     NoCommonNode,
     /// Every node that could announce it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
     AllNodesExcluded,
+    /// It is this node's own address and its pool allows that. The kernel answers for it, so it works.
+    NodeAddress,
+    /// It is another node's own address and its pool allows that. Only that node can tell whether it works.
+    AddressOfOtherNode,
     /// The API server shows no Node of this name.
     NodeUnknown,
     /// This node's speaker is not a live member, or has no record.
@@ -48,8 +54,9 @@ pub enum Withheld {
     AnotherSpeaker,
 }
 
-/// The message for an address of [`crate::view::View::node_addresses`], given its description.
+/// The message for an address of [`crate::view::View::node_addresses`] that is withheld as in use.
 #[must_use]
-pub fn explain_node_address(description: &str) -> String {
-    format!("the address is {description}: exclude it from the pool, and give the Service another address")
+pub fn explain_node_address(address: &NodeAddress) -> String {
+    let alternative = if address.role == NodeRole::Gateway { "" } else { ", or set the pool's allowNodeAddresses" };
+    format!("the address is {address}: exclude it from the pool, and give the Service another address{alternative}")
 }

@@ -16,6 +16,7 @@ mod address;
 mod candidates;
 mod explain;
 mod interfaces;
+mod node_address;
 mod node_set;
 mod rendezvous;
 
@@ -35,6 +36,8 @@ pub const ELECTION_RULE: u32 = 1;
 pub struct Announcements {
     /// Every address that a Service holds, except those that only BGP announces.
     pub addresses: BTreeMap<IpAddr, AddressDecision>,
+    /// Those that are this node's own, by `allowNodeAddresses`, ascending.
+    pub own: Vec<IpAddr>,
 }
 
 /// The election's result for one address.
@@ -137,8 +140,13 @@ pub fn elect(view: &View) -> Announcements {
     let subnets = Subnets::new(&cluster);
     let mut placements = Placements::default();
     let pools = Pools::new(&view.configuration);
+    let mut own = Vec::new();
     // Collected in bulk: inserting sorted keys one by one would leave the tree's nodes half empty.
     let addresses = holdings(&view.services).filter_map(|holding| {
+        if let Some(bound) = pools.node_with(holding.address, &view.node_addresses) {
+            own.extend((bound.node == view.node).then_some(holding.address));
+            return Some((holding.address, node_address::decide(view, &holding, bound)));
+        }
         let pool = pools.announcing(holding.address);
         if pool.is_ok_and(|pool| is_bgp_only(&view.configuration, pool, &holding)) {
             return None;
@@ -153,7 +161,7 @@ pub fn elect(view: &View) -> Announcements {
         let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));
         Some((holding.address, AddressDecision { services: holding.names(), owner, outcome }))
     });
-    Announcements { addresses: addresses.collect() }
+    Announcements { addresses: addresses.collect(), own }
 }
 
 /// Whether a BGP advertisement covers the address and no layer-2 advertisement does.

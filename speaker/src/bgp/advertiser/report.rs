@@ -58,8 +58,8 @@ impl Report {
             if let Some(reason) = why_not_sent(decision, &sessions) {
                 decision.peers = Err(reason);
             }
-            if let Some(description) = node_addresses.get(&decision.address) {
-                explanations.insert(decision.address, explain_node_address(description));
+            if let Some(found) = node_addresses.get(&decision.address) {
+                explanations.insert(decision.address, explain_node_address(found));
             }
         }
         Self { sessions, addresses, explanations, warnings }

@@ -5,7 +5,7 @@
 
 use crds::speaker::{NodeAddress, NodeAddressRole};
 use crds::status::LIST_CAP;
-use speaker_core::view::{InterfaceFilter, NodeAddresses, NodeName};
+use speaker_core::view::{self, InterfaceFilter, NodeAddresses, NodeName, NodeRole};
 
 use crate::cluster::snapshot::Snapshot;
 use crate::host::links::Link;
@@ -34,10 +34,13 @@ pub(crate) fn node_addresses(snapshot: &Snapshot, this: &NodeName, links: &[Link
     for (node, list) in lists {
         for NodeAddress { address, interface, role } in list {
             let Ok(address) = address.parse() else { continue };
-            found.entry(address).or_insert_with(|| match role {
-                NodeAddressRole::Gateway => format!("the gateway of node {node} on {interface}").into(),
-                NodeAddressRole::Interface => format!("bound to {interface} of node {node}").into(),
-            });
+            let is_down = || node == this && links.iter().any(|link| link.name == *interface && !link.carrier);
+            let role = match role {
+                NodeAddressRole::Gateway => NodeRole::Gateway,
+                NodeAddressRole::Interface => NodeRole::Own { carrier: !is_down() },
+            };
+            let entry = || view::NodeAddress { node: node.clone(), interface: interface.as_str().into(), role };
+            found.entry(address).or_insert_with(entry);
         }
     }
     found
@@ -62,11 +65,12 @@ mod tests {
             Link { name: "kube-ipvs0".to_owned(), ..link(100) },
             Link { name: "anycast0".to_owned(), can_answer: false, ..link(101) },
         ];
-        let expected = [
+        let expected: [(_, String); 3] = [
             (ip(1), "bound to eth0 of node a".into()),
             (ip(2), "bound to eth0 of node b".into()),
             (ip(254), "the gateway of node a on eth0".into()),
         ];
-        assert_eq!(node_addresses(&snapshot, &"a".into(), &links), NodeAddresses::from(expected));
+        let found = node_addresses(&snapshot, &"a".into(), &links);
+        assert_eq!(Vec::from_iter(found.iter().map(|(address, found)| (*address, found.to_string()))), expected);
     }
 }

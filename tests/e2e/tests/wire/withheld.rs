@@ -41,6 +41,8 @@ enum Proof {
     Membership,
     /// A foreign host or another load balancer holds the address; see `conflicts.rs` and `install/metallb.rs`.
     ForeignHost,
+    /// By a pool with `allowNodeAddresses`: the suite `single_node`.
+    NodeAddress,
 }
 
 /// The `kubectl` arguments that make a change and undo it.
@@ -66,6 +68,8 @@ const PROOFS: &[(&str, Proof)] = &[
             undo: &["label", "nodes", "--all", INCLUDE],
         }),
     ),
+    ("NodeAddress", Proof::NodeAddress),
+    ("AddressOfOtherNode", Proof::NodeAddress),
     ("NodeUnknown", Proof::NodeDeleted),
     ("SpeakerNotAlive", Proof::Membership),
     (
@@ -188,7 +192,9 @@ fn node_reasons(lab: &Lab) -> Result<()> {
         let (change, everywhere) = match proof {
             Proof::Node(change) => (change, false),
             Proof::Everywhere(change) => (change, true),
-            Proof::Address(..) | Proof::NodeDeleted | Proof::Membership | Proof::ForeignHost => continue,
+            Proof::Address(..) | Proof::NodeDeleted | Proof::Membership | Proof::ForeignHost | Proof::NodeAddress => {
+                continue;
+            }
         };
         speaker.forget();
         lab.kubectl(change.make)?;

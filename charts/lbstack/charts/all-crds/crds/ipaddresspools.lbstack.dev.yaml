@@ -113,6 +113,9 @@ spec:
                 - Auto
                 - None
                 type: string
+              allowNodeAddresses:
+                description: "Also allocates the pool's addresses that a node has on an interface. Such an address is not announced and cannot fail over. Services share it if their ports differ, and none gets it with a port of the node's SSH server, API server, etcd or kubelet. Default: false."
+                type: boolean
               autoAssign:
                 default: true
                 description: "Allocates addresses from this pool to Services that do not request a specific pool. Default: true."

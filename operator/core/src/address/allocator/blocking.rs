@@ -18,8 +18,10 @@ impl Allocator {
                 self.offer_if_pooled(address);
             }
             if is_host {
-                // What a status or `externalIPs` means depends on whether a node has the address.
-                let services = self.blocked.blockers(address).filter_map(Blocker::service);
+                // What a status or `externalIPs` means depends on whether a node has the address, and so do the rules
+                // for its holders.
+                let holders = self.holders.get(&address).into_iter().flatten();
+                let services = self.blocked.blockers(address).filter_map(Blocker::service).chain(holders);
                 let records = services.filter_map(|key| self.records.get(key));
                 self.pending.extend(records.map(|record| record.facts.turn()));
             }

@@ -70,7 +70,7 @@ impl Allocator {
 
     /// Finds a holder of `address` that `key` may not share it with.
     fn older_holder(&self, key: &ServiceKey, address: IpAddr) -> Option<Yielded> {
-        let (older_holder, clash) = self.sharing.clash(key, self.holders.get(&address)?)?;
+        let (older_holder, clash) = self.clashes(key, address, self.holders.get(&address)?).next()?;
         let why =
             if self.has_other_terms(key) { clash.to_string() } else { format!("that Service is older, and {clash}") };
         Some(Yielded { address, to: older_holder.clone(), why })

@@ -149,6 +149,7 @@ impl Allocator {
         if self.on_removal == OnRemoval::Release && !record.retiring.is_empty() {
             self.release_retired(key);
         }
+        self.release_captured(key);
         self.name_pools(key);
         let mut allocation = self.decide(key, now);
         // Clients may still reach the Service through the Nodes' addresses, so they stay until there is a replacement.
@@ -226,6 +227,7 @@ impl Allocator {
             chosen: Vec::new(),
             namespace_labels: self.namespaces.get(key.namespace()).unwrap_or(&none),
             sharing: &self.sharing,
+            may_share: &|other, address| self.may_share(key, other, address),
             facts: &record.facts,
             namespace_also_holds: &|address| self.namespace_also_holds(key, address),
         })
@@ -322,6 +324,7 @@ impl Allocator {
             grant.ignored = self.ignored(record);
             for held in &held {
                 grant.draining |= self.remark_place(record, held.address, &mut grant.remarks);
+                grant.remarks.extend(self.node_address(held.address).map(|found| found.remark()));
                 grant.remarks.extend(self.partners(key, held.address));
             }
         }

@@ -107,7 +107,7 @@ impl Allocator {
         let mut waits_for = Vec::new();
         for address in request.addresses.iter().filter(|address| !self.is_assigned(key, **address)) {
             let holders = self.holders.get(address).map_or(&[][..], Vec::as_slice);
-            waits_for.extend(self.sharing.clashes(key, holders).map(|(holder, _)| (holder.clone(), *address)));
+            waits_for.extend(self.clashes(key, *address, holders).map(|(holder, _)| (holder.clone(), *address)));
         }
         Some(Move { turn: record.facts.turn(), names: request.addresses, releases, waits_for, blocks: Vec::new() })
     }
@@ -118,7 +118,8 @@ impl Allocator {
         for (key, member) in moves {
             member.names.iter().for_each(|address| naming.entry(*address).or_default().push(key.clone()));
         }
-        let has_rival = |key, member: &Move| member.names.iter().any(|a| self.sharing.clash(key, &naming[a]).is_some());
+        let has_rival =
+            |key, member: &Move| member.names.iter().any(|a| self.clashes(key, *a, &naming[a]).next().is_some());
         let rivals = moves.iter().filter(|(key, member)| has_rival(*key, member));
         rivals.map(|(_, member)| &member.turn).max().map(|(_, key)| key.clone())
     }

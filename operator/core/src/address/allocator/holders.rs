@@ -143,7 +143,7 @@ impl Allocator {
             // A holder that is releasing the address causes no conflict.
             let remaining: Vec<ServiceKey> =
                 holders.iter().filter(|holder| self.is_assigned(holder, address)).cloned().collect();
-            let clashes: Vec<_> = self.sharing.clashes(key, &remaining).collect();
+            let clashes: Vec<_> = self.clashes(key, address, &remaining).collect();
             let younger = clashes.iter().filter_map(|(partner, _)| self.younger_waits_until(partner, &turn));
             let until = younger.fold(deadline, Timestamp::max);
             let lasts = clashes.iter().find(|(partner, _)| {

@@ -25,11 +25,17 @@ impl Allocator {
                 None => _ = holdings.forgotten.insert(*address, self.granted_from(*address, holders)),
             }
         }
-        for address in self.blocked.addresses().filter(|address| !self.holders.contains_key(address)) {
-            if let Place::Offered(pool) = pool_index.locate(address)
-                && let Some(counters) = holdings.pools.get_mut(&pool.name)
-            {
-                counters.blocked += 1;
+        for address in self.blocked.addresses() {
+            let is_held = self.holders.contains_key(&address);
+            holdings.node_addresses.extend(self.node_address(address).filter(|_| is_held).map(|_| address));
+            let Some(pool) = pool_index.offering(address) else { continue };
+            let Some(counters) = holdings.pools.get_mut(&pool.name) else { continue };
+            if !self.is_open_node_address(address) {
+                counters.blocked += i64::from(!is_held);
+            } else if !pool.reserved.contains_key(&address) {
+                // A node's address has room for more Services, so it never exhausts its pool.
+                let available = if address.is_ipv4() { &mut counters.available_v4 } else { &mut counters.available_v6 };
+                *available = available.saturating_add(1);
             }
         }
         holdings

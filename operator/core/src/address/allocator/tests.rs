@@ -11,6 +11,7 @@ mod metallb_controller;
 mod metallb_pools;
 mod metallb_services;
 mod named;
+mod node_addresses;
 mod nodes;
 mod other_products;
 mod quota;

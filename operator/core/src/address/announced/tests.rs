@@ -169,3 +169,20 @@ fn warning_about_an_announced_address_becomes_its_reason_and_a_note_does_not() {
         assert!(found.announced && found.reason == reason && found.message.ends_with(end), "{found:?}");
     }
 }
+
+#[test]
+fn node_address_works_only_while_its_node_reports_it() {
+    let report = |reason| terms(&[], &[("192.0.2.1", reason)]);
+    let (other, own, unhealthy) = (report("AddressOfOtherNode"), report("NodeAddress"), report("KubeProxySick"));
+    let condition_of = |speakers: &[(&str, &SpeakerStatus)]| {
+        announced_condition(&Announcements::of(speakers.iter().copied()), &[ip("192.0.2.1")]).unwrap()
+    };
+    let working = condition_of(&[("a", &other), ("b", &own)]);
+    assert_eq!((working.announced, working.message.as_str()), (true, "serving 192.0.2.1 on node b"));
+    for (failed, reason) in [
+        (condition_of(&[("a", &other), ("b", &unhealthy)]), "KubeProxySick"),
+        (condition_of(&[("a", &other)]), "AddressOfOtherNode"),
+    ] {
+        assert_eq!((failed.announced, failed.reason.as_str(), Severity::of(reason)), (false, reason, Severity::Error));
+    }
+}

@@ -1,9 +1,10 @@
 //! Chooses a pool and an address for a Service that requests no specific address.
 //!
 //! Within a pool, the order is: an address reserved for the Service, one retained for it, a shared one that it can
-//! join, the lowest unused one in the order of the ranges, and the one that has been retained longest. Across pools,
-//! reserved and retained addresses come first, then pools with a `serviceAllocation` by priority, then the others by
-//! name. A free address that another Service requests is allocated last.
+//! join, the lowest unused one in the order of the ranges, and the one that has been retained longest. A node's own
+//! address comes after these, because it cannot fail over. Across pools, reserved and retained addresses come first,
+//! then pools with a `serviceAllocation` by priority, then the others by name. A free address that another Service
+//! requests is allocated last.
 
 use super::super::allocation::{Held, Refusal, assigned};
 use super::super::facts::Family;
@@ -90,6 +91,9 @@ impl Chooser<'_> {
             if self.is_used_up(pool, family) {
                 return self.over_quota(pool);
             }
+            if let Some(refusal) = self.protected_port(pool, family) {
+                return refusal;
+            }
             let hosts = self.hosts_in(pool, family);
             Refusal::new(WaitingReason::PoolExhausted, format!("pool {name} has no free {family} address{hosts}"))
         })
@@ -103,10 +107,13 @@ impl Chooser<'_> {
         if let Some(held) = reserved.or_else(|| self.retained_anywhere(family)) {
             return Ok(held);
         }
-        let automatic = usable().filter(|pool| pool.auto_assign);
-        let offers = automatic.filter_map(|pool| Some((self.offer(pool, family)?, pool)));
+        let automatic = || usable().filter(|pool| pool.auto_assign);
+        let offers = automatic().filter_map(|pool| Some((self.offer(pool, family)?, pool)));
         let found = first_preferring(offers, |(address, _)| !self.is_named_and_free(*address));
-        found.map(|(address, pool)| grant(address, pool)).ok_or_else(|| self.why_none(family, pools()))
+        found.map(|(address, pool)| grant(address, pool)).ok_or_else(|| {
+            let protected_port = automatic().find_map(|pool| self.protected_port(pool, family));
+            protected_port.unwrap_or_else(|| self.why_none(family, pools()))
+        })
     }
 
     /// Whether a Service requests `address` and no Service holds it.
@@ -118,12 +125,14 @@ impl Chooser<'_> {
     fn offer(&self, pool: &Pool, family: Family) -> Option<IpAddr> {
         let mut joinable = self.joinable(pool, family);
         if self.is_used_up(pool, family) {
-            return joinable.find(|address| self.is_within_quota(pool, *address));
+            let shared = joinable.find(|address| self.is_within_quota(pool, *address));
+            return shared.or_else(|| self.offer_node_address(pool, family));
         }
         self.reserved(pool, family)
             .or_else(|| self.retained(family).find(|(_, of)| of.name == pool.name).map(|(address, _)| address))
             .or_else(|| joinable.next())
             .or_else(|| first_preferring(pool.available(family), |address| !self.is_named_and_free(*address)))
+            .or_else(|| self.offer_node_address(pool, family))
     }
 
     /// An address that is retained for this Service in any pool that it can use automatically.
@@ -162,7 +171,7 @@ impl Chooser<'_> {
         own.map(|(address, _)| *address).find(|address| {
             self.pool_index.offering(*address).is_some_and(|at| at.name == pool.name)
                 && self.holders.get(address).is_none_or(|all| all.iter().all(|holder| *holder == self.facts.key))
-                && self.blocked.against(*address, &self.facts.key).is_none()
+                && (self.blocked.against(*address, &self.facts.key).is_none() || self.fits_node_address(*address))
         })
     }
 
@@ -189,7 +198,7 @@ impl Chooser<'_> {
     /// The addresses of a full pool that nodes and gateways use, as a parenthesis; empty if there are none.
     fn hosts_in(&self, pool: &Pool, family: Family) -> String {
         let mut hosts = pool.offered(family).flat_map(|span| self.blocked.hosts(span));
-        let named = hosts.by_ref().take(NAMED_HOSTS).map(|(address, source)| format!("{address} {source}"));
+        let named = hosts.by_ref().take(NAMED_HOSTS).map(|(address, source)| self.explain_host(address, source, pool));
         let named = named.collect::<Vec<_>>().join(" and ");
         let more = if hosts.next().is_some() { ", among others" } else { "" };
         if named.is_empty() { named } else { format!(" ({named}{more})") }

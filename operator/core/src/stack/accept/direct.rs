@@ -57,7 +57,7 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
                 origin: Origin::Direct,
                 labels: wanted.labels.clone(),
                 spec: canonical(spec),
-                draining: Vec::new(),
+                ..AcceptedPool::default()
             });
         }
         results.push(result("IPAddressPool", &wanted.name, errors.found.into_iter().next()));

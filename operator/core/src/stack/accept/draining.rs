@@ -38,6 +38,22 @@ pub(super) fn keep(input: &AcceptInput<'_>, content: &mut Content) {
     }
 }
 
+/// Turning `allowNodeAddresses` off removes the node addresses from a pool. This lists the held ones, so that the
+/// allocator and the speakers know them. It does so with `Release` too, until the allocator has released them.
+pub(super) fn keep_node_addresses(held: &BTreeSet<IpAddr>, content: &mut Content) {
+    if held.is_empty() {
+        return;
+    }
+    for pool in content.pools.iter_mut().filter(|pool| pool.spec.allow_node_addresses != Some(true)) {
+        let ranges = Ranges::of(pool);
+        let drains = |address: IpAddr| ranges.draining.iter().any(|range| range.contains(address));
+        for address in held.iter().filter(|address| ranges.offers(**address) || drains(**address)) {
+            pool.draining.extend((!drains(*address)).then(|| address.to_string()));
+            pool.draining_node_addresses.push(address.to_string());
+        }
+    }
+}
+
 /// Keeps announcing a pool that moved from the stack to a direct object, while Services hold its addresses. A direct
 /// pool gets no implicit advertisement, so the move would otherwise withdraw them.
 fn keep_announcing(input: &AcceptInput<'_>, content: &mut Content) {
@@ -81,6 +97,7 @@ fn add(present: &Content, name: &str, left: Vec<String>, content: &mut Content) 
         None => {
             let mut pool = former.cloned().unwrap_or_default();
             (pool.spec.addresses, pool.spec.exclude, pool.spec.reservations) = Default::default();
+            pool.clear_draining();
             content.pools.push(AcceptedPool { name: name.to_owned(), draining: left, ..pool });
         }
     }
@@ -134,6 +151,7 @@ struct Ranges {
     listed: Vec<AddressRange>,
     excluded: Vec<AddressRange>,
     draining: Vec<AddressRange>,
+    draining_node_addresses: Vec<AddressRange>,
     avoids_buggy: bool,
 }
 
@@ -145,13 +163,14 @@ impl Ranges {
             listed: read(&pool.spec.addresses),
             excluded: read(&pool.spec.exclude),
             draining: read(&pool.draining),
+            draining_node_addresses: read(&pool.draining_node_addresses),
             avoids_buggy: pool.spec.avoid_buggy_ips == Some(true),
         }
     }
 
     fn offers(&self, address: IpAddr) -> bool {
         self.listed.iter().any(|r| r.contains(address))
-            && !self.excluded.iter().any(|r| r.contains(address))
+            && !self.excluded.iter().chain(&self.draining_node_addresses).any(|r| r.contains(address))
             && !(self.avoids_buggy && is_buggy(address))
     }
 

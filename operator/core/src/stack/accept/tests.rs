@@ -64,7 +64,15 @@ impl World {
 
     fn accept_part(&self, stack: StackPart<'_>) -> Accepted {
         let Self { direct, present, holders, forgotten, .. } = self;
-        accept(&AcceptInput { stack, namespace: "lb", direct, present, holders, forgotten })
+        accept(&AcceptInput {
+            stack,
+            namespace: "lb",
+            direct,
+            present,
+            holders,
+            forgotten,
+            node_addresses: &BTreeSet::new(),
+        })
     }
 }
 

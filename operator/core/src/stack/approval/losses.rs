@@ -23,6 +23,8 @@ pub enum Loss {
         /// The addresses.
         ranges: Vec<AddressRange>,
     },
+    /// The pool with this name allowed node addresses, and the pools that now have its addresses do not.
+    NodeAddresses(String),
     /// `onRemoval` releases removed addresses sooner.
     SoonerRelease(OnRemoval),
     /// Other Services are served.
@@ -54,6 +56,7 @@ impl fmt::Display for Loss {
                 let ranges: Vec<_> = ranges.iter().map(ToString::to_string).collect();
                 write!(f, "removes {} from pool {pool}", listed(&ranges))
             }
+            Self::NodeAddresses(pool) => write!(f, "turns allowNodeAddresses off for the addresses of pool {pool}"),
             Self::SoonerRelease(policy) => write!(f, "sets onRemoval to {policy:?}"),
             Self::Class => f.write_str("changes loadBalancerClass"),
             Self::Announcement { pool, peer: None } => write!(f, "can stop announcing pool {pool} on layer 2"),
@@ -90,6 +93,10 @@ pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
             // No Service follows an address into or out of the API server's pool.
             .filter(|successor| (successor.name == ApiServerSettings::POOL) == is_api_server)
             .collect();
+        let allows = |pool: &AcceptedPool| pool.spec.allow_node_addresses == Some(true);
+        if allows(pool) && !successors.iter().copied().all(allows) {
+            losses.push(Loss::NodeAddresses(pool.name.clone()));
+        }
         losses.extend(announcements((old, pool), (new, &successors)));
     }
     for peer in &old.bgp_peers {

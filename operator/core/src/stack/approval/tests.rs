@@ -157,3 +157,10 @@ fn each_kind_of_loss_is_named() {
         assert_eq!(losses(old, &new), [expected], "{new}");
     }
 }
+
+#[test]
+fn turning_node_addresses_off_is_a_loss_and_turning_them_on_is_none() {
+    let pools = |allows| json!({"pools": [{"name": "main", "addresses": ["192.0.2.1"], "allowNodeAddresses": allows}]});
+    assert_eq!(losses(&pools(true), &pools(false)), ["turns allowNodeAddresses off for the addresses of pool main"]);
+    assert_eq!(losses(&pools(false), &pools(true)), [""; 0]);
+}

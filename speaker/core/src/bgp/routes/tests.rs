@@ -36,7 +36,12 @@ impl World {
         let node = |name: &str| Node { labels: [("name", name)].into_iter().collect(), network_unavailable: false };
         Self {
             configuration: Configuration {
-                pools: vec![Pool { name: "main".into(), ranges: ranges.into(), advertise: true }],
+                pools: vec![Pool {
+                    name: "main".into(),
+                    ranges: ranges.into(),
+                    advertise: true,
+                    node_ranges: Vec::new(),
+                }],
                 bgp_advertisements: vec![advertisement()],
                 ..Configuration::default()
             },
@@ -283,10 +288,16 @@ fn an_unavailable_network_withdraws_routes_except_from_the_last_node() {
 }
 
 #[test]
-fn a_gateway_is_never_announced() {
+fn a_gateway_or_node_address_is_never_announced() {
+    use crate::view::{NodeAddress, NodeRole};
     let mut world = World::new();
-    world.node_addresses.insert([192, 0, 2, 1].into(), "a gateway".into());
+    world.configuration.pools[0].node_ranges = world.configuration.pools[0].ranges.clone();
+    let used = |role| NodeAddress { node: "a".into(), interface: "eth0".into(), role };
+    world.node_addresses.insert([192, 0, 2, 1].into(), used(NodeRole::Gateway));
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::AddressInUse)));
+    world.node_addresses.insert([192, 0, 2, 1].into(), used(NodeRole::Own { carrier: true }));
+    let (tables, addresses) = world.compute();
+    assert!(addresses.is_empty() && tables.values().all(RouteTable::is_empty));
 }
 
 #[test]

@@ -18,6 +18,8 @@ pub fn explain(view: &View, announcements: &Announcements) -> BTreeMap<IpAddr, A
         let message = if reason == Withheld::NoInterface {
             let pool = pools.announcing(*address).ok()?;
             Arc::clone(by_pool.entry(&pool.name).or_insert_with(|| no_interface(view, pool).into()))
+        } else if reason == Withheld::AddressOfOtherNode {
+            format!("the address is {} and cannot fail over", view.node_addresses.get(address)?).into()
         } else if reason == Withheld::AnotherSpeaker {
             let node = decision.owner.as_ref()?;
             format!("node {node} keeps answering for it: if MetalLB or another load balancer runs there, remove it")

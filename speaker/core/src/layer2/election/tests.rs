@@ -3,12 +3,13 @@ use std::net::Ipv4Addr;
 use super::*;
 use crate::view::{
     AddressRange, Availability, EXCLUDE_LABEL, EndpointConditions, Endpoints, InterfaceFilter, KubeProxy,
-    L2Advertisement, Liveness, NodeName, PreferredNodes, Selector, TrafficPolicy,
+    L2Advertisement, Liveness, NodeAddress, NodeName, NodeRole, PreferredNodes, Selector, TrafficPolicy,
 };
 
 mod api_server;
 mod cluster;
 mod interfaces;
+mod node_address;
 mod non_preemption;
 mod properties;
 mod returning;
@@ -275,11 +276,12 @@ fn an_always_announced_local_service_still_follows_its_pods() {
 #[test]
 fn no_node_answers_for_a_gateway_and_the_message_names_it() {
     let mut view = Facts::new(&["a"]).view("a");
-    view.node_addresses.insert(ip(ADDRESS), "a gateway of node a on eth0".into());
+    let gateway = NodeAddress { node: "a".into(), interface: "eth0".into(), role: NodeRole::Gateway };
+    view.node_addresses.insert(ip(ADDRESS), gateway);
     let announcements = elect(&view);
     let decision = &announcements.addresses[&ip(ADDRESS)];
     assert_eq!((&decision.owner, decision.outcome.withheld()), (&None, Some(Withheld::AddressInUse)));
-    assert!(explain(&view, &announcements)[&ip(ADDRESS)].starts_with("the address is a gateway of node a on eth0"));
+    assert!(explain(&view, &announcements)[&ip(ADDRESS)].starts_with("the address is the gateway of node a on eth0"));
 }
 
 #[test]

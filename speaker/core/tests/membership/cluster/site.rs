@@ -51,7 +51,7 @@ impl Site {
         let ranges = vec![AddressRange::new(addresses[0], addresses[addresses.len() - 1]).expect("they are in order")];
         let configuration = Configuration {
             number: 1,
-            pools: vec![Pool { name: pool.clone(), ranges, advertise: true }],
+            pools: vec![Pool { name: pool.clone(), ranges, advertise: true, node_ranges: Vec::new() }],
             l2_advertisements: vec![L2Advertisement { pools: vec![pool], ..L2Advertisement::default() }],
             ..Configuration::default()
         };

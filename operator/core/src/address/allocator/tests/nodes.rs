@@ -30,7 +30,10 @@ fn gateways_and_interface_addresses_are_blocked_while_a_speaker_reports_them() {
     world.run();
     assert_eq!(world.addresses("web"), ["192.0.2.3"]);
     assert_eq!(world.message("gateway"), "192.0.2.1 is a gateway of node n");
-    assert_eq!(world.message("second"), "192.0.2.2 is an address of node n on eth1");
+    assert_eq!(
+        world.message("second"),
+        "192.0.2.2 is an address of node n on eth1, which needs allowNodeAddresses: true in its pool"
+    );
     report(&mut world, &[("192.0.2.1", "Gateway"), ("192.0.2.3", "Interface")]);
     world.run();
     assert_eq!(world.addresses("second"), ["192.0.2.2"]);
@@ -46,9 +49,12 @@ fn a_pool_of_a_nodes_address_names_the_node() {
     world.run();
     assert_eq!(
         world.message("any"),
-        "no IPv4 address: pool a has no free address (192.0.2.21 is an address of node n)"
+        "no IPv4 address: pool a has no free address (192.0.2.21 is an address of node n, which needs allowNodeAddresses: true in its pool)"
     );
-    assert_eq!(world.message("named"), "pool a has no free IPv4 address (192.0.2.21 is an address of node n)");
+    assert_eq!(
+        world.message("named"),
+        "pool a has no free IPv4 address (192.0.2.21 is an address of node n, which needs allowNodeAddresses: true in its pool)"
+    );
 }
 
 #[test]

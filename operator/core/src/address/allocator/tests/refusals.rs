@@ -50,7 +50,10 @@ fn an_address_that_no_pool_has_is_refused_and_given_once_a_pool_has_it() {
 fn a_blocked_address_is_refused_with_its_blocker_and_allocated_once_unblocked() {
     let mut world = World::with(&[pool("a", &["192.0.2.0/24"])]);
     let blockers = [
-        (Blocker::Node("n1".into()), "192.0.2.7 is an address of node n1"),
+        (
+            Blocker::Node("n1".into()),
+            "192.0.2.7 is an address of node n1, which needs allowNodeAddresses: true in its pool",
+        ),
         (Blocker::ExternalIp(key("x")), "192.0.2.7 is an external IP of default/x"),
         (Blocker::Status(key("x")), "192.0.2.7 is in the status of default/x but was not allocated by lbstack"),
         (

@@ -142,7 +142,12 @@ pub(super) fn ip(text: &str) -> IpAddr {
 }
 
 pub(super) fn pool(name: &str, network: &str) -> Pool {
-    Pool { name: name.into(), ranges: vec![network.parse::<ipnet::IpNet>().unwrap().into()], advertise: true }
+    Pool {
+        name: name.into(),
+        ranges: vec![network.parse::<ipnet::IpNet>().unwrap().into()],
+        advertise: true,
+        node_ranges: Vec::new(),
+    }
 }
 
 pub(super) fn service(name: &str, addresses: &[&str], traffic_policy: TrafficPolicy, endpoints: &[&str]) -> Service {

@@ -15,7 +15,7 @@ fn heartbeats_are_sent_where_a_pool_is_on_link_or_else_on_the_default_route() {
     let (eth0, eth1) = (segment(&interfaces[0]).unwrap(), segment(&interfaces[1]).unwrap());
     let record = MemberRecord { interfaces, ..MemberRecord::default() };
     let with_pool = |range: AddressRange| {
-        let pools = vec![Pool { name: "lan".into(), ranges: vec![range], advertise: true }];
+        let pools = vec![Pool { name: "lan".into(), ranges: vec![range], advertise: true, node_ranges: Vec::new() }];
         let l2_advertisements = vec![L2Advertisement::default()];
         heartbeat_segments(&record, &Configuration { pools, l2_advertisements, ..Configuration::default() })
     };

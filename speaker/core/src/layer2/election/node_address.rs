@@ -1,0 +1,25 @@
+//! A node's own address that Services hold (`allowNodeAddresses`).
+//!
+//! There is no election: the node's kernel answers for the address. The node's speaker reports whether it can work.
+
+use super::{AddressDecision, Outcome};
+use crate::eligibility::{Holding, Needs, Withheld};
+use crate::view::{KubeProxy, NodeAddress, NodeRole, View};
+
+pub(super) fn decide(view: &View, holding: &Holding<'_>, bound: &NodeAddress) -> AddressDecision {
+    let record = view.members.get(&view.node).and_then(|member| member.record.as_deref());
+    let reason = if holding.served(Needs::AnyEndpoint).next().is_none() {
+        Withheld::NoEndpoints
+    } else if bound.node != view.node {
+        Withheld::AddressOfOtherNode
+    } else if bound.role == (NodeRole::Own { carrier: false }) {
+        Withheld::NoCarrier
+    } else if record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy) {
+        Withheld::KubeProxyUnhealthy
+    } else if !holding.is_served_on(&view.node) {
+        Withheld::NoLocalEndpoints
+    } else {
+        Withheld::NodeAddress
+    };
+    AddressDecision { services: holding.names(), owner: None, outcome: Outcome::Withheld(reason) }
+}

@@ -1,0 +1,46 @@
+//! An address that node `a` has, in a pool with `allowNodeAddresses`.
+
+use super::*;
+
+const UP: NodeRole = NodeRole::Own { carrier: true };
+
+fn allowing() -> Facts {
+    let mut facts = Facts::new(&["a", "b"]);
+    facts.configuration.pools[0].node_ranges = facts.configuration.pools[0].ranges.clone();
+    facts
+}
+
+fn reason(facts: &Facts, from: &str, role: NodeRole) -> Option<Withheld> {
+    let mut view = facts.view(from);
+    view.node_addresses.insert(ip(ADDRESS), NodeAddress { node: "a".into(), interface: "eth0".into(), role });
+    elect(&view).addresses[&ip(ADDRESS)].unanswered()
+}
+
+#[test]
+fn no_speaker_answers_and_advertisements_do_not_matter() {
+    let mut silenced = allowing();
+    silenced.configuration.pools[0].advertise = false;
+    silenced.configuration.l2_advertisements.clear();
+    for facts in [allowing(), silenced] {
+        assert_eq!(reason(&facts, "a", UP), Some(Withheld::NodeAddress));
+        assert_eq!(reason(&facts, "b", UP), Some(Withheld::AddressOfOtherNode));
+    }
+}
+
+#[test]
+fn gateway_and_address_of_another_pool_are_in_use() {
+    assert_eq!(reason(&allowing(), "a", NodeRole::Gateway), Some(Withheld::AddressInUse));
+    assert_eq!(reason(&Facts::new(&["a", "b"]), "a", UP), Some(Withheld::AddressInUse));
+}
+
+#[test]
+fn node_reports_why_its_address_cannot_work() {
+    let mut facts = allowing();
+    assert_eq!(reason(&facts, "a", NodeRole::Own { carrier: false }), Some(Withheld::NoCarrier));
+    facts.services = vec![service("web/shop", &[ADDRESS], TrafficPolicy::Local, &["b"])];
+    assert_eq!(reason(&facts, "a", UP), Some(Withheld::NoLocalEndpoints));
+    facts.record("a").kube_proxy = KubeProxy::Unhealthy;
+    assert_eq!(reason(&facts, "a", UP), Some(Withheld::KubeProxyUnhealthy));
+    facts.services = vec![service("web/shop", &[ADDRESS], TrafficPolicy::Cluster, &[])];
+    assert_eq!(reason(&facts, "a", UP), Some(Withheld::NoEndpoints));
+}
