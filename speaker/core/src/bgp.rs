@@ -23,7 +23,7 @@ pub use config::{Password, Peer, PeerAsn, PeerConfig, Target};
 pub use connection::{Counters, Snapshot};
 pub use error::{ConnectFailure, Error, Limitation};
 pub use message::Notification;
-pub use next_hop::LocalAddresses;
+pub use next_hop::{InterfaceAddress, LocalAddresses};
 pub use resolved::Family;
 pub use session::{Output, Session, Shutdown, State};
 pub use table::{Attributes, RouteTable};

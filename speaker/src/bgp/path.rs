@@ -14,7 +14,7 @@ use rtnetlink::packet_route::route::RouteHeader;
 use rtnetlink::{Handle, RouteMessageBuilder};
 use serde::{Deserialize, Serialize};
 use socket2::Type;
-use speaker_core::bgp::{Family, LocalAddresses, PeerConfig, Target};
+use speaker_core::bgp::{Family, InterfaceAddress, LocalAddresses, PeerConfig, Target};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::host::socket_options::{control_socket, socket_address};
@@ -66,12 +66,12 @@ pub(super) async fn resolve(config: &PeerConfig, host: Option<IpAddr>) -> Result
     let connection = source_address(config, socket_address(peer, config.port, scope), scope)?;
     let assigned = kernel.addresses().await?;
     let on_link = !matches!(config.target, Target::Address(_)) || assigned.iter().any(|it| it.subnet.contains(&peer));
-    Ok(Path { peer, scope, local: local_addresses(&assigned, connection, scope, host), on_link })
+    Ok(Path { peer, scope, local: LocalAddresses::choose(&assigned, connection, scope, host), on_link })
 }
 
 /// Reads the local addresses of a path again.
 pub(super) async fn refresh(path: Path, host: Option<IpAddr>) -> Result<LocalAddresses, PathError> {
-    Ok(local_addresses(&Kernel::open()?.addresses().await?, path.local.connection, path.scope, host))
+    Ok(LocalAddresses::choose(&Kernel::open()?.addresses().await?, path.local.connection, path.scope, host))
 }
 
 async fn only_neighbor(name: &str, link: &LinkMessage) -> Result<(IpAddr, u32), PathError> {
@@ -94,50 +94,15 @@ fn source_address(config: &PeerConfig, peer: SocketAddr, scope: u32) -> Result<I
     Ok(std::net::UdpSocket::from(probe).local_addr()?.ip())
 }
 
-/// An address of an interface.
-#[derive(Debug, Clone, Copy)]
-struct Assigned {
-    interface: u32,
-    address: IpAddr,
-    subnet: IpNet,
-    /// Not secondary, temporary, deprecated or still being checked for duplicates.
-    is_stable: bool,
-}
-
-impl Assigned {
-    fn of(message: &AddressMessage) -> Option<Self> {
-        let unstable = AddressHeaderFlags::Secondary | AddressHeaderFlags::Deprecated | AddressHeaderFlags::Tentative;
-        Some(Self {
-            interface: message.header.index,
-            address: links::own_address(message)?,
-            subnet: IpNet::new(links::on_link_address(message)?, message.header.prefix_len).ok()?,
-            is_stable: !message.header.flags.intersects(unstable),
-        })
-    }
-
-    fn can_be_next_hop(&self) -> bool {
-        self.is_stable && !links::is_link_local(self.address) && !self.address.is_loopback()
-    }
-}
-
-fn local_addresses(assigned: &[Assigned], connection: IpAddr, scope: u32, host: Option<IpAddr>) -> LocalAddresses {
-    let anchor = if connection.is_loopback() { host } else { Some(connection) };
-    let holders = assigned.iter().filter(|it| Some(it.address) == anchor).map(|it| it.interface);
-    // Several interfaces may have the same link-local address.
-    let interface = holders.max_by_key(|interface| *interface == scope);
-    let candidates = assigned.iter().filter(|it| Some(it.interface) == interface && it.can_be_next_hop());
-    // An address without a subnet is often a floating one that another node has tomorrow.
-    let rank =
-        |it: &&Assigned| (Some(it.address) != host, it.subnet.prefix_len() == it.subnet.max_prefix_len(), it.address);
-    let best = |family| candidates.clone().filter(|it| Family::of(it.address) == family).min_by_key(rank);
-    let mut local = LocalAddresses { connection, ipv4: None, ipv6: None };
-    for assigned in Family::ALL.into_iter().filter_map(best) {
-        match assigned.address {
-            IpAddr::V4(address) => local.ipv4 = Some(address),
-            IpAddr::V6(address) => local.ipv6 = Some(address),
-        }
-    }
-    local
+fn interface_address(message: &AddressMessage) -> Option<InterfaceAddress> {
+    let unstable = AddressHeaderFlags::Secondary | AddressHeaderFlags::Deprecated | AddressHeaderFlags::Tentative;
+    let address = links::own_address(message)?;
+    Some(InterfaceAddress {
+        interface: message.header.index,
+        address,
+        subnet: IpNet::new(links::on_link_address(message)?, message.header.prefix_len).ok()?,
+        is_stable: !message.header.flags.intersects(unstable) && !links::is_link_local(address),
+    })
 }
 
 /// A netlink connection.
@@ -157,9 +122,9 @@ impl Kernel {
         found.ok().flatten().ok_or_else(|| PathError::NoInterface(name.to_owned()))
     }
 
-    async fn addresses(&self) -> Result<Vec<Assigned>, PathError> {
+    async fn addresses(&self) -> Result<Vec<InterfaceAddress>, PathError> {
         let messages = self.handle.address().get().execute();
-        Ok(messages.try_filter_map(|message| std::future::ready(Ok(Assigned::of(&message)))).try_collect().await?)
+        Ok(messages.try_filter_map(|message| std::future::ready(Ok(interface_address(&message)))).try_collect().await?)
     }
 
     /// The next hop of the default route with the lowest metric in the main table, and its interface.

@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use runtime::deadline::sleep_until;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::{
-    ConnectFailure, Error, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, State, Target,
+    ConnectFailure, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, Target,
 };
 use speaker_core::view::NodeName;
 use tokio::sync::{oneshot, watch};
@@ -28,9 +28,6 @@ use crate::bfd;
 const READ_BUFFER: usize = 16 * 1024;
 /// How often a session that lacks a next hop looks for a new address.
 const REFRESH_ADDRESSES: Duration = Duration::from_secs(5);
-/// The time between Established and the start of BFD. FRR replaces its BFD session when BGP is first established, and
-/// resets BGP if the old one was already up.
-const BFD_DELAY: Duration = Duration::from_millis(200);
 
 /// The state that all sessions share.
 #[derive(Debug, Clone)]
@@ -80,8 +77,6 @@ pub(super) struct Task {
     /// from the same port resets the old connection (RFC 9293 §3.5.1).
     half_open_port: Option<u16>,
     bfd: Option<bfd::Subscription>,
-    /// When BFD may start; `None` unless the session is established.
-    bfd_start: Option<Instant>,
     refresh: Option<BoxFuture<'static, Option<LocalAddresses>>>,
     /// The status that was last reported.
     status: SessionStatus,
@@ -102,27 +97,14 @@ impl Task {
             }
             None => (Session::new(first, rand::random(), Instant::now()), Transport::Closed, None),
         };
-        let bfd_start = path.map(|_| Instant::now());
         let claim = path.and_then(|path| shared.claims.claim(session.config(), path).ok());
-        Self {
-            session,
-            peer,
-            transport,
-            path,
-            claim,
-            half_open_port: None,
-            bfd: None,
-            bfd_start,
-            refresh: None,
-            status,
-            shared,
-        }
+        Self { session, peer, transport, path, claim, half_open_port: None, bfd: None, refresh: None, status, shared }
     }
 
     pub(super) async fn run(mut self, mut end: oneshot::Receiver<End>) -> Option<(Frozen, OwnedFd)> {
         let mut buffer = vec![0; READ_BUFFER];
         loop {
-            let bfd_start = self.follow_bfd().await;
+            self.sync_bfd().await;
             // Closing a connection takes a moment, in which the supervisor may remove this session and its report.
             if let Ok(end) = end.try_recv() {
                 return self.end(end).await;
@@ -130,7 +112,7 @@ impl Task {
             self.report();
             self.apply_outputs().await;
             self.watch_addresses();
-            let deadline = self.session.poll_timeout().into_iter().chain(bfd_start).min();
+            let deadline = self.session.poll_timeout();
             tokio::select! {
                 end = &mut end => return self.end(end.ok()?).await,
                 Ok(()) = self.peer.changed() => self.take_peer(),
@@ -212,20 +194,13 @@ impl Task {
         }
     }
 
-    /// Keeps the BFD session in line with the settings and the path. Returns when to look again.
-    ///
-    /// BFD runs on through a path failure, so that its return triggers the reconnect. It stops when the router itself
-    /// ends BGP, because that router may be restarting. If the router waits for BFD, it runs whenever the path is known.
-    async fn follow_bfd(&mut self) -> Option<Instant> {
-        let (config, now) = (self.session.config(), Instant::now());
-        let is_established = self.session.state() == State::Established;
-        self.bfd_start = is_established.then(|| self.bfd_start.unwrap_or(now + BFD_DELAY));
-        let starts = self.session.starts_bfd_first() || self.bfd_start.is_some_and(|start| start <= now);
-        let continues =
-            self.bfd.is_some() && (is_established || self.session.error().is_some_and(Error::is_path_failure));
-        let Some((profile, path)) = config.bfd.zip(self.path).filter(|_| starts || continues) else {
+    /// Starts, changes or stops the BFD session.
+    async fn sync_bfd(&mut self) {
+        let config = self.session.config();
+        let Some((profile, path)) = config.bfd.zip(self.path).filter(|_| self.session.needs_bfd(self.bfd.is_some()))
+        else {
             self.bfd = None;
-            return self.bfd_start.filter(|_| !starts);
+            return;
         };
         let endpoints = bfd::Endpoints {
             local: path.local.connection,
@@ -237,7 +212,6 @@ impl Task {
         if !self.bfd.as_ref().is_some_and(|bfd| bfd.is_for(&endpoints, profile)) {
             self.bfd = self.shared.bfd.subscribe(endpoints, profile).await;
         }
-        None
     }
 
     /// An interface often gets its IPv6 address some seconds after its IPv4 address.
@@ -289,28 +263,15 @@ impl Task {
         let established = SessionState::Established;
         let unchanged = (state == established) == (self.status.state == established);
         let bfd = self.bfd.as_ref().map(bfd::Subscription::status).unwrap_or_default();
-        let config = self.session.config();
-        // While BGP is down, BFD is down for the same reason, unless the router waits for BFD. It goes first only if the
-        // settings or the router's packets show that.
-        let not_up = bfd.not_up.filter(|_| state == established || self.session.starts_bfd_first());
-        let is_cause = state != established && (config.bfd_strict || not_up.is_some_and(|it| it.has_seen_router()));
-        let not_up = not_up.map(|not_up| not_up.to_string());
-        let (cause, effect) = if is_cause { (not_up, None) } else { (None, not_up) };
-        let problems = [
-            cause,
-            self.session.error().map(|error| error.describe(config)),
-            self.session.limitation().map(|limitation| limitation.to_string()),
-            bfd.problem.or(effect),
-        ];
         SessionStatus {
             peer: self.status.peer.clone(),
             address: self.peer_address().map(|address| address.to_string()),
             state,
             since: if unchanged { self.status.since.clone() } else { whole_seconds_now() },
             prefixes_sent: i64::try_from(self.session.prefixes_sent()).unwrap_or(i64::MAX),
-            bfd: config.bfd.map(|_| report::bfd_state(bfd.state)),
+            bfd: self.session.config().bfd.map(|_| report::bfd_state(bfd.state)),
             families: report::families(&self.session),
-            last_error: problems.into_iter().flatten().reduce(|first, second| format!("{first}; {second}")),
+            last_error: self.session.describe_problems(bfd.problem, bfd.not_up),
         }
     }
 

@@ -110,7 +110,7 @@ pub enum Error {
 
 impl Error {
     /// Whether the router may simply be out of reach. With every other error its BGP daemon has answered.
-    pub fn is_path_failure(&self) -> bool {
+    pub(super) fn is_path_failure(&self) -> bool {
         matches!(self, Self::Connect(_) | Self::HoldTimer(_) | Self::BfdDown)
     }
 

@@ -2,10 +2,24 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::Family;
 use crate::hash;
+
+/// An address of one of the node's interfaces.
+#[derive(Debug, Clone, Copy)]
+pub struct InterfaceAddress {
+    /// The index of the interface.
+    pub interface: u32,
+    /// The address.
+    pub address: IpAddr,
+    /// The subnet that is directly connected through it.
+    pub subnet: IpNet,
+    /// Not link-local, secondary, temporary, deprecated or still being checked for duplicates.
+    pub is_stable: bool,
+}
 
 /// The addresses that a connection may use for itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +33,26 @@ pub struct LocalAddresses {
 }
 
 impl LocalAddresses {
+    /// Picks one address of each family from the connection's interface. `scope` is the interface of a link-local
+    /// connection, and `host` is the node's address as Kubernetes names it.
+    pub fn choose(all: &[InterfaceAddress], connection: IpAddr, scope: u32, host: Option<IpAddr>) -> Self {
+        let anchor = if connection.is_loopback() { host } else { Some(connection) };
+        let holders = all.iter().filter(|it| Some(it.address) == anchor).map(|it| it.interface);
+        // Several interfaces may have the same link-local address.
+        let interface = holders.max_by_key(|interface| *interface == scope);
+        let mut usable: Vec<_> = all
+            .iter()
+            .filter(|it| Some(it.interface) == interface && it.is_stable && !it.address.is_loopback())
+            .collect();
+        // An address without a subnet is often a floating one that another node has tomorrow.
+        usable.sort_by_key(|it| {
+            (Some(it.address) != host, it.subnet.prefix_len() == it.subnet.max_prefix_len(), it.address)
+        });
+        let ipv4 = usable.iter().find_map(|it| if let IpAddr::V4(address) = it.address { Some(address) } else { None });
+        let ipv6 = usable.iter().find_map(|it| if let IpAddr::V6(address) = it.address { Some(address) } else { None });
+        Self { connection, ipv4, ipv6 }
+    }
+
     /// The next hop for routes of a family. `extended`: the router takes IPv6 next hops for IPv4 routes (RFC 8950).
     pub(super) fn next_hop(&self, family: Family, extended: bool) -> Option<IpAddr> {
         // A daemon on this node passes our routes on, and no other router could use a loopback address.

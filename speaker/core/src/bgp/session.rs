@@ -12,6 +12,7 @@ use super::message::{self, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::Offer;
 use super::table::RouteTable;
+use crate::bfd::NotUp;
 use crate::jitter::Jitter;
 
 /// The wait after the first failure. It doubles with each further one.
@@ -26,6 +27,9 @@ const STABLE: Duration = Duration::from_secs(10);
 /// A router that turns every connection away for this long may be waiting for BFD, as FRR 10.3 always does. It is longer
 /// than the time for which FRR does the same after its start.
 const WAITS_FOR_BFD: Duration = Duration::from_secs(5);
+/// The time between Established and the start of BFD. FRR replaces its BFD session when BGP is first established, and
+/// resets BGP if the old one was already up.
+const BFD_DELAY: Duration = Duration::from_millis(200);
 
 /// The state of a session, as in RFC 4271 §8.2.2. Active does not occur, because the speaker does not listen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,6 +85,8 @@ pub struct Session {
     /// The first and the last of the latest attempts, if the router has turned all of them away.
     turned_away: Option<(Instant, Instant)>,
     was_established: bool,
+    /// When BFD may start, until that time has come.
+    bfd_start: Option<Instant>,
     error: Option<Error>,
     counters: Counters,
     jitter: Jitter,
@@ -97,6 +103,7 @@ impl Session {
             failures: 0,
             turned_away: None,
             was_established: false,
+            bfd_start: None,
             error: None,
             counters: Counters::default(),
             jitter: Jitter::new(seed),
@@ -232,7 +239,10 @@ impl Session {
     pub fn poll_timeout(&self) -> Option<Instant> {
         match &self.link {
             Link::Idle { retry_at } => Some(*retry_at),
-            Link::Open { connection, .. } => connection.deadlines(&self.config).into_iter().flatten().min(),
+            Link::Open { connection, .. } => {
+                let bfd_start = self.config.bfd.and(self.bfd_start);
+                connection.deadlines(&self.config).into_iter().chain([bfd_start]).flatten().min()
+            }
             Link::Connecting | Link::Stopped => None,
         }
     }
@@ -294,8 +304,37 @@ impl Session {
         offered.map(|family| self.routes.of_family(family).len()).sum()
     }
 
+    /// Whether BFD should run, if the peer has a profile.
+    ///
+    /// BFD runs on through a path failure, so that its return triggers the reconnect. It stops when the router itself
+    /// ends BGP, because that router may be restarting. If the router waits for BFD, it always runs.
+    pub fn needs_bfd(&self, is_running: bool) -> bool {
+        if self.starts_bfd_first() {
+            true
+        } else if self.state() == State::Established {
+            is_running || self.bfd_start.is_none()
+        } else {
+            is_running && self.error.as_ref().is_some_and(Error::is_path_failure)
+        }
+    }
+
+    /// All that is wrong with the session, the cause first. `bfd_problem` says why BFD cannot run, and `not_up` why it
+    /// stays down.
+    pub fn describe_problems(&self, bfd_problem: Option<String>, not_up: Option<NotUp>) -> Option<String> {
+        // While BGP is down, BFD is down for the same reason, unless the router waits for BFD. It goes first only if the
+        // settings or the router's packets show that.
+        let is_established = self.state() == State::Established;
+        let not_up = not_up.filter(|_| is_established || self.starts_bfd_first());
+        let is_cause = !is_established && (self.config.bfd_strict || not_up.is_some_and(|it| it.has_seen_router()));
+        let not_up = not_up.map(|not_up| not_up.to_string());
+        let (cause, effect) = if is_cause { (not_up, None) } else { (None, not_up) };
+        let error = self.error.as_ref().map(|error| error.describe(&self.config));
+        let problems = [cause, error, self.limitation().map(|it| it.to_string()), bfd_problem.or(effect)];
+        problems.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+    }
+
     /// Whether BFD should run although the session is not established.
-    pub fn starts_bfd_first(&self) -> bool {
+    pub(super) fn starts_bfd_first(&self) -> bool {
         self.config.bfd_strict || self.turned_away.is_some_and(|(first, last)| last - first >= WAITS_FOR_BFD)
     }
 
@@ -312,6 +351,7 @@ impl Session {
     fn drive(&mut self, now: Instant, event: impl FnOnce(&mut Connection, &mut Context<'_>) -> Result<(), Error>) {
         let Link::Open { connection, .. } = &mut self.link else { return };
         let mut context = Context { config: &self.config, counters: &mut self.counters, now };
+        let is_opening = !connection.is_established();
         if let Err(error) = event(connection, &mut context) {
             return self.fail(error, now);
         }
@@ -320,6 +360,8 @@ impl Session {
             self.was_established = true;
             self.error = None;
             self.turned_away = None;
+            self.bfd_start =
+                if is_opening { Some(now + BFD_DELAY) } else { self.bfd_start.filter(|start| now < *start) };
         }
     }
 
@@ -350,6 +392,7 @@ impl Session {
     }
 
     fn close(&mut self, notification: Option<Notification>, next: Link) {
+        self.bfd_start = None;
         match std::mem::replace(&mut self.link, next) {
             Link::Open { connection, .. } => {
                 let mut last = connection.into_pending();

@@ -453,7 +453,8 @@ fn only_settings_of_the_connection_reset_it() {
     let harmless =
         PeerConfig { bfd: Some(Default::default()), connect_time: timers, keepalive_time: timers, ..config() };
     rig.session.handle_peer(Peer { config: harmless, routes: plain(&[]) }, rig.now);
-    assert_eq!((rig.session.poll_output(), rig.wait()), (None, Duration::from_secs(2)));
+    let (output, bfd_start, keepalive) = (rig.session.poll_output(), rig.wait(), rig.wait());
+    assert_eq!((output, bfd_start + keepalive), (None, Duration::from_secs(2)));
     let config = PeerConfig { password: Some(Password::new("secret")), ..config() };
     assert!(!format!("{config:?}").contains("secret"));
     rig.session.handle_peer(Peer { config, routes: plain(&[]) }, rig.now);
@@ -557,6 +558,33 @@ fn bfd_starts_first_once_the_router_has_closed_every_connection_for_five_seconds
     rig.attempt();
     rig.session.handle_connect_failed(ConnectFailure::Refused, rig.now);
     assert!(!rig.session.starts_bfd_first());
+}
+
+#[test]
+fn bfd_starts_200_ms_after_bgp_and_outlives_only_a_path_failure() {
+    let with_bfd = || Rig::established(PeerConfig { bfd: Some(Default::default()), ..config() }, plain(&[]));
+    let mut rig = with_bfd();
+    assert!(!rig.session.needs_bfd(false));
+    assert_eq!(rig.wait(), Duration::from_millis(200));
+    assert!(rig.session.needs_bfd(false));
+    rig.session.handle_bfd_down(rig.now);
+    assert_eq!((rig.session.needs_bfd(true), rig.session.needs_bfd(false)), (true, false));
+
+    let mut rig = with_bfd();
+    rig.session.handle_closed("reset", rig.now);
+    assert!(!rig.session.needs_bfd(true));
+}
+
+#[test]
+fn next_hops_come_from_the_connections_interface_and_avoid_floating_addresses() {
+    let all = [(1, "192.0.2.5/32"), (1, "192.0.2.10/24"), (1, "2001:db8::10/64"), (2, "10.0.0.1/8")].map(
+        |(interface, text)| {
+            let subnet: IpNet = text.parse().unwrap();
+            InterfaceAddress { interface, address: subnet.addr(), subnet, is_stable: true }
+        },
+    );
+    let chosen = LocalAddresses::choose(&all, all[2].address, 0, None);
+    assert_eq!((chosen.ipv4, chosen.ipv6), (Some(NODE_ID), "2001:db8::10".parse().ok()));
 }
 
 #[test]
