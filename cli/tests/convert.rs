@@ -52,6 +52,28 @@ fn every_case_converts_as_expected() {
     assert!(failed.is_empty(), "{failed:#?}");
 }
 
+const KUBE_VIP: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: kube-vip}\n\
+                        spec: {containers: [{name: kube-vip, args: [manager, --controlplane, --arp, --address=VIP]}]}\n";
+
+#[test]
+fn kube_vip_without_services_becomes_a_stack_without_pools() {
+    let run = convert(&KUBE_VIP.replace("VIP", "192.0.2.240"));
+    assert_eq!(run.code, 0, "{}", run.stderr);
+    let spec = serde_yaml::from_str::<Value>(&run.stdout).unwrap()["spec"].take();
+    assert_eq!((&spec["apiServer"], &spec["pools"]), (&json!({"addresses": ["192.0.2.240"]}), &Value::Null));
+    assert!(run.stderr.contains("kubeadm's controlPlaneEndpoint"), "{}", run.stderr);
+}
+
+#[test]
+fn control_plane_address_by_name_or_dhcp_is_left_out_with_a_warning() {
+    for address in ["api.example.com", "0.0.0.0", ""] {
+        let run = convert(&format!("{POOL}---\n{}", KUBE_VIP.replace("VIP", address)));
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        assert!(!run.stdout.contains("apiServer"), "{}", run.stdout);
+        assert!(run.stderr.contains(&format!("\"{address}\" is not a fixed IP address")), "{}", run.stderr);
+    }
+}
+
 fn check_case(case: &Path) {
     let expect: Value = serde_yaml::from_str(&fs::read_to_string(case.join("expect.yaml")).unwrap()).unwrap();
     let files = entries(case);

@@ -176,7 +176,7 @@ impl Draft {
         self.omit_lists_of_all_pools();
         self.check_peers();
         self.check_control_plane();
-        if self.pools.is_empty() {
+        if self.pools.is_empty() && self.spec["apiServer"].is_null() {
             self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }
         json!({

@@ -1,5 +1,9 @@
-//! kube-vip: pools from the ConfigMap of its cloud provider, and the mode and peers from the environment of its pods.
+//! kube-vip: pools from the ConfigMap of its cloud provider, and the mode, the peers and the API server's address
+//! from the environment of its pods.
 
+use std::net::IpAddr;
+
+use crds::configuration::ApiServerSettings;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use operator_core::address::Family;
 use serde_json::{Value, json};
@@ -8,10 +12,13 @@ use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{self, Field, Object, split};
 use super::{helm, password, selector, workload};
+use crate::input::vars::has_variable;
 
 const GLOBAL: &str = "global";
+/// The name of the advertisements of the control-plane address.
+const API_SERVER: &str = "api-server";
 
-/// Variables for kube-vip's own election, address binding, logs and control-plane address. lbstack needs none of them.
+/// Variables for kube-vip's own election, address binding and logs, and those that only some modes read.
 const INTERNAL: &str = "\
     vip_leaderelection vip_leasename vip_leaseduration vip_renewdeadline vip_retryperiod svc_election svc_leasename \
     vip_nodename vip_cidr vip_subnet vip_loglevel prometheus_server dns_mode port cp_namespace lb_port lb_enable \
@@ -51,7 +58,9 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
         pools.extend(config_map(&values.root().at("cm.data"), draft));
         values.report_unread();
     }
-    let instances: Vec<_> = instances(objects).into_iter().filter(serves_services).collect();
+    let mut instances = instances(objects);
+    api_server(&instances, draft);
+    instances.retain(Instance::serves_services);
     if pools.is_empty() && !instances.is_empty() {
         pools.extend(requested_addresses(objects, draft));
     }
@@ -179,39 +188,82 @@ fn nodes(pod: &Field<'_>) -> Vec<LabelSelector> {
     )
 }
 
-/// Whether the instance announces Services. Warns if it also holds the API server's address.
-fn serves_services(instance: &Instance) -> bool {
-    let root = instance.settings.root();
-    let control_plane = root.any(&["env.cp_enable", "args.controlplane"]);
-    if control_plane.is_on(false) {
-        let address = root.any(&["env.address", "env.vip_address", "config.address"]).text().unwrap_or_default();
-        control_plane.warn(&format!(
-            "kube-vip holds the API server's address {address}, which lbstack does not take over; keep kube-vip \
-             running with svc_enable=false, or the cluster is cut off"
-        ));
-        let bgp = root.any(&["env.bgp_enable", "args.bgp"]);
-        if bgp.is_on(false) {
-            bgp.warn(
-                "kube-vip then keeps its own BGP session from those nodes, and a router accepts only one session per \
-                 node address; keep lbstack's peers off those nodes with nodeSelectors, or give them another \
-                 sourceAddress",
-            );
+impl Instance {
+    fn serves_services(&self) -> bool {
+        self.settings.root().any(&["env.svc_enable", "args.services"]).is_on(self.origin == Origin::Chart)
+    }
+
+    fn uses_bgp(&self) -> bool {
+        self.settings.root().any(&["env.bgp_enable", "args.bgp"]).is_on(false)
+    }
+
+    fn uses_layer2(&self) -> bool {
+        self.settings.root().any(&["env.vip_arp", "args.arp"]).is_on(self.origin == Origin::Chart)
+    }
+}
+
+/// Adds the control-plane addresses as `spec.apiServer`, announced as kube-vip announced them.
+fn api_server(instances: &[Instance], draft: &mut Draft) {
+    let mut all = Vec::new();
+    let pool = [ApiServerSettings::POOL.to_owned()];
+    for instance in instances {
+        let Some(addresses) = control_plane_addresses(instance) else { continue };
+        all.extend(addresses.into_iter().filter(|address| !all.contains(address)).collect::<Vec<_>>());
+        if instance.uses_bgp() {
+            draft.advertise(Protocol::Bgp, API_SERVER, &pool, json!({}));
+        }
+        if instance.uses_layer2() {
+            let interface = instance.settings.root().any(&["env.vip_interface", "args.interface"]).text();
+            let interface = interface.filter(|name| !matches!(name.as_str(), "lo" | "auto"));
+            draft.advertise(Protocol::Layer2, API_SERVER, &pool, json!({"interfaces": Vec::from_iter(interface)}));
+        }
+        if !instance.serves_services() {
+            // Adds its peers.
+            announce(instance, &[], draft);
         }
     }
-    root.any(&["env.svc_enable", "args.services"]).is_on(instance.origin == Origin::Chart)
+    draft.set("apiServer.addresses", all.into());
+}
+
+/// The API server's addresses, if the instance holds them and lbstack can take them over. Warns in both cases.
+fn control_plane_addresses(instance: &Instance) -> Option<Vec<String>> {
+    let root = instance.settings.root();
+    let switch = Some(root.any(&["env.cp_enable", "args.controlplane"])).filter(|switch| switch.is_on(false))?;
+    let text = root.any(&["env.address", "env.vip_address", "args.address", "config.address"]).text();
+    let text = text.unwrap_or_default();
+    if instance.uses_bgp() {
+        root.any(&["env.bgp_enable", "args.bgp"]).warn(
+            "if kube-vip stays, it keeps its own BGP session from those nodes, and a router accepts only one session \
+             per node address; keep lbstack's peers off those nodes with nodeSelectors, or give them another \
+             sourceAddress",
+        );
+    }
+    let addresses: Vec<_> = split(&text, ',').into_iter().map(|address| address.trim().to_owned()).collect();
+    let is_fixed = |text: &String| has_variable(text) || text.parse().is_ok_and(|ip: IpAddr| !ip.is_unspecified());
+    if !addresses.iter().all(is_fixed) {
+        switch.warn(&format!(
+            "the API server's address \"{text}\" is not a fixed IP address, so it is left out; keep kube-vip running \
+             with svc_enable=false, or add spec.apiServer as docs/api-server.md describes"
+        ));
+        return None;
+    }
+    switch.warn(&format!(
+        "the API server's address {text} becomes spec.apiServer, which lbstack announces once kube-vip is removed; if \
+         it is kubeadm's controlPlaneEndpoint, delete spec.apiServer and the advertisement {API_SERVER} instead, and \
+         keep kube-vip running with svc_enable=false, or the cluster cannot start after a power failure"
+    ));
+    Some(addresses)
 }
 
 fn announce(instance: &Instance, pools: &[Pool], draft: &mut Draft) {
     let root = instance.settings.root();
     let env = root.get("env");
-    let is_bgp = root.any(&["env.bgp_enable", "args.bgp"]).is_on(false);
-    let is_layer2 = root.any(&["env.vip_arp", "args.arp"]).is_on(instance.origin == Origin::Chart);
-    if is_bgp {
+    if instance.uses_bgp() {
         let names: Vec<_> = pools.iter().map(|pool| pool.name.clone()).collect();
         draft.advertise_all(Protocol::Bgp, "kube-vip", &names, json!({}));
         peers(instance, draft);
     }
-    if is_layer2 {
+    if instance.uses_layer2() {
         let interface = env.any(&["vip_servicesinterface", "vip_interface"]).text().filter(|name| name != "lo");
         for pool in pools {
             pool.advertise_layer2(interface.as_ref(), &instance.nodes, draft);
@@ -284,7 +336,7 @@ fn listed_peer(origin: &Field<'_>, entry: &str, mut peer: Value, draft: &mut Dra
     if unnumbered.is_some() {
         peer["interface"] = place.into();
         peer["dynamicASN"] = peer["peerASN"].is_null().then_some("external").into();
-    } else if !peer["peerASN"].is_null() && (place.parse::<std::net::IpAddr>().is_ok() || place.contains("${")) {
+    } else if !peer["peerASN"].is_null() && (place.parse::<IpAddr>().is_ok() || place.contains("${")) {
         peer["peerAddress"] = place.into();
     } else {
         return None;

@@ -1,0 +1,11 @@
+pools: {lan: [192.0.2.16/28]}
+l2: [lan]
+bgp: []
+peers: []
+stack:
+  apiServer: {addresses: [192.0.2.240, "2001:db8::240"]}
+  l2Advertisements:
+    - {name: lan, ipAddressPools: [lan]}
+    - {name: api-server, ipAddressPools: [apiServer], interfaces: [eth1]}
+must_warn: [controlPlaneEndpoint]
+must_not_warn: [session]
