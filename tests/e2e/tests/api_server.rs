@@ -2,10 +2,14 @@
 
 use e2e::lab::LabOptions;
 
+#[path = "api_server/bgp.rs"]
+mod bgp;
+#[path = "api_server/layer2.rs"]
+mod layer2;
 #[path = "api_server/servers.rs"]
 mod servers;
 
 fn main() {
-    let areas = [("servers", servers::TESTS)];
+    let areas = [("servers", servers::TESTS), ("layer2", layer2::TESTS), ("bgp", bgp::TESTS)];
     e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::with_api_servers() });
 }

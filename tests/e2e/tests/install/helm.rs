@@ -278,6 +278,8 @@ fn examples(lab: &Lab) -> Result<()> {
     let mut files: Vec<_> =
         std::fs::read_dir(repository().join("examples"))?.flatten().map(|file| file.path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension == "yaml"));
+    // This lab's API server runs on no node. The suite `api_server` applies that example.
+    files.retain(|file| !file.ends_with("api-server.yaml"));
     files.sort();
     ensure!(files.len() > 5, "only {files:?}");
     for file in files {

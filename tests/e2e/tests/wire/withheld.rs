@@ -43,6 +43,8 @@ enum Proof {
     ForeignHost,
     /// By a pool with `allowNodeAddresses`: the suite `single_node`.
     NodeAddress,
+    /// Killing the API server on the speaker's node; see `api_server/layer2.rs`.
+    ApiServerKilled,
 }
 
 /// The `kubectl` arguments that make a change and undo it.
@@ -102,6 +104,7 @@ const PROOFS: &[(&str, Proof)] = &[
             undo: &["taint", "node", "b", "ToBeDeletedByClusterAutoscaler-"],
         }),
     ),
+    ("APIServerNotReady", Proof::ApiServerKilled),
     // Applies to any address that another node owns.
     ("NotOwner", Proof::Node(Change { make: &["scale", "-n", WORLD, "deployment/web", "--replicas=3"], undo: &[] })),
     ("AddressInUse", Proof::ForeignHost),
@@ -192,7 +195,12 @@ fn node_reasons(lab: &Lab) -> Result<()> {
         let (change, everywhere) = match proof {
             Proof::Node(change) => (change, false),
             Proof::Everywhere(change) => (change, true),
-            Proof::Address(..) | Proof::NodeDeleted | Proof::Membership | Proof::ForeignHost | Proof::NodeAddress => {
+            Proof::Address(..)
+            | Proof::NodeDeleted
+            | Proof::Membership
+            | Proof::ForeignHost
+            | Proof::ApiServerKilled
+            | Proof::NodeAddress => {
                 continue;
             }
         };

@@ -1,0 +1,145 @@
+//! The API server's address on the nodes' segment.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use e2e::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::api_server::layer2_spec;
+use e2e::platform::installed::installed;
+use e2e::platform::{GENEROUS, NAMESPACE, Platform, TOLERATED};
+use e2e::router;
+use e2e::wait::until;
+use serde_json::{Value, json};
+
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::kubectl_works_after_a_power_cut_of_the_owner", power_cut),
+    ("long::kubectl_works_after_the_owners_server_is_killed", killed_server),
+    ("long::address_stays_while_all_servers_are_down", all_servers_down),
+    ("long::extra_port_of_the_example_reaches_the_owner", extra_port),
+    ("long::status_reports_an_address_missing_from_the_certificate", missing_from_certificate),
+];
+
+/// Longer than a speaker needs to notice that its node's API server is down.
+pub(crate) const NOTICED: Duration = Duration::from_secs(10);
+
+/// Applies the spec and checks that kubectl works through the address. Returns the address's owner.
+fn serve(platform: &Platform<'_>, spec: &Value) -> Result<String> {
+    platform.replace_spec_and_wait(spec)?;
+    platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
+    platform.wait_owner(&ADDRESS.to_string(), GENEROUS)
+}
+
+fn power_cut(lab: &Lab) -> Result<()> {
+    let platform = installed(lab)?;
+    let owner = serve(&platform, &layer2_spec(ADDRESS))?;
+    lab.node(&owner)?.power_off()?;
+    platform.wait_other_owner(&ADDRESS.to_string(), &owner)?;
+    platform.kubectl_through(&lab.client(), ADDRESS)?;
+    platform.restore_control_plane_node(&owner)?;
+    platform.kubectl_through(&lab.client(), ADDRESS)
+}
+
+fn killed_server(lab: &Lab) -> Result<()> {
+    let platform = installed(lab)?;
+    let owner = serve(&platform, &layer2_spec(ADDRESS))?;
+    without_operator(&platform, || {
+        lab.node(&owner)?.kill_api_server()?;
+        platform.wait_other_owner(&ADDRESS.to_string(), &owner)?;
+        platform.kubectl_through(&lab.client(), ADDRESS)?;
+        until("the former owner to report why it withdrew", GENEROUS, || {
+            let status = lab.get_json(&["speaker", "-n", NAMESPACE, &owner])?["status"].take();
+            let has_reason = |list: &str| {
+                let mut entries = status[list].as_array().into_iter().flatten();
+                entries.any(|entry| entry["reason"] == "APIServerNotReady")
+            };
+            ensure!(has_reason("withheldReasons") && has_reason("warnings"), "its status is {status}");
+            Ok(())
+        })
+    })?;
+    platform.restore_control_plane_node(&owner)?;
+    platform.kubectl_through(&lab.client(), ADDRESS)
+}
+
+/// Runs `work` while no operator updates the Service's endpoints, so that only the speakers' checks move the address.
+pub(crate) fn without_operator(platform: &Platform<'_>, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    let lab = platform.lab;
+    let replicas = lab.get_json(&["deployment", "-n", NAMESPACE, "lbstack-operator"])?["spec"]["replicas"].take();
+    let scale = |replicas: &Value| {
+        lab.kubectl(&["scale", "-n", NAMESPACE, "deployment/lbstack-operator", &format!("--replicas={replicas}")])
+    };
+    scale(&json!(0))?;
+    let stopped = until("the operator's pods to be gone", GENEROUS, || {
+        let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
+        ensure!(pods["items"][0].is_null(), "{} still exists", pods["items"][0]["metadata"]["name"]);
+        Ok(())
+    });
+    let outcome = stopped.and_then(|()| work());
+    scale(&replicas)?;
+    outcome
+}
+
+fn all_servers_down(lab: &Lab) -> Result<()> {
+    let platform = installed(lab)?;
+    let address = ADDRESS.to_string();
+    serve(&platform, &layer2_spec(ADDRESS))?;
+    lab.control_plane().api_server().stop()?;
+    lab.api_server_nodes().iter().try_for_each(|node| node.kill_api_server())?;
+    // The address may move while the checks fail one after another.
+    let killed = Instant::now();
+    let mut owner = platform.wait_owner(&address, TOLERATED)?;
+    while killed.elapsed() < NOTICED {
+        owner = platform.wait_owner(&address, TOLERATED)?;
+    }
+
+    let nodes = lab.api_server_nodes();
+    let first_back = nodes.iter().find(|node| node.name() != owner).context("the lab has one node")?;
+    first_back.start_api_server()?;
+    platform.wait_kubectl_through(&lab.client(), ADDRESS)?;
+    let now = platform.wait_owner(&address, GENEROUS)?;
+    ensure!(now == first_back.name(), "{now} answers, but only {} has an API server", first_back.name());
+    lab.control_plane().api_server().start_again(lab.site())?;
+    nodes.iter().try_for_each(|node| platform.restore_control_plane_node(node.name()))
+}
+
+fn extra_port(lab: &Lab) -> Result<()> {
+    const PORT: u16 = 9345;
+    let platform = installed(lab)?;
+    let example: Value = serde_yaml::from_str(&router::example("api-server.yaml")?)?;
+    let owner = lab.node(&serve(&platform, &example["spec"])?)?;
+    let local = SocketAddr::from((owner.host().ipv4(), PORT));
+    let listener = owner.netns()?.within(move || Ok(TcpListener::bind(local)?))?;
+    listener.set_nonblocking(true)?;
+    let connect = || Ok(TcpStream::connect_timeout(&(ADDRESS, PORT).into(), TOLERATED)?);
+    let stream = lab.client().netns().within(connect)?;
+    let (_, source) = until("the owner to accept the connection", GENEROUS, || Ok(listener.accept()?))?;
+    ensure!(source == stream.local_addr()?, "the connection comes from {source}, not from the client");
+    Ok(())
+}
+
+fn missing_from_certificate(lab: &Lab) -> Result<()> {
+    const UNCERTIFIED: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 241);
+    let platform = installed(lab)?;
+    platform.replace_spec(&layer2_spec(UNCERTIFIED))?;
+    until("the stack to be Degraded", GENEROUS, || {
+        let (status, _, message) = platform.condition("Degraded")?;
+        let words = ["AddressNotInCertificate", &UNCERTIFIED.to_string(), "tls-san"];
+        ensure!(status == "True" && words.iter().all(|word| message.contains(word)), "Degraded says: {message}");
+        Ok(())
+    })?;
+    until("kubectl to refuse the certificate", GENEROUS, || {
+        let error = platform.kubectl_through(&lab.client(), UNCERTIFIED).err().context("kubectl works")?;
+        ensure!(format!("{error:#}").contains("x509: certificate is valid for"), "{error:#}");
+        Ok(())
+    })?;
+
+    lab.observers().declare(|declared| declared.changes_everywhere = true);
+    serve(&platform, &layer2_spec(ADDRESS))?;
+    until("the warning to end", GENEROUS, || {
+        let (status, _, message) = platform.condition("Degraded")?;
+        ensure!(status != "True", "Degraded says: {message}");
+        Ok(())
+    })
+}
