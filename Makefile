@@ -203,6 +203,7 @@ bench-bgp: setup tools image
 bench-failover: setup tools image
 	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
 	@target/release/bench failover --rounds 5
+	@target/release/bench api-server --rounds 5
 
 bench-%:
 	@echo "make bench: there is no area $*; the areas are: $(BENCH_AREAS)" >&2; exit 1

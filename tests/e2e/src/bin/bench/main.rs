@@ -21,6 +21,7 @@ use e2e::tools::repository;
 use serde_json::{Value, json};
 
 mod addresses;
+mod api_server;
 mod bars;
 mod bgp;
 mod burst;
@@ -78,21 +79,23 @@ fn run() -> Result<()> {
         Area::Many => "layer2.many",
         Area::Bgp => "bgp.live",
         Area::Failover => "failover.live",
+        Area::ApiServer => "failover.api-server",
     };
     let has_routers = matches!(options.area, Area::Bgp | Area::Failover);
     let enclosure = enclosure::enter(if has_routers { e2e::router::TOOLS } else { &[] })?;
     let mut report = Report::begin(file);
-    let mut lab_options = LabOptions::default();
+    let mut lab_options =
+        if options.area == Area::ApiServer { LabOptions::with_api_servers() } else { LabOptions::default() };
     // Some areas create thousands of Services and send no requests, so kube-proxy may sync less often.
     lab_options.proxy_pause = match options.area {
         Area::Lab | Area::Layer2 => lab_options.proxy_pause,
         // Kubernetes' default.
-        Area::Addresses | Area::Bgp | Area::Failover => Duration::from_secs(1),
+        Area::Addresses | Area::Bgp | Area::Failover | Area::ApiServer => Duration::from_secs(1),
         // These Services have endpoints. Three kube-proxies that program 5,000 of them every second would use all CPU
         // time.
         Area::Many => Duration::from_secs(20),
     };
-    if options.area == Area::Failover {
+    if matches!(options.area, Area::Failover | Area::ApiServer) {
         // Kubernetes' default. It decides how long a dead node's pods stay endpoints without the switch.
         lab_options.grace = Grace(Duration::from_secs(50));
     }
@@ -106,6 +109,7 @@ fn run() -> Result<()> {
             Area::Layer2 => bars::print(layer2::BARS, &report.figures),
             Area::Bgp => bars::print(bgp::BARS, &report.figures),
             Area::Failover => bars::print(fast_failover::BARS, &report.figures),
+            Area::ApiServer => bars::print(api_server::BARS, &report.figures),
             Area::Many => bars::print(many::BARS, &report.figures),
         }
         report.finish("figure", &versions)?;

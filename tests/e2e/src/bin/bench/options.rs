@@ -1,4 +1,4 @@
-//! The command line: `bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]`.
+//! The command line: `bench [lab|addresses|layer2|many|bgp|failover|api-server] [PART…] [--quick | --rounds N]`.
 //!
 //! Without a part, all parts of the area run. Parts always run in the order of their table.
 
@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{PARTS, addresses, bgp, fast_failover, layer2, many};
+use crate::{PARTS, addresses, api_server, bgp, fast_failover, layer2, many};
 
 /// One measurement.
 #[derive(Debug)]
@@ -106,17 +106,20 @@ pub(crate) enum Area {
     Bgp,
     /// The effect of a dead node on clients, with and without `fastFailover`.
     Failover,
+    /// Failover of the API server's address.
+    ApiServer,
 }
 
 impl Area {
     /// The names on the command line.
-    const NAMED: [(&str, Self); 6] = [
+    const NAMED: [(&str, Self); 7] = [
         ("lab", Self::Lab),
         ("addresses", Self::Addresses),
         ("layer2", Self::Layer2),
         ("many", Self::Many),
         ("bgp", Self::Bgp),
         ("failover", Self::Failover),
+        ("api-server", Self::ApiServer),
     ];
 
     pub(crate) fn parts(self) -> &'static [Part] {
@@ -127,6 +130,7 @@ impl Area {
             Self::Many => many::PARTS,
             Self::Bgp => bgp::PARTS,
             Self::Failover => fast_failover::PARTS,
+            Self::ApiServer => api_server::PARTS,
         }
     }
 }
@@ -175,7 +179,7 @@ fn rounds(count: Option<String>) -> Result<Effort> {
     number.map(Effort::rounds).with_context(|| format!("--rounds needs a number above 0, not {count}"))
 }
 
-const USAGE: &str = "usage: bench [lab|addresses|layer2|many|bgp|failover] [PART…] [--quick | --rounds N]";
+const USAGE: &str = "usage: bench [lab|addresses|layer2|many|bgp|failover|api-server] [PART…] [--quick | --rounds N]";
 
 fn usage(area: Area) -> String {
     let parts: Vec<&str> = area.parts().iter().map(|part| part.name).collect();

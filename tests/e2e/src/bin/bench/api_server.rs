@@ -1,0 +1,74 @@
+//! `bench api-server`: how long the API server's address is away when its layer-2 owner fails.
+//!
+//! A client requests `/readyz` on a new TLS connection at a fixed interval. A sample is the time from just before the
+//! fault until the first answer after which no request fails. The medians go to `target/bench/failover.json`.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use e2e::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
+use e2e::node::Node;
+use e2e::platform::api_server::layer2_spec;
+use e2e::platform::{GENEROUS, Platform};
+use jiff::Timestamp;
+
+use crate::bars::Bar::{self, AtMost};
+use crate::options::{Effort, Part};
+use crate::report::{Report, millis};
+
+const POWER_CUT: &str = "api_server_power_cut_ms";
+const KILLED: &str = "api_server_killed_ms";
+
+pub(crate) const PARTS: &[Part] = &[
+    Part {
+        name: "kills",
+        what: "the API server of the address's owner is killed",
+        measure: |platform, effort, report| measure(platform, effort, report, KILLED, Node::kill_api_server),
+    },
+    Part {
+        name: "power-cuts",
+        what: "the owner of the API server's address loses its power",
+        measure: |platform, effort, report| measure(platform, effort, report, POWER_CUT, Node::power_off),
+    },
+];
+
+/// Figure, target, and MetalLB's figure where it is known.
+pub(crate) const BARS: &[(&str, Bar, &str)] = &[(POWER_CUT, AtMost(1_000.0), ""), (KILLED, AtMost(3_000.0), "")];
+
+const INTERVAL: Duration = Duration::from_millis(20);
+/// Time for a returned node's record and check to reach all members.
+const PAUSE: Duration = Duration::from_secs(5);
+/// How long the client connects before the fault, and after the address has moved.
+const MARGIN: Duration = Duration::from_secs(2);
+
+type Fault = fn(&Node) -> Result<()>;
+
+fn measure(platform: &Platform<'_>, effort: Effort, report: &mut Report, figure: &str, fault: Fault) -> Result<()> {
+    platform.replace_spec_and_wait(&layer2_spec(ADDRESS))?;
+    for _ in 0..effort.cuts {
+        sleep(PAUSE);
+        platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
+        let owner = platform.wait_owner(&ADDRESS.to_string(), GENEROUS)?;
+        report.sample(figure, millis(outage(platform, &owner, fault)?));
+        platform.restore_control_plane_node(&owner)?;
+    }
+    report.quantile(figure, figure, 0.5);
+    Ok(())
+}
+
+fn outage(platform: &Platform<'_>, owner: &str, fault: Fault) -> Result<Duration> {
+    let (node, probe) = (platform.lab.node(owner)?, platform.probe_readyz(ADDRESS, INTERVAL)?);
+    sleep(MARGIN);
+    let injected = Timestamp::now();
+    fault(&node)?;
+    let successor = platform.wait_other_owner(&ADDRESS.to_string(), owner)?;
+    sleep(MARGIN);
+    let seen = probe.stop()?;
+    let last = seen.outages().pop().filter(|outage| outage.to > injected);
+    let last = last.with_context(|| format!("the client saw no outage: {seen}"))?;
+    ensure!(last.ended, "the outage is not over: {seen}");
+    let took = last.to.duration_since(injected).unsigned_abs();
+    platform.lab.say(format_args!("{successor} took over from {owner}; /readyz after {} ms; {seen}", took.as_millis()));
+    Ok(took)
+}
