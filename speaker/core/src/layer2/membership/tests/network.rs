@@ -122,11 +122,10 @@ impl Network {
         loop {
             let arrival = self.in_flight.iter().map(|(at, ..)| *at).min();
             let timeout = self.members.iter().flatten().filter_map(Membership::poll_timeout).min();
-            let next = arrival.into_iter().chain(timeout).min().unwrap_or(end);
-            if next > end {
+            let Some(next) = arrival.into_iter().chain(timeout).min().filter(|next| *next <= end) else {
                 self.now = end;
                 return;
-            }
+            };
             self.now = self.now.max(next);
             self.deliver();
             for node in 0..self.members.len() {
