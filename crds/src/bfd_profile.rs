@@ -40,7 +40,8 @@ pub struct BFDProfileSpec {
     /// The speaker waits for the first packet from the router before it sends any. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passive_mode: Option<bool>,
-    /// The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Default: 254.
+    /// The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Lower it by one for each further
+    /// router on the way. BIRD sends with TTL 64. Default: 254.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub minimum_ttl: Option<u32>,
 }

@@ -23,13 +23,14 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct BGPAdvertisementSpec {
     /// The prefix length of IPv4 routes, 1 to 32. A value below 32 announces the enclosing prefix, which must not be
-    /// larger than the range of the pool. Default: 32.
+    /// larger than any range of the pool. A `Local` Service gets its host route too. Default: 32.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aggregation_length: Option<i32>,
     /// The prefix length of IPv6 routes, 1 to 128. Default: 128.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aggregation_length_v6: Option<i32>,
-    /// The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default: 100.
+    /// The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default, or 0:
+    /// 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local_pref: Option<u32>,
     /// The communities of the routes. Each is a standard community (`65535:65282`), a large one (`large:1:2:3`) or the
@@ -58,8 +59,8 @@ pub struct BGPAdvertisementSpec {
     /// How many extra times the local AS number is prepended to the AS_PATH towards external peers, 0 to 10. Default: 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub as_path_prepend: Option<u32>,
-    /// Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of local endpoints, with
-    /// the link-bandwidth extended community. Default: false.
+    /// Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of ready endpoints, as
+    /// a link-bandwidth extended community of 1 Mbit/s each. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weight_by_endpoints: Option<bool>,
 }

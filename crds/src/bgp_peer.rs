@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct BGPPeerSpec {
-    /// The AS number of the nodes.
+    /// The AS number of the nodes. Write a dotted number `X.Y` as X × 65536 + Y: YAML tools turn `65001.0` into 65001.
     #[serde(default, rename = "myASN", skip_serializing_if = "Option::is_none")]
     pub my_asn: Option<u32>,
     /// The AS number of the router. Set either this or `dynamicASN`.
@@ -36,11 +36,12 @@ pub struct BGPPeerSpec {
     #[serde(default, rename = "localASN", skip_serializing_if = "Option::is_none")]
     pub local_asn: Option<u32>,
     /// The address of the router. An IPv6 link-local address also needs its interface: set `interface`, or append it as
-    /// in `ADDRESS%eth0`.
+    /// in `ADDRESS%eth0`. FRR 10.3 installs no routes from a link-local session unless it is unnumbered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_address: Option<String>,
     /// The node's interface that leads to the router. Without `peerAddress`, the speaker discovers the only IPv6
-    /// neighbor on it (BGP unnumbered).
+    /// neighbor on it (BGP unnumbered, RFC 8950), sends it router advertisements with lifetime 0, and announces both
+    /// families.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interface: Option<String>,
     /// The local address of the BGP and BFD sessions. It must exist on every selected node. Default: the kernel
@@ -57,10 +58,11 @@ pub struct BGPPeerSpec {
     /// The interval between KEEPALIVE messages. Default: a third of the hold time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keepalive_time: Option<String>,
-    /// The time between connection attempts, in whole seconds from `1s` to `65535s`.
+    /// The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 30 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connect_time: Option<String>,
-    /// The BGP identifier of the speakers, written like an IPv4 address. Default: each node has its own.
+    /// The BGP identifier of the speakers, written like an IPv4 address. Default: an IPv4 address of the node, or else
+    /// a number derived from its name.
     #[serde(default, rename = "routerID", skip_serializing_if = "Option::is_none")]
     pub router_id: Option<String>,
     /// A node connects to this router if it matches any of these selectors. Default: all nodes.
@@ -84,13 +86,13 @@ pub struct BGPPeerSpec {
     /// Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bfd_strict_mode: Option<bool>,
-    /// Asks the router to keep the routes while a speaker restarts (RFC 4724). Default: false.
+    /// Asks the router to keep the routes for up to 120 s after a speaker crashes (RFC 4724). Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enable_graceful_restart: Option<bool>,
     /// Allows an external router to be more than one hop away. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ebgp_multi_hop: Option<bool>,
-    /// The VRF device that the sessions are bound to. Default: none.
+    /// The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vrf: Option<String>,
     /// Sends both IPv4 and IPv6 routes over this session. Default: false, which sends only the family of the router's
@@ -103,8 +105,8 @@ pub struct BGPPeerSpec {
     /// The address family of the default gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_gateway: Option<GatewayFamily>,
-    /// Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254.
-    /// Default: off.
+    /// Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254. The
+    /// router needs the same setting. Default: off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_security: Option<u32>,
     /// Lets the stack be Ready while this router's sessions are down. Default: false.

@@ -40,7 +40,7 @@ pub struct LoadBalancerStackSpec {
     /// How often the operator reconciles all objects even if nothing has changed, as a duration. Default: `10m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval: Option<String>,
-    /// Freezes the configuration. Addresses are still allocated and announced. Default: false.
+    /// Freezes the configuration, including BGP passwords. Addresses are still allocated and announced. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspend: Option<bool>,
     /// What happens to Services whose addresses are removed from the pools.
@@ -83,8 +83,9 @@ pub struct LoadBalancerStackSpec {
     /// The settings of the speakers and their DaemonSet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speakers: Option<SpeakersSpec>,
-    /// The ConfigMaps that supply further values for this spec. They are merged in order, and the spec itself takes
-    /// precedence.
+    /// The ConfigMaps that supply further fields of this spec, except `valuesFrom` and `suspend`. They are merged in
+    /// order, and the spec itself comes last. Maps merge, lists of named entries merge by name, and other values are
+    /// replaced. A key without a value is unset, and an unknown key stalls the stack.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values_from: Vec<ValuesReference>,
     /// Shortens the outage after a node dies. Either switch makes the speakers run the membership protocol, also in a
@@ -173,7 +174,7 @@ named!(
 
 /// What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay
 /// announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`.
-/// `Release`: they lose the addresses at once. Default: `Drain`.
+/// `Release`: they lose the addresses. The last two act 2 s after the change is applied. Default: `Drain`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OnRemoval {
     /// They keep the addresses, which stay announced until they are released.
@@ -181,12 +182,12 @@ pub enum OnRemoval {
     Drain,
     /// They get new addresses and keep the old ones for `drainFor`.
     Renumber,
-    /// They lose the addresses at once.
+    /// They lose the addresses.
     Release,
 }
 
 /// What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating
-/// the stack restores them all. `Clear`: they are removed. Default: `Keep`.
+/// the stack restores them all. `Clear`: those that lbstack wrote are removed 30 s later. Default: `Keep`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OnDeletion {
     /// They stay, so that recreating the stack restores them all.
@@ -230,7 +231,9 @@ pub struct SpeakersSpec {
     /// Lets nodes labelled `node.kubernetes.io/exclude-from-external-load-balancers` announce. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignore_exclude_label: Option<bool>,
-    /// The resource requests and limits of the speaker container.
+    /// The resources of the speaker container. Default: requests of 250m CPU and 32Mi, and a limit of 256Mi. A lower
+    /// CPU request or any CPU limit can delay heartbeats and BFD packets on a busy node, and a request below 28m can
+    /// get the cgroup weight of a best-effort pod. A rollout runs two speakers on a node for a moment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
     /// The priority class of the speaker pods. Default: `system-node-critical`.
@@ -258,8 +261,8 @@ pub struct SpeakersSpec {
     /// the current owner keeps them. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preempt: Option<bool>,
-    /// Regular expressions of interface names never to answer on, in addition to the built-in ones such as docker,
-    /// veth, cali and cni.
+    /// Regular expressions of interface names never to answer on, in addition to lo and the prefixes docker, cbr,
+    /// dummy, virbr, veth, cali, tunl, flannel, kube-ipvs, cni, nodelocaldns and lxc.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exclude_interfaces: Vec<String>,
     /// The log level of the speakers: `error`, `warn`, `info`, `debug` or `trace`. Default: `info`.
@@ -290,7 +293,8 @@ pub struct SpeakerPorts {
     /// The TCP port for metrics, or 0 for none. Default: 7947, which avoids MetalLB's ports 9120 and 7946.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics: Option<u16>,
-    /// The UDP port of the membership protocol, with which speakers detect node failures. Default: 7945.
+    /// The UDP port with which speakers detect node failures. Addresses may move while a change rolls out. Default:
+    /// 7945.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gossip: Option<u16>,
 }

@@ -53,7 +53,7 @@ spec:
             properties:
               aggregationLength:
                 default: 32
-                description: "The prefix length of IPv4 routes, 1 to 32. A value below 32 announces the enclosing prefix, which must not be larger than the range of the pool. Default: 32."
+                description: "The prefix length of IPv4 routes, 1 to 32. A value below 32 announces the enclosing prefix, which must not be larger than any range of the pool. A `Local` Service gets its host route too. Default: 32."
                 format: int32
                 maximum: 32.0
                 minimum: 1.0
@@ -153,7 +153,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               localPref:
-                description: "The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default: 100."
+                description: "The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default, or 0: 100."
                 format: int64
                 maximum: 4294967295.0
                 minimum: 0.0
@@ -283,7 +283,7 @@ spec:
                   x-kubernetes-map-type: atomic
                 type: array
               weightByEndpoints:
-                description: "Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of local endpoints, with the link-bandwidth extended community. Default: false."
+                description: "Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of ready endpoints, as a link-bandwidth extended community of 1 Mbit/s each. Default: false."
                 type: boolean
             type: object
             x-kubernetes-validations:

@@ -64,7 +64,7 @@ spec:
                 description: "Accepted for compatibility with MetalLB, but has no effect: the speaker sends no echo packets and detects failures with control packets alone. Default: false."
                 type: boolean
               minimumTtl:
-                description: "The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Default: 254."
+                description: "The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Lower it by one for each further router on the way. BIRD sends with TTL 64. Default: 254."
                 format: int64
                 maximum: 254.0
                 minimum: 1.0

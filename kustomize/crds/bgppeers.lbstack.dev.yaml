@@ -58,7 +58,7 @@ spec:
                 description: "Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false."
                 type: boolean
               connectTime:
-                description: The time between connection attempts, in whole seconds from `1s` to `65535s`.
+                description: "The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 30 s."
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -94,7 +94,7 @@ spec:
                 description: "Allows an external router to be more than one hop away. Default: false."
                 type: boolean
               enableGracefulRestart:
-                description: "Asks the router to keep the routes while a speaker restarts (RFC 4724). Default: false."
+                description: "Asks the router to keep the routes for up to 120 s after a speaker crashes (RFC 4724). Default: false."
                 type: boolean
               holdTime:
                 description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `90s`."
@@ -110,7 +110,8 @@ spec:
               interface:
                 description: >-
                   The node's interface that leads to the router. Without `peerAddress`, the
-                  speaker discovers the only IPv6 neighbor on it (BGP unnumbered).
+                  speaker discovers the only IPv6 neighbor on it (BGP unnumbered, RFC 8950), sends it
+                  router advertisements with lifetime 0, and announces both families.
                 maxLength: 127
                 type: string
               keepaliveTime:
@@ -128,7 +129,7 @@ spec:
                 minimum: 1.0
                 type: integer
               myASN:
-                description: The AS number of the nodes.
+                description: "The AS number of the nodes. Write a dotted number `X.Y` as X × 65536 + Y: YAML tools turn `65001.0` into 65001."
                 format: int64
                 maximum: 4294967295.0
                 minimum: 1.0
@@ -217,7 +218,7 @@ spec:
                 minimum: 1.0
                 type: integer
               peerAddress:
-                description: "The address of the router. An IPv6 link-local address also needs its interface: set `interface`, or append it as in `ADDRESS%eth0`."
+                description: "The address of the router. An IPv6 link-local address also needs its interface: set `interface`, or append it as in `ADDRESS%eth0`. FRR 10.3 installs no routes from a link-local session unless it is unnumbered."
                 maxLength: 55
                 type: string
                 x-kubernetes-validations:
@@ -236,7 +237,7 @@ spec:
                 minimum: 1.0
                 type: integer
               routerID:
-                description: "The BGP identifier of the speakers, written like an IPv4 address. Default: each node has its own."
+                description: "The BGP identifier of the speakers, written like an IPv4 address. Default: an IPv4 address of the node, or else a number derived from its name."
                 maxLength: 39
                 type: string
                 x-kubernetes-validations:
@@ -252,13 +253,13 @@ spec:
                   reason: FieldValueInvalid
                   rule: isIP(self)
               ttlSecurity:
-                description: "Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254. Default: off."
+                description: "Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254. The router needs the same setting. Default: off."
                 format: int64
                 maximum: 254.0
                 minimum: 1.0
                 type: integer
               vrf:
-                description: "The VRF device that the sessions are bound to. Default: none."
+                description: "The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none."
                 maxLength: 127
                 type: string
             required:

@@ -112,7 +112,7 @@ spec:
                       description: "Accepted for compatibility with MetalLB, but has no effect: the speaker sends no echo packets and detects failures with control packets alone. Default: false."
                       type: boolean
                     minimumTtl:
-                      description: "The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Default: 254."
+                      description: "The lowest TTL that a packet of a multihop session may arrive with, 1 to 254. Lower it by one for each further router on the way. BIRD sends with TTL 64. Default: 254."
                       format: int64
                       maximum: 254.0
                       minimum: 1.0
@@ -155,7 +155,7 @@ spec:
                   description: A BGPAdvertisement that is defined in the stack.
                   properties:
                     aggregationLength:
-                      description: "The prefix length of IPv4 routes, 1 to 32. A value below 32 announces the enclosing prefix, which must not be larger than the range of the pool. Default: 32."
+                      description: "The prefix length of IPv4 routes, 1 to 32. A value below 32 announces the enclosing prefix, which must not be larger than any range of the pool. A `Local` Service gets its host route too. Default: 32."
                       format: int32
                       maximum: 32.0
                       minimum: 1.0
@@ -254,7 +254,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     localPref:
-                      description: "The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default: 100."
+                      description: "The LOCAL_PREF attribute, which only internal peers receive. Routers prefer the higher value. Default, or 0: 100."
                       format: int64
                       maximum: 4294967295.0
                       minimum: 0.0
@@ -393,7 +393,7 @@ spec:
                         x-kubernetes-map-type: atomic
                       type: array
                     weightByEndpoints:
-                      description: "Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of local endpoints, with the link-bandwidth extended community. Default: false."
+                      description: "Weights each node's route to a Service with `externalTrafficPolicy: Local` by its number of ready endpoints, as a link-bandwidth extended community of 1 Mbit/s each. Default: false."
                       type: boolean
                   required:
                   - name
@@ -424,7 +424,7 @@ spec:
                       description: "Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false."
                       type: boolean
                     connectTime:
-                      description: The time between connection attempts, in whole seconds from `1s` to `65535s`.
+                      description: "The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 30 s."
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -458,7 +458,7 @@ spec:
                       description: "Allows an external router to be more than one hop away. Default: false."
                       type: boolean
                     enableGracefulRestart:
-                      description: "Asks the router to keep the routes while a speaker restarts (RFC 4724). Default: false."
+                      description: "Asks the router to keep the routes for up to 120 s after a speaker crashes (RFC 4724). Default: false."
                       type: boolean
                     holdTime:
                       description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `90s`."
@@ -474,7 +474,8 @@ spec:
                     interface:
                       description: >-
                         The node's interface that leads to the router. Without `peerAddress`, the
-                        speaker discovers the only IPv6 neighbor on it (BGP unnumbered).
+                        speaker discovers the only IPv6 neighbor on it (BGP unnumbered, RFC 8950), sends it
+                        router advertisements with lifetime 0, and announces both families.
                       maxLength: 127
                       type: string
                     keepaliveTime:
@@ -492,7 +493,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     myASN:
-                      description: The AS number of the nodes.
+                      description: "The AS number of the nodes. Write a dotted number `X.Y` as X × 65536 + Y: YAML tools turn `65001.0` into 65001."
                       format: int64
                       maximum: 4294967295.0
                       minimum: 1.0
@@ -590,7 +591,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     peerAddress:
-                      description: "The address of the router. An IPv6 link-local address also needs its interface: set `interface`, or append it as in `ADDRESS%eth0`."
+                      description: "The address of the router. An IPv6 link-local address also needs its interface: set `interface`, or append it as in `ADDRESS%eth0`. FRR 10.3 installs no routes from a link-local session unless it is unnumbered."
                       maxLength: 55
                       type: string
                       x-kubernetes-validations:
@@ -608,7 +609,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     routerID:
-                      description: "The BGP identifier of the speakers, written like an IPv4 address. Default: each node has its own."
+                      description: "The BGP identifier of the speakers, written like an IPv4 address. Default: an IPv4 address of the node, or else a number derived from its name."
                       maxLength: 39
                       type: string
                       x-kubernetes-validations:
@@ -624,13 +625,13 @@ spec:
                         reason: FieldValueInvalid
                         rule: isIP(self)
                     ttlSecurity:
-                      description: "Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254. Default: off."
+                      description: "Sends with TTL 255 and accepts packets only from a router at most this many hops away (RFC 5082), 1 to 254. The router needs the same setting. Default: off."
                       format: int64
                       maximum: 254.0
                       minimum: 1.0
                       type: integer
                     vrf:
-                      description: "The VRF device that the sessions are bound to. Default: none."
+                      description: "The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none."
                       maxLength: 127
                       type: string
                   required:
@@ -1019,13 +1020,13 @@ spec:
                     self == '' ||
                     self.matches('^([a-z0-9]([-.a-z0-9]*[a-z0-9])?/)?[A-Za-z0-9]([-._A-Za-z0-9]{0,61}[A-Za-z0-9])?$')
               onDeletion:
-                description: "What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating the stack restores them all. `Clear`: they are removed. Default: `Keep`."
+                description: "What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating the stack restores them all. `Clear`: those that lbstack wrote are removed 30 s later. Default: `Keep`."
                 enum:
                 - Keep
                 - Clear
                 type: string
               onRemoval:
-                description: "What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`. `Release`: they lose the addresses at once. Default: `Drain`."
+                description: "What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`. `Release`: they lose the addresses. The last two act 2 s after the change is applied. Default: `Drain`."
                 enum:
                 - Drain
                 - Renumber
@@ -1041,8 +1042,11 @@ spec:
                     addresses:
                       description: >-
                         The IPv4 and IPv6 addresses of the pool, as CIDRs (`192.0.2.0/26`), ranges
-                        (`192.0.2.100-192.0.2.120`) or single addresses. An entry may list several, separated
-                        by commas. Ranges are used in the order listed, lowest address first.
+                        (`192.0.2.100-192.0.2.120` or `192.0.2.100-120`) or single addresses. An entry may
+                        list several, separated by commas, semicolons or spaces. A CIDR with host bits
+                        means its whole network. Ambiguous text, such as a leading zero, is refused, and so
+                        are multicast, loopback, link-local, unspecified and IPv4-mapped addresses. Ranges
+                        are used in the order listed, lowest address first.
                       items:
                         maxLength: 160
                         type: string
@@ -1353,8 +1357,9 @@ spec:
                     type: object
                   excludeInterfaces:
                     description: >-
-                      Regular expressions of interface names never to answer on, in addition to the
-                      built-in ones such as docker, veth, cali and cni.
+                      Regular expressions of interface names never to answer on, in addition to lo
+                      and the prefixes docker, cbr, dummy, virbr, veth, cali, tunl, flannel, kube-ipvs,
+                      cni, nodelocaldns and lxc.
                     items:
                       maxLength: 256
                       type: string
@@ -1407,7 +1412,7 @@ spec:
                     description: The ports that the speakers open on their nodes.
                     properties:
                       gossip:
-                        description: "The UDP port of the membership protocol, with which speakers detect node failures. Default: 7945."
+                        description: "The UDP port with which speakers detect node failures. Addresses may move while a change rolls out. Default: 7945."
                         format: int32
                         maximum: 65535.0
                         minimum: 1.0
@@ -1426,7 +1431,7 @@ spec:
                     description: "The priority class of the speaker pods. Default: `system-node-critical`."
                     type: string
                   resources:
-                    description: The resource requests and limits of the speaker container.
+                    description: "The resources of the speaker container. Default: requests of 250m CPU and 32Mi, and a limit of 256Mi. A lower CPU request or any CPU limit can delay heartbeats and BFD packets on a busy node, and a request below 28m can get the cgroup weight of a best-effort pod. A rollout runs two speakers on a node for a moment."
                     properties:
                       claims:
                         description: >-
@@ -1527,12 +1532,14 @@ spec:
                     type: object
                 type: object
               suspend:
-                description: "Freezes the configuration. Addresses are still allocated and announced. Default: false."
+                description: "Freezes the configuration, including BGP passwords. Addresses are still allocated and announced. Default: false."
                 type: boolean
               valuesFrom:
                 description: >-
-                  The ConfigMaps that supply further values for this spec. They are merged in
-                  order, and the spec itself takes precedence.
+                  The ConfigMaps that supply further fields of this spec, except `valuesFrom` and
+                  `suspend`. They are merged in order, and the spec itself comes last. Maps merge,
+                  lists of named entries merge by name, and other values are replaced. A key
+                  without a value is unset, and an unknown key stalls the stack.
                 items:
                   description: A reference to a ConfigMap with values for the stack.
                   properties:
