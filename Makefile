@@ -40,7 +40,7 @@ CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes
 # Steps that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
-.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
+.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds docs demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
 .PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release
 
 help: ## List the recipes
@@ -96,6 +96,9 @@ crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and
 	@cp crds/yaml/*.yaml kustomize/crds/
 	@cp crds/yaml/loadbalancerstacks.lbstack.dev.yaml kustomize/base/
 	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin
+
+docs: ## Generate the tables of docs/conditions.md and docs/metrics.md from the code
+	@LBSTACK_WRITE_DOCS=1 $(CARGO) test $(LOCKED) --quiet --workspace --lib --test docs -- generated_docs
 
 crds-fresh: ## Check that the committed CRDs and their reference page match the Rust types
 	@$(BUILD) --quiet --bin crdgen

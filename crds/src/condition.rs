@@ -2,6 +2,7 @@
 //!
 //! Conditions follow kstatus, as Flux's do. An abnormal-true condition such as `Reconciling` or `Stalled` is removed
 //! instead of being set to False. [`crate::announcement`] has the reasons that concern announcements.
+//! `make docs` copies the variants' comments into `docs/conditions.md`; the text after `Fix:` gets its own column.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
@@ -29,31 +30,32 @@ string_enum! {
     ConditionType {
         /// On a stack: speakers, sessions and announcements are in place. On other objects: the object is active.
         Ready = "Ready",
-        /// A change is being rolled out.
+        /// Abnormal-true: a change is being rolled out.
         Reconciling = "Reconciling",
-        /// The user must fix an error before reconciliation can continue.
+        /// Abnormal-true: only the user can fix the error. The message names the object, field, value and fix.
         Stalled = "Stalled",
         /// The API server serves all of lbstack's CRDs.
         CRDsEstablished = "CRDsEstablished",
-        /// The CRDs that another tool manages are new enough.
+        /// The CRDs that Flux or Helm manages are new enough. It is absent if lbstack manages all of them.
         CRDsCurrent = "CRDsCurrent",
-        /// The user's configuration is valid and active.
+        /// The user's configuration is valid and active. If it is False, the previous one stays active.
         ConfigurationValid = "ConfigurationValid",
-        /// Every node that should have a speaker has a ready one.
+        /// Every Ready node that should have a speaker has a ready one. Otherwise the message says why pods do not
+        /// start.
         SpeakersReady = "SpeakersReady",
-        /// Every required BGP session is established.
+        /// Every required BGP session is established. The message lists the errors, also those of optional peers.
         PeersEstablished = "PeersEstablished",
-        /// Every allocated address that can be announced is announced.
+        /// Every allocated address that can be announced is announced, by speakers that use this configuration.
         Announced = "Announced",
-        /// Abnormal-true: a field is set that has no effect yet.
+        /// Abnormal-true: a BFD profile sets `echoMode`, which has no effect.
         NotYetSupported = "NotYetSupported",
-        /// Abnormal-true: Services hold addresses that were removed from the pools.
+        /// Abnormal-true, on the stack and on a pool: Services hold addresses that were removed from the pools.
         Draining = "Draining",
         /// Abnormal-true: `suspend` freezes the configuration.
         Suspended = "Suspended",
         /// Abnormal-true, on a `Speaker`: something else on the node answers for an address, or drops client traffic.
         PreflightFailed = "PreflightFailed",
-        /// Abnormal-true, on the stack and on a `Speaker`: some ready speakers cannot reach each other.
+        /// Abnormal-true, on the stack and on a `Speaker`: ready speakers cannot reach each other, so failover is slow.
         MembershipPartial = "MembershipPartial",
         /// Abnormal-true: `fastFailover.pods` is on, but the operator could not mark the pods of a dead node.
         FastFailoverUnavailable = "FastFailoverUnavailable",
@@ -69,75 +71,84 @@ string_enum! {
 string_enum! {
     /// The reasons of conditions on the stack and on configuration objects.
     Reason {
-        /// All steps succeeded.
+        /// All steps succeeded, or the object is active.
         ReconciliationSucceeded = "ReconciliationSucceeded",
-        /// A step is in progress.
+        /// A step is in progress. Fix: wait; the message says what the step waits for.
         Progressing = "Progressing",
-        /// A step failed and will be retried.
+        /// A step failed and will be retried. Fix: act on the API server's answer in the message.
         ProgressingWithRetry = "ProgressingWithRetry",
         /// The condition is in its normal state.
         Succeeded = "Succeeded",
-        /// Writing an object failed and will be retried.
+        /// Writing an object has failed for 5 s and will be retried. Fix: act on the API server's answer in the
+        /// message.
         ApplyFailed = "ApplyFailed",
-        /// Deleting an object failed and will be retried.
+        /// Deleting an object has failed for 5 s and will be retried. Fix: act on the API server's answer in the
+        /// message.
         PruneFailed = "PruneFailed",
-        /// `spec.suspend` is set.
+        /// `spec.suspend` or the annotation `lbstack.dev/reconcile: disabled` is set. Fix: remove it.
         Suspended = "Suspended",
-        /// An older stack is active.
+        /// An older stack is active. Fix: merge the two stacks, or delete one.
         NotActive = "NotInForce",
-        /// The stack is not in the operator's namespace.
+        /// The stack or object is not in the operator's namespace. Fix: move it there.
         WrongNamespace = "WrongNamespace",
-        /// The values from `valuesFrom` contain a key that is not a field of the stack.
+        /// The values from `valuesFrom` contain a key that is not a field of the stack. Fix: correct or remove it.
         UnknownField = "UnknownField",
-        /// A value is malformed or has the wrong type.
+        /// A value is malformed, has the wrong type or contradicts another, or a speaker cannot read the configuration.
+        /// Fix: correct the value; for a `Speaker`, run one version of the operator and the speakers.
         InvalidValue = "InvalidValue",
-        /// A ConfigMap or key that `valuesFrom` names is missing.
+        /// A ConfigMap or key that `valuesFrom` names is missing. Fix: add it, or set `optional: true`.
         ValuesNotFound = "ValuesNotFound",
-        /// A required field is missing after `valuesFrom` is merged.
+        /// A required field is missing after `valuesFrom` is merged. Fix: add it.
         Incomplete = "Incomplete",
-        /// Two objects of the same kind have the same name.
+        /// Two entries of one list, or two community aliases, have the same name. Fix: rename one.
         DuplicateName = "DuplicateName",
-        /// A range is malformed, is empty, mixes address families or contains addresses that no Service can have.
+        /// A range is malformed, is empty, mixes families or has addresses that no Service can have. Fix: correct it.
         InvalidRange = "InvalidRange",
-        /// Two pools contain the same address.
+        /// Two pools contain the same address. Fix: remove it from one of them.
         PoolsOverlap = "PoolsOverlap",
-        /// A referenced object does not exist.
+        /// A named pool, peer, BFD profile, community alias or Secret does not exist. Fix: correct the name, or add it.
         ReferenceNotFound = "ReferenceNotFound",
-        /// An object with the same name exists, and lbstack does not manage it.
+        /// An object with the same name exists, and lbstack does not manage it. Fix: rename one of the two.
         NameTaken = "NameTaken",
-        /// The API server rejected a child object in the dry run.
+        /// The API server rejected a child object in the dry run. Fix: correct the field that the message names.
         ChildRefused = "ChildRefused",
-        /// A field is set that would affect the network but is not implemented yet.
+        /// A BFD profile sets `echoMode`, which has no effect.
         NotYetSupported = "NotYetSupported",
-        /// A CRD that another tool manages is too old.
+        /// A CRD that Flux or Helm manages is older than the operator needs. Fix: update it there.
         CRDsOutdated = "CRDsOutdated",
-        /// A CRD is not established.
+        /// A CRD is not served yet. Fix: if this lasts, run `kubectl describe crd NAME`.
         CRDsNotEstablished = "CRDsNotEstablished",
-        /// Speakers are missing, unready or rolling out.
+        /// Speakers are missing, unready or rolling out. Fix: remove the cause that the message names.
         SpeakersNotReady = "SpeakersNotReady",
-        /// Gossip does not reach some speakers, so only the API server can detect their failure.
+        /// Gossip does not reach some speakers, so only the API server can detect their failure. Fix: open the UDP port
+        /// in the message between the nodes, or remove the cause that a `Speaker` names.
         SpeakersUnreachable = "SpeakersUnheard",
-        /// Some addresses that could be announced are not announced.
+        /// Speakers use an older configuration, addresses are not announced, or `spec.apiServer` is set and no API
+        /// server runs on a Node. Fix: run `lbstack why ADDRESS`.
         NotAnnounced = "NotAnnounced",
-        /// No peers are configured.
+        /// No BGP peers are configured, so `PeersEstablished` is True.
         NoPeers = "NoPeers",
-        /// Some BGP sessions are not established.
+        /// A required BGP session is down. Fix: act on its last error in the message.
         PeersNotEstablished = "PeersNotEstablished",
-        /// A pool has no free address left (only with `readyPolicy: Strict`).
+        /// A pool has no free address left, and `readyPolicy` is `Strict`. Fix: add addresses.
         PoolExhausted = "PoolExhausted",
-        /// Services still hold addresses that were removed from the pools.
+        /// Services still hold addresses that were removed from the pools. The message says what ends the drain.
         HoldersRemain = "HoldersRemain",
-        /// No advertisement selects an `IPAddressPool` object.
+        /// No node announces this `IPAddressPool`. Fix: add an L2Advertisement, or a BGPAdvertisement and a BGPPeer.
         NotAdvertised = "NotAdvertised",
-        /// `requireApproval` holds back a change, or the removal of a deleted stack's speakers.
+        /// `requireApproval` holds back a change, or the removal of a deleted stack's speakers. Fix: commit the ID in
+        /// the message as `spec.approved`, or revert the change.
         ApprovalRequired = "ApprovalRequired",
-        /// The operator may not patch `pods/status`.
+        /// The operator may not patch `pods/status`. Fix: add `kustomize/components/fast-failover`, or set
+        /// `stack.fastFailover.pods` in the chart's values.
         PermissionMissing = "PermissionMissing",
-        /// Fewer than three speakers run, so no majority can confirm a death.
+        /// Fewer than three speakers run, so no majority can confirm a death. Fix: add nodes, or unset
+        /// `fastFailover.pods`.
         TooFewSpeakers = "TooFewSpeakers",
-        /// The operator cannot connect to the kubelets, so it cannot tell a dead node from a live one.
+        /// The operator cannot reach the kubelets to confirm a death. Fix: open the kubelets' port to the operator's
+        /// pods.
         KubeletsUnreachable = "KubeletsUnreachable",
-        /// Speakers report warnings.
+        /// There are warnings. Fix: the message gives the fix of each.
         TrafficAtRisk = "TrafficAtRisk",
     }
 }
@@ -155,7 +166,7 @@ impl Reason {
 string_enum! {
     /// The reasons of the `PreflightFailed` condition of a `Speaker`.
     PreflightReason {
-        /// The speaker is not permitted to open packet sockets, so it cannot run.
+        /// A policy removed `NET_RAW` from the speaker, so it exits. Fix: exempt the namespace from that policy.
         MissingCapability = "MissingCapability",
         /// The kernel answers ARP or NDP for a Service address, regardless of the election.
         KernelAnswers = "KernelAnswers",
@@ -171,42 +182,47 @@ string_enum! {
 string_enum! {
     /// The reasons why a Service has no address, or not the one that it requests.
     WaitingReason {
-        /// No configuration is active.
+        /// No configuration is active. Fix: commit a stack or an IPAddressPool, or read its status if there is one.
         NoConfiguration = "NoConfiguration",
-        /// The speakers have not reported the nodes' gateways and addresses yet.
+        /// The speakers have not reported the nodes' gateways and addresses yet. Fix: wait, for a minute at most.
         WaitingForSpeakers = "WaitingForSpeakers",
-        /// No pool that the Service may use has a free address.
+        /// No pool that the Service may use has a free address. Fix: add addresses, or delete Services that need none.
         NoFreeAddress = "NoFreeAddress",
-        /// The requested pool has no free address.
+        /// The requested pool has no free address. Fix: add addresses to it, or request another pool.
         PoolExhausted = "PoolExhausted",
-        /// The requested pool does not exist.
+        /// The operator's namespace has no pool of the requested name. Fix: correct the annotation, or add the pool.
         PoolNotFound = "PoolNotFound",
-        /// The pool does not serve this namespace or Service.
+        /// The pools do not serve this namespace or Service, or have `autoAssign: false`. Fix: change
+        /// `serviceAllocation`, or request a pool by name.
         PoolNotAllowed = "PoolNotAllowed",
-        /// The pool is paused and allocates no new addresses.
+        /// The pool is paused and allocates no new addresses. Fix: set `paused: false`, or request another pool.
         PoolPaused = "PoolPaused",
-        /// The pool is being drained.
+        /// The requested pool or address was removed and is draining. Fix: request another.
         PoolDraining = "PoolDraining",
-        /// No pool has addresses of the Service's family.
+        /// No usable pool has addresses of the Service's family. Fix: add such a range, or change `spec.ipFamilies`.
         NoPoolOfFamily = "NoPoolOfFamily",
-        /// A requested address is malformed.
+        /// An address is malformed, two are of one family, or two requests conflict. Fix: correct the field in the
+        /// message.
         InvalidRequest = "InvalidRequest",
-        /// A requested address is not in any pool.
+        /// The requested address, or one that another controller left in the status, is excluded or in no pool. Fix:
+        /// add it to a pool, request another, or clear the status.
         AddressNotInPool = "AddressNotInPool",
-        /// A requested address is held by another Service.
+        /// Another Service holds the requested address. Fix: request another, or release it there.
         AddressHeld = "AddressHeld",
-        /// A requested address is a Node address, an external IP, or a network or broadcast address; or a port of the
-        /// Service would capture the traffic of the node whose address it would get.
+        /// The requested address is a node's, a gateway, an external IP, or a network or broadcast address. Or a port
+        /// would capture the traffic of the node whose address it is. Fix: request another address, or change the port.
         AddressBlocked = "AddressBlocked",
-        /// A requested address is reserved for another Service.
+        /// The requested address is reserved for another Service. Fix: request another, or change `reservations`.
         AddressReserved = "AddressReserved",
-        /// The Service's namespace has used up its quota in the pool.
+        /// The namespace has used up its quota in the pool. Fix: delete a Service, or raise `serviceAllocation.quota`.
         QuotaExceeded = "QuotaExceeded",
-        /// A requested address is of a family that the Service does not have.
+        /// The requested addresses do not match the Service's families. Fix: correct them, `ipFamilies` or
+        /// `ipFamilyPolicy`.
         FamilyMismatch = "FamilyMismatch",
-        /// The Service requires dual-stack, and one family cannot be allocated.
+        /// The Service requires both families, and one is unavailable. Fix: add a pool of it, or use `PreferDualStack`.
         DualStackNotSupported = "DualStackNotSupported",
-        /// Another controller keeps overwriting the address.
+        /// Another controller overwrote the address three times in a minute, so lbstack stopped. Fix: make one of the
+        /// two ignore the Service, with `loadBalancerClass`.
         AnotherController = "AnotherController",
     }
 }
@@ -214,15 +230,15 @@ string_enum! {
 string_enum! {
     /// The reasons of `lbstack.dev/Allocated` when it is True, and of allocation events.
     AllocatedReason {
-        /// The Service holds the addresses that it requests.
+        /// The Service holds the addresses that it requests. The message names their pools.
         Allocated = "Allocated",
-        /// The Service holds an address that was removed from the pools.
+        /// The Service holds an address that was removed from the pools, and keeps it until it releases it.
         Draining = "Draining",
-        /// The Service has a new address and temporarily keeps the old one, which was removed from the pools.
+        /// The Service has a new address, and keeps the old one for `drainFor`. The message says until when.
         Renumbering = "Renumbering",
-        /// The Service keeps its old address because the one that it requests is unavailable.
+        /// The Service keeps its old address because its request cannot be met. Its Warning event names the cause.
         KeptOldAddress = "KeptOldAddress",
-        /// The Service released an address.
+        /// The Service released an address. Only events have this reason.
         Released = "Released",
     }
 }

@@ -1,4 +1,4 @@
-//! The speaker announces Service addresses from one node. This crate only moves data; `speaker-core` decides.
+//! The speaker announces Service addresses from one node. This crate does the IO; `speaker-core` decides.
 //!
 //! ```text
 //! cluster (API server) ─┬─► layer2 (ARP, NDP, membership) ─┬─► status (Speaker object, /announcements)

@@ -15,17 +15,17 @@ use std::net::IpAddr;
 
 /// The action of events about address allocation.
 const ALLOCATE: &str = "Allocate";
-/// Reason: the Service's class is no longer served.
+/// Reason: the Service's class is no longer served, so no node announces the address in its status.
 const NOT_SERVED: &str = "NotServed";
-/// Reason: the Service lost an address to another Service.
+/// Reason: the Service left an address to an older holder, or to a partner that it may no longer share it with.
 const YIELDED: &str = "Yielded";
 /// Reason: the Service got an address. MetalLB uses the same reason.
 const IP_ALLOCATED: &str = "IPAllocated";
 /// Reason: a node announces the address. MetalLB calls this `nodeAssigned`.
 const ANNOUNCING: &str = "Announcing";
-/// Reason: two annotations contradict each other.
+/// Reason: two annotations contradict each other. The message says which one counts.
 const ANNOTATIONS_DISAGREE: &str = "AnnotationsDisagree";
-/// Reason: an annotation or field has no effect.
+/// Reason: an annotation or `spec.externalIPs` has no effect. The message names the key to use.
 const REQUEST_IGNORED: &str = "RequestIgnored";
 
 #[derive(Clone, Debug, PartialEq, Eq)]

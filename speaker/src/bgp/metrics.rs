@@ -85,3 +85,6 @@ fn encode<T>(encoder: &mut DescriptorEncoder, definitions: &[Definition<T>], ser
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod testing;

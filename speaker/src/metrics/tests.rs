@@ -10,6 +10,31 @@ use speaker_core::view::ServiceName;
 
 use super::*;
 
+#[path = "../../../tests/docs/metrics.rs"]
+mod docs;
+
+#[test]
+fn generated_docs_list_every_metric() {
+    let mut process = runtime::metrics::Metrics::new("speaker");
+    let metrics = Metrics::new(process.registry());
+    let address: IpAddr = "192.0.2.1".parse().unwrap();
+    let mut decision = Decision::nothing("a".into());
+    let announced = Outcome::Announce { interfaces: ["eth0".into()].into(), off_subnet: false };
+    for (address, outcome) in [(address, announced), ([192, 0, 2, 2].into(), Outcome::Withheld(Withheld::NoEndpoints))]
+    {
+        let services = [ServiceName::new("web", "shop")].into();
+        decision.insert(address, AddressDecision { services, owner: None, outcome });
+    }
+    register_announcements(process.registry(), watch::channel(Arc::new(decision)).1, watch::channel(None).1);
+    metrics.watch.failed("Service");
+    metrics.watch.updates("Service").inc();
+    metrics.layer2.sent(address, FrameKind::Reply, true);
+    metrics.membership.dropped("Truncated");
+    metrics.membership.count_event("Dead");
+    metrics.bgp.add_session_with_bfd();
+    docs::check("speaker", &process);
+}
+
 #[test]
 fn frames_are_counted_by_address_until_it_is_withdrawn() {
     let world = World::new();

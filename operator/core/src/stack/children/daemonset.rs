@@ -181,7 +181,7 @@ fn probe(check: &str, period_seconds: u32, failures: u32) -> Value {
 }
 
 /// The CPU request is the speaker's weight against other pods on a saturated node, where heartbeats and BFD packets must
-/// still leave on time. With 100m, a speaker can wait for a CPU until the others suspect it (`docs/performance.md`).
+/// still leave on time. With 100m, a speaker waited up to 214 ms for a CPU, and the others suspected it.
 /// There is no CPU limit, because throttling would stall the speaker for up to 100 ms.
 fn default_resources() -> Value {
     json!({"requests": {"cpu": "250m", "memory": "32Mi"}, "limits": {"memory": "256Mi"}})

@@ -9,13 +9,13 @@ use crate::view::View;
 /// Why this node began to answer for an address. If several causes apply, the first one counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TakeoverCause {
-    /// This speaker has started.
+    /// This speaker has started. After a rollout, it continues with the node's addresses.
     Start,
-    /// The address had no owner.
+    /// The address had no owner, because it or its first endpoint is new.
     New,
     /// The previous owner is dead.
     Death,
-    /// The previous owner is leaving.
+    /// The previous owner is draining, stopping or in its hold-down.
     Leave,
     /// This node is back after it was declared dead or drained.
     Return,

@@ -135,13 +135,14 @@ pub enum DropReason {
     BadSender,
     /// This node sent the frame.
     OwnFrame,
-    /// The request is for an address that is not answered here.
+    /// The request is for an address that this node does not answer for, or is still probing.
     NotAnswered,
     /// The reply concerns none of our addresses.
     UnrelatedReply,
     /// A member used one of our addresses without announcing it, as in a reply during a hand-over.
     MemberReply,
-    /// A member on the minority side announced one of our addresses, so the responder announced it again.
+    /// A member on the minority side announced one of our addresses, so the responder announced it again. This is
+    /// normal when a partition heals. Otherwise that member can send but not receive.
     MinorityAnnouncement,
     /// An outgoing frame was cancelled because a member announced its address first.
     Overtaken,
