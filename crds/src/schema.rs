@@ -16,6 +16,8 @@ mod unknown;
 mod violation;
 mod yaml;
 
+pub(crate) use path::has_field;
+pub use path::{items, property};
 pub use unknown::unknown_field;
 pub use violation::{Violation, violation};
 pub use yaml::{file_name, to_yaml};

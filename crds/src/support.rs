@@ -1,12 +1,12 @@
-//! Records for each CRD field the test that proves its effect, or that it is not implemented yet.
+//! The fields that the CRDs accept and that have no effect. The operator reports them in the status.
 //!
-//! A field that is accepted and silently ignored misleads users. `support/table.rs` therefore lists every leaf of every
-//! schema, and tests fail on a missing leaf, a stale row or a test name that does not exist. The operator reports the
-//! result of [`not_yet_supported`] in the status.
-
-mod table;
+//! A field that is silently ignored misleads users. `support/tests/table.rs` therefore names, for every other field, a
+//! test that proves its effect.
 
 use serde_json::Value;
+
+/// The only field without effect, in a BFD profile.
+const ECHO_MODE: &str = "echoMode";
 
 /// Whether a field is implemented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,73 +35,40 @@ pub struct NotYetSupported {
     pub is_on_the_wire: bool,
 }
 
+/// The paths of the fields that are set in the `spec` of `kind` and have no effect, such as `bfdProfiles[0].echoMode`.
+#[must_use]
+pub fn ignored_fields(kind: &str, spec: &Value) -> Vec<String> {
+    let is_set = |profile: &Value| profile[ECHO_MODE] == true;
+    match kind {
+        "BFDProfile" if is_set(spec) => vec![ECHO_MODE.to_owned()],
+        "LoadBalancerStack" => {
+            let profiles = spec["bfdProfiles"].as_array().into_iter().flatten().enumerate();
+            profiles
+                .filter(|(_, it)| is_set(it))
+                .map(|(index, _)| format!("bfdProfiles[{index}].{ECHO_MODE}"))
+                .collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
 /// Looks up a field of `kind` by a path such as `spec.pools[].addresses[]`. Returns `None` for an unknown field.
+///
+/// [`Support::Proven`] always names the test that requires a proving test for every field.
+#[deprecated(note = "use `ignored_fields`; the names of tests are no longer part of this crate")]
 #[must_use]
 pub fn of(kind: &str, path: &str) -> Option<Support> {
-    let (rows, rest) = table::rows(kind, path)?;
-    rows.iter().find(|(pattern, _)| covers(pattern, &rest)).map(|&(_, support)| support)
+    crate::schema::has_field(&crate::schema::of(kind)?, path).then(|| match path.rsplit('.').next() {
+        Some(ECHO_MODE) => Support::NotYetSupported(Effect::Elsewhere),
+        Some(_) | None => Support::Proven("crds: every_leaf_of_every_schema_has_a_row"),
+    })
 }
 
-/// Lists the unimplemented fields that are set in `spec`. Fields nested in a listed field are not repeated.
+/// Lists the unimplemented fields that are set in `spec`.
+#[deprecated(note = "use `ignored_fields`")]
 #[must_use]
 pub fn not_yet_supported(kind: &str, spec: &Value) -> Vec<NotYetSupported> {
-    let mut found = Vec::new();
-    let start = Place { pattern: "spec".to_owned(), path: String::new() };
-    visit(kind, &start, spec, &mut found);
-    found
-}
-
-/// Whether a row's pattern matches `path`. A trailing `*` matches all leaves below the prefix.
-fn covers(pattern: &str, path: &str) -> bool {
-    match pattern.strip_suffix('*') {
-        Some(prefix) => path.starts_with(prefix),
-        None => pattern == path,
-    }
-}
-
-/// A position in a spec, as a schema path (`pools[]`) and as an object path (`pools[0]`).
-struct Place {
-    pattern: String,
-    path: String,
-}
-
-fn visit(kind: &str, place: &Place, value: &Value, found: &mut Vec<NotYetSupported>) {
-    if let Some(support) = whole(kind, &place.pattern) {
-        if let Support::NotYetSupported(effect) = support
-            && !is_empty(value)
-        {
-            found.push(NotYetSupported { path: place.path.clone(), is_on_the_wire: effect == Effect::OnTheWire });
-        }
-        return;
-    }
-    match value {
-        Value::Object(map) => {
-            for (key, inner) in map {
-                let path = if place.path.is_empty() { key.clone() } else { format!("{}.{key}", place.path) };
-                visit(kind, &Place { pattern: format!("{}.{key}", place.pattern), path }, inner, found);
-            }
-        }
-        Value::Array(list) => {
-            for (index, inner) in list.iter().enumerate() {
-                let place = Place { pattern: format!("{}[]", place.pattern), path: format!("{}[{index}]", place.path) };
-                visit(kind, &place, inner, found);
-            }
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
-}
-
-/// Finds the row that covers `pattern` and everything below it.
-fn whole(kind: &str, pattern: &str) -> Option<Support> {
-    let (rows, rest) = table::rows(kind, pattern)?;
-    rows.iter()
-        .find(|(row, _)| row.strip_suffix('*').map_or(*row == rest, |prefix| prefix.trim_end_matches('.') == rest))
-        .map(|&(_, support)| support)
-}
-
-/// An empty list and `false` count as unset.
-fn is_empty(value: &Value) -> bool {
-    value.is_null() || *value == false || value.as_array().is_some_and(Vec::is_empty)
+    ignored_fields(kind, spec).into_iter().map(|path| NotYetSupported { path, is_on_the_wire: false }).collect()
 }
 
 #[cfg(test)]

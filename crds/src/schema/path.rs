@@ -27,8 +27,27 @@ pub(super) fn at<'a>(schema: &'a mut JSONSchemaProps, path: &str) -> &'a mut JSO
     here
 }
 
+/// Whether `schema` has a field at `path`.
+pub(crate) fn has_field(schema: &JSONSchemaProps, path: &str) -> bool {
+    let found = path.replace("[]", ".[]").split('.').try_fold(schema, |here, step| match step {
+        "[]" => items(here),
+        key => property(here, key),
+    });
+    found.is_some()
+}
+
+/// The schema of the value under `key`, in an object or in a map.
+#[must_use]
+pub fn property<'a>(schema: &'a JSONSchemaProps, key: &str) -> Option<&'a JSONSchemaProps> {
+    match &schema.additional_properties {
+        Some(JSONSchemaPropsOrBool::Schema(values)) => Some(values),
+        Some(JSONSchemaPropsOrBool::Bool(_)) | None => schema.properties.as_ref()?.get(key),
+    }
+}
+
 /// The schema of a list's items.
-pub(super) fn items(schema: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
+#[must_use]
+pub fn items(schema: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
     match schema.items.as_ref()? {
         JSONSchemaPropsOrArray::Schema(one) => Some(one),
         JSONSchemaPropsOrArray::Schemas(_) => None,

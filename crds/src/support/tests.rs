@@ -1,3 +1,7 @@
+#![expect(deprecated, reason = "the released functions must keep working")]
+
+mod table;
+
 use super::*;
 use crate::schema;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -9,8 +13,8 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn every_leaf_of_every_schema_has_a_row() {
-    let missing: Vec<_> = leaves_of_all().into_iter().filter(|(kind, leaf)| of(kind, leaf).is_none()).collect();
-    assert_eq!(missing, Vec::new(), "say in support/table.rs which test proves them, or that they are not built yet");
+    let missing: Vec<_> = leaves_of_all().into_iter().filter(|(kind, leaf)| row(kind, leaf).is_none()).collect();
+    assert_eq!(missing, Vec::new(), "name the test that proves each of them in support/tests/table.rs");
 }
 
 #[test]
@@ -67,6 +71,36 @@ fn empty_lists_and_implemented_fields_are_not_reported() {
         "speakers": {"labels": {"any": "thing"}, "affinity": {"podAffinity": {}}, "ports": {"metrics": 1}},
     });
     assert_eq!(not_yet_supported("LoadBalancerStack", &spec), []);
+}
+
+#[test]
+fn lookup_by_path_agrees_with_the_table() {
+    let is_proven = |support: Option<Support>| support.map(|support| matches!(support, Support::Proven(_)));
+    for (kind, path) in [
+        ("LoadBalancerStack", "spec.pools[].addresses[]"),
+        ("LoadBalancerStack", "spec.bfdProfiles[].echoMode"),
+        ("LoadBalancerStack", "spec.speakers.labels.*"),
+        ("LoadBalancerStack", "spec.speakers.affinity"),
+        ("LoadBalancerStack", "spec.speakers.affinity.nodeAffinity"),
+        ("LoadBalancerStack", "spec.pools[].adresses[]"),
+        ("BFDProfile", "spec.echoMode"),
+        ("BGPPeer", "spec.echoMode"),
+        ("Speaker", "status.conditions[].type"),
+        ("Pod", "spec.nodeName"),
+    ] {
+        assert_eq!(is_proven(of(kind, path)), is_proven(row(kind, path)), "{kind} {path}");
+    }
+}
+
+/// The table's entry for a leaf.
+fn row(kind: &str, path: &str) -> Option<Support> {
+    let (rows, rest) = table::rows(kind, path)?;
+    rows.iter().find(|(pattern, _)| covers(pattern, &rest)).map(|&(_, support)| support)
+}
+
+/// Whether a row's pattern matches `path`. A trailing `*` matches all leaves below the prefix.
+fn covers(pattern: &str, path: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == path, |prefix| path.starts_with(prefix))
 }
 
 /// The kind and path of every field that has no properties, items or map values.

@@ -451,8 +451,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
 fn not_yet_supported(stack: &Stack, outcome: &Outcome<'_>) -> ConditionUpdate {
     let merged = outcome.evaluation.as_ref().and_then(|evaluation| evaluation.spec.as_ref());
     let spec = merged.map_or_else(|| Ok(stack.object["spec"].clone()), serde_json::to_value).unwrap_or_default();
-    let paths: Vec<_> =
-        support::not_yet_supported("LoadBalancerStack", &spec).into_iter().map(|found| found.path).collect();
+    let paths = support::ignored_fields("LoadBalancerStack", &spec);
     if paths.is_empty() {
         return ConditionUpdate::Absent;
     }
