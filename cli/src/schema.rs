@@ -1,17 +1,19 @@
 //! Does to an object what the API server does: drops nulls, sets defaults, checks the schema and runs the CEL rules.
 //!
-//! The schemas are those of the CRDs. Only the keywords that they use are implemented.
+//! The schemas are those of the CRDs, and [`crds::schema`] checks each value. Only the keywords that they use are
+//! implemented.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crds::names::{GROUP, VERSION};
+use crds::schema::{self, Mismatch};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
 use kube::core::cel::{CompiledSchema, ErrorKind, compile_schema, validate_compiled};
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
 use crate::input::field::join;
 use crate::output::list;
-use crate::repository::kinds::items;
 
 const RULES: &str = "x-kubernetes-validations";
 /// The fields of `metadata` that are accepted without a check.
@@ -29,24 +31,23 @@ pub(crate) struct Violation {
 
 /// The schemas of all lbstack kinds.
 pub(crate) struct Schemas {
-    kinds: BTreeMap<String, Value>,
+    kinds: BTreeMap<String, JSONSchemaProps>,
     /// Rules are compiled when a value first needs them: most files use few, and compiling is slow.
     compiled: HashMap<String, CompiledSchema>,
 }
 
 impl Schemas {
     pub(crate) fn new() -> Self {
-        let schema = |crd: Value| {
-            let mut schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone();
-            for (name, field) in common_fields() {
-                schema["properties"][name] = field;
-            }
-            schema["required"] =
-                items(&schema["required"]).cloned().chain([json!("apiVersion"), json!("metadata")]).collect();
-            (crd["spec"]["names"]["kind"].as_str().unwrap_or_default().to_owned(), schema)
+        let with_common_fields = |mut schema: JSONSchemaProps| {
+            let typed = |(name, field): (&str, Value)| Some((name.to_owned(), serde_json::from_value(field).ok()?));
+            schema.properties.get_or_insert_default().extend(common_fields().into_iter().filter_map(typed));
+            schema.required.get_or_insert_default().extend(["apiVersion".to_owned(), "metadata".to_owned()]);
+            schema
         };
-        let kinds = crds::schema::all().iter().map(|crd| schema(json!(crd))).collect();
-        Self { kinds, compiled: HashMap::new() }
+        let kinds = schema::all().into_iter().filter_map(|mut crd| {
+            Some((crd.spec.names.kind, with_common_fields(crd.spec.versions.pop()?.schema?.open_api_v3_schema?)))
+        });
+        Self { kinds: kinds.collect(), compiled: HashMap::new() }
     }
 
     /// Checks an object and sets its defaults. `old` is the object that it replaces.
@@ -90,10 +91,10 @@ struct Visitor<'a> {
 
 impl Visitor<'_> {
     /// Returns whether the value has the shape that CEL rules rely on.
-    fn value(&mut self, schema: &Value, value: &mut Value, old: Option<&Value>, path: &str) -> bool {
-        let dotted = value.as_str().filter(|_| schema["type"] == "integer");
+    fn value(&mut self, schema: &JSONSchemaProps, value: &mut Value, old: Option<&Value>, path: &str) -> bool {
+        let dotted = value.as_str().filter(|_| schema.type_.as_deref() == Some("integer"));
         let dotted = dotted.and_then(|text| resolved::asn::dotted_error_in(path, text));
-        if let Some(problem) = dotted.or_else(|| wrong_type(schema, value)).or_else(|| out_of_bounds(schema, value)) {
+        if let Some(problem) = dotted.or_else(|| schema::mismatch(schema, value).map(|found| fix(&found, value))) {
             self.refuse(path, value, &problem);
             return false;
         }
@@ -103,27 +104,33 @@ impl Visitor<'_> {
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
         };
         let before = self.violations.len();
-        if is_sound && schema.get(RULES).is_some() {
+        if is_sound && schema.x_kubernetes_validations.is_some() {
             self.rules(schema, value, old, path);
         }
         // Where a field has both, the rule's message says more than the pattern.
-        if let Some(problem) = mismatch(schema, value).filter(|_| self.violations.len() == before) {
+        if let Some(problem) = unmatched_pattern(schema, value).filter(|_| self.violations.len() == before) {
             self.refuse(path, value, &problem);
         }
         is_sound
     }
 
-    fn object(&mut self, schema: &Value, map: &mut Map<String, Value>, old: Option<&Value>, path: &str) -> bool {
-        if schema["type"].is_null() || schema["x-kubernetes-preserve-unknown-fields"] == true {
+    fn object(
+        &mut self,
+        schema: &JSONSchemaProps,
+        map: &mut Map<String, Value>,
+        old: Option<&Value>,
+        path: &str,
+    ) -> bool {
+        if schema.type_.is_none() || schema.x_kubernetes_preserve_unknown_fields == Some(true) {
             return true;
         }
-        let properties = || schema["properties"].as_object().into_iter().flatten();
+        let properties = || schema.properties.iter().flatten();
         map.retain(|name, value| !value.is_null() || name.contains(':'));
-        for (name, default) in properties().filter_map(|(name, field)| Some((name, field.get("default")?))) {
-            map.entry(name).or_insert_with(|| default.clone());
+        for (name, default) in properties().filter_map(|(name, field)| Some((name, field.default.as_ref()?))) {
+            map.entry(name).or_insert_with(|| default.0.clone());
         }
         let mut is_sound = true;
-        for name in items(&schema["required"]).filter_map(Value::as_str) {
+        for name in schema.required.iter().flatten() {
             if !map.contains_key(name) {
                 self.refuse(&join(path, name), &Value::Null, "is required; add it");
                 is_sound = false;
@@ -132,7 +139,7 @@ impl Visitor<'_> {
         for (name, value) in map {
             // Without a space after its colon, `password:secret` is one key. Only its first word may be shown.
             let path = join(path, name.split([':', '=', ' ']).next().unwrap_or_default());
-            match schema["properties"].get(name).or_else(|| schema.get("additionalProperties")) {
+            match schema::property(schema, name) {
                 Some(field) => is_sound &= self.value(field, value, old.and_then(|old| old.get(name)), &path),
                 None => {
                     let known = properties().map(|(name, _)| name);
@@ -148,11 +155,11 @@ impl Visitor<'_> {
         is_sound
     }
 
-    fn array(&mut self, schema: &Value, items: &mut [Value], path: &str) -> bool {
+    fn array(&mut self, schema: &JSONSchemaProps, items: &mut [Value], path: &str) -> bool {
         let (mut is_sound, mut seen) = (true, BTreeSet::new());
         for (index, item) in items.iter_mut().enumerate() {
             let path = format!("{path}[{index}]");
-            is_sound &= self.value(&schema["items"], item, None, &path);
+            is_sound &= schema::items(schema).is_none_or(|schema| self.value(schema, item, None, &path));
             if let Some(identity) = identity(schema, item).filter(|identity| !seen.insert(identity.clone())) {
                 self.refuse(&path, &Value::Null, &format!("{identity} is listed twice; remove or rename one"));
             }
@@ -160,14 +167,14 @@ impl Visitor<'_> {
         is_sound
     }
 
-    fn rules(&mut self, schema: &Value, value: &Value, old: Option<&Value>, path: &str) {
-        let rules = &schema[RULES];
+    fn rules(&mut self, schema: &JSONSchemaProps, value: &Value, old: Option<&Value>, path: &str) {
+        let rules = json!(schema.x_kubernetes_validations);
         let compiled = self.compiled.entry(rules.to_string()).or_insert_with(|| compile_schema(&json!({RULES: rules})));
         for error in validate_compiled(compiled, value, old).err().into_iter().flatten() {
             // The API server also refuses a value on which a rule fails to run, such as a malformed regular expression.
-            let rule = items(rules).find(|rule| rule["rule"] == error.rule);
+            let rule = schema.x_kubernetes_validations.iter().flatten().find(|rule| rule.rule == error.rule);
             let message =
-                rule.and_then(|rule| rule["message"].as_str()).filter(|_| error.kind == ErrorKind::EvaluationError);
+                rule.and_then(|rule| rule.message.as_deref()).filter(|_| error.kind == ErrorKind::EvaluationError);
             let (field, value) = match error.field_path.trim_start_matches('.') {
                 "" => (path.to_owned(), value),
                 name => (join(path, name), &value[name]),
@@ -198,53 +205,42 @@ fn abridged(value: &Value) -> String {
     format!("{shown:?}{}", if shown.len() < text.len() { "..." } else { "" })
 }
 
-fn wrong_type(schema: &Value, value: &Value) -> Option<String> {
-    let is_integer = value.is_i64() || value.is_u64();
-    let (fits, wanted) = match schema["type"].as_str() {
-        _ if schema["x-kubernetes-int-or-string"] == true => {
-            (is_integer || value.is_string(), "a whole number or text")
-        }
-        Some("object") => (value.is_object(), "a map of fields; check the indentation"),
-        Some("array") => (value.is_array(), "a list; begin each item with \"- \""),
-        Some("string") if value.is_object() || value.is_array() || value.is_null() => (false, "a single value"),
-        Some("string") => (value.is_string(), "text; put it in quotes"),
-        Some("integer") => (is_integer, "a whole number without quotes"),
-        Some("number") => (value.is_number(), "a number without quotes"),
-        Some("boolean") => (value.is_boolean(), "true or false without quotes"),
-        Some(_) | None => return None,
+/// Explains a mismatch to someone who writes YAML.
+fn fix(mismatch: &Mismatch<'_>, value: &Value) -> String {
+    let (verb, unit) = match value {
+        Value::String(_) => ("have", " characters"),
+        Value::Array(_) => ("have", " items"),
+        Value::Object(_) => ("have", " entries"),
+        Value::Null | Value::Bool(_) | Value::Number(_) => ("be", ""),
     };
-    (!fits).then(|| format!("must be {wanted}"))
+    let wanted = match mismatch {
+        Mismatch::Below(least) => return format!("must {verb} {least} or more{unit}"),
+        Mismatch::Above(greatest) => return format!("must {verb} at most {greatest}{unit}"),
+        Mismatch::Word(words) => &format!("one of {}", list(words)),
+        Mismatch::Type("int-or-string") => "a whole number or text",
+        Mismatch::Type("object") => "a map of fields; check the indentation",
+        Mismatch::Type("array") => "a list; begin each item with \"- \"",
+        Mismatch::Type("string") if value.is_object() || value.is_array() || value.is_null() => "a single value",
+        Mismatch::Type("string") => "text; put it in quotes",
+        Mismatch::Type("integer") => "a whole number without quotes",
+        Mismatch::Type("number") => "a number without quotes",
+        Mismatch::Type(_) => "true or false without quotes",
+        _ => "as the schema describes",
+    };
+    format!("must be {wanted}")
 }
 
-fn out_of_bounds(schema: &Value, value: &Value) -> Option<String> {
-    if let Some(allowed) = schema["enum"].as_array().filter(|allowed| !allowed.contains(value)) {
-        return Some(format!("must be one of {}", list(allowed.iter().filter_map(Value::as_str))));
-    }
-    let (size, [lower, upper], verb, unit) = match value {
-        Value::Number(number) => (number.as_f64()?, ["minimum", "maximum"], "be", ""),
-        Value::String(text) => (text.chars().count() as f64, ["minLength", "maxLength"], "have", " characters"),
-        Value::Array(items) => (items.len() as f64, ["minItems", "maxItems"], "have", " items"),
-        Value::Object(map) => (map.len() as f64, ["minProperties", "maxProperties"], "have", " entries"),
-        Value::Null | Value::Bool(_) => return None,
-    };
-    let is_int32 = schema["format"] == "int32";
-    let lower = schema[lower].as_f64().or(is_int32.then_some(i32::MIN.into()));
-    let upper = schema[upper].as_f64().or(is_int32.then_some(i32::MAX.into()));
-    let too_small = lower.filter(|lower| size < *lower).map(|lower| format!("must {verb} {lower} or more{unit}"));
-    too_small.or_else(|| upper.filter(|upper| size > *upper).map(|upper| format!("must {verb} at most {upper}{unit}")))
-}
-
-fn mismatch(schema: &Value, value: &Value) -> Option<String> {
-    let (pattern, text) = (schema["pattern"].as_str()?, value.as_str()?);
+fn unmatched_pattern(schema: &JSONSchemaProps, value: &Value) -> Option<String> {
+    let (pattern, text) = (schema.pattern.as_ref()?, value.as_str()?);
     (!Regex::new(pattern).ok()?.is_match(text)).then(|| format!("must match {pattern}"))
 }
 
 /// The part of an item that must be unique in its list.
-fn identity(schema: &Value, item: &Value) -> Option<String> {
-    if schema["x-kubernetes-list-type"] == "set" {
+fn identity(schema: &JSONSchemaProps, item: &Value) -> Option<String> {
+    if schema.x_kubernetes_list_type.as_deref() == Some("set") {
         return Some(abridged(item));
     }
-    let keys = schema["x-kubernetes-list-map-keys"].as_array()?.iter().filter_map(Value::as_str);
+    let keys = schema.x_kubernetes_list_map_keys.as_ref()?.iter();
     keys.map(|key| Some(format!("{key} {}", item.get(key)?))).collect::<Option<Vec<_>>>().map(list)
 }
 

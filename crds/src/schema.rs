@@ -5,6 +5,7 @@
 //! its output with the committed files. The operator checks the rules that span several objects.
 
 mod bounds;
+mod check;
 mod columns;
 mod defaults;
 mod lists;
@@ -12,14 +13,11 @@ mod parts;
 mod path;
 mod rules;
 mod tidy;
-mod unknown;
-mod violation;
 mod yaml;
 
+pub use check::{Mismatch, Violation, mismatch, unknown_field, violation};
 pub(crate) use path::has_field;
 pub use path::{items, property};
-pub use unknown::unknown_field;
-pub use violation::{Violation, violation};
 pub use yaml::{file_name, to_yaml};
 
 use crate::names::{GROUP, annotation};

@@ -48,7 +48,7 @@ fn crds_use_only_the_keywords_that_are_implemented() {
         let fields = schema["properties"].as_object().into_iter().flat_map(Map::values);
         fields.chain(schema.get("items")).chain(schema.get("additionalProperties")).for_each(check);
     }
-    Schemas::new().kinds.values().for_each(check);
+    Schemas::new().kinds.values().for_each(|schema| check(&json!(schema)));
 }
 
 #[test]

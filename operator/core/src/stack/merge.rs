@@ -23,10 +23,7 @@ pub struct Document {
 
 /// The schema of the stack's spec.
 pub(crate) static SPEC_SCHEMA: LazyLock<JSONSchemaProps> = LazyLock::new(|| {
-    let stack = schema::all().into_iter().next();
-    let version = stack.and_then(|crd| crd.spec.versions.into_iter().next());
-    let schema = version.and_then(|v| v.schema).and_then(|s| s.open_api_v3_schema);
-    schema.and_then(|s| s.properties).and_then(|mut p| p.remove("spec")).unwrap_or_default()
+    schema::of("LoadBalancerStack").and_then(|stack| stack.properties?.remove("spec")).unwrap_or_default()
 });
 
 /// Merges `documents` in order, and then `spec`. `object` names the stack in messages.
