@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedL2Advertisement, AcceptedPool, Content};
 use crds::{BGPPeerSpec, resolve};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use operator_core::address::AddressRange;
 use resolved::{Family, PeerConfig, Pool, PoolIndex, PoolName, Selector};
 
 use crate::desired::Labels;
@@ -87,7 +86,7 @@ impl<'a> Coverage<'a> {
 
 /// The index of the entry in the pool's `addresses` that offers an address; `None` if the address is draining.
 pub(crate) fn entry(pool: &AcceptedPool, address: IpAddr) -> Option<usize> {
-    let contains = |text: &String| AddressRange::parse_any(text).is_ok_and(|range| range.contains(address));
+    let contains = |text: &String| resolve::range(text).is_ok_and(|range| range.contains(address));
     // A draining address may lie in an excluded part of an entry.
     pool.spec.addresses.iter().position(contains).filter(|_| !pool.draining.iter().any(contains))
 }

@@ -184,7 +184,7 @@ impl Desired {
         texts
             .filter_map(Value::as_str)
             .flat_map(|text| text.split(','))
-            .filter_map(|text| AddressRange::parse_any(text).ok())
+            .filter_map(|text| crds::resolve::range(text).ok())
             .collect()
     }
 

@@ -8,9 +8,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use operator_core::address::AddressRange;
-use operator_core::address::range::bits;
 use operator_core::stack::duration;
+use resolved::bits;
 use serde_json::{Value, json};
 
 const POOL: &str = "apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: lan}\n\
@@ -152,8 +151,10 @@ fn named<'a>(entries: &'a Value, name: &Value) -> Option<&'a Value> {
 /// Every address that a pool can hand out.
 fn offered(pool: &Value) -> BTreeSet<(bool, u128)> {
     let all = |key: &str| -> BTreeSet<_> {
-        let ranges = list(&pool[key]).iter().map(|text| AddressRange::parse_any(text.as_str().unwrap()).unwrap());
-        ranges.flat_map(|range| (bits(range.first())..=bits(range.last())).map(move |n| (range.is_ipv4(), n))).collect()
+        let ranges = list(&pool[key]).iter().map(|text| crds::resolve::range(text.as_str().unwrap()).unwrap());
+        ranges
+            .flat_map(|range| (bits(range.first())..=bits(range.last())).map(move |n| (range.first().is_ipv4(), n)))
+            .collect()
     };
     let is_avoided =
         |(is_ipv4, n): &(bool, u128)| pool["avoidBuggyIPs"] == true && *is_ipv4 && matches!(n & 255, 0 | 255);

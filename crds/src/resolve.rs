@@ -10,7 +10,7 @@ pub use bgp::{
     session, timer,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-pub use pool::{PoolError, pool};
+pub use pool::{PoolError, pool, range, ranges};
 use resolved::{Operator, Requirement, Selector};
 
 /// Translates a label selector.

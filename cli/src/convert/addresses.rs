@@ -1,9 +1,7 @@
 //! The addresses of a pool while it is being converted.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
-use operator_core::address::intervals::IntervalSet;
-use operator_core::address::range::bits;
 use operator_core::address::{AddressRange, Family, notation};
 
 use super::source::{Field, split};
@@ -59,10 +57,8 @@ impl Addresses {
 
     /// Drops the first and last address of each range of these families that has more than two.
     pub(super) fn trim_ends(&mut self, origin: &Field<'_>, families: &[Family]) {
-        for range in
-            self.ranges.iter_mut().filter(|range| range.len() > 2 && families.contains(&Family::of(range.first())))
-        {
-            *range = between(range.is_ipv4(), (bits(range.first()) + 1, bits(range.last()) - 1)).unwrap_or(*range);
+        for range in self.ranges.iter_mut().filter(|range| range.size() > 2 && families.contains(&range.family())) {
+            *range = AddressRange::difference(&[*range], &[range.first().into(), range.last().into()])[0];
         }
         for entry in &self.variables {
             origin.warn(&format!("the ends of {entry} are unknown; add them to the pool's `exclude`"));
@@ -72,29 +68,17 @@ impl Addresses {
     /// Joins ranges that overlap or are too many for the schema. Otherwise their allocation order stays.
     pub(super) fn merge(&mut self) {
         let overlap = || (1..self.ranges.len()).any(|n| self.ranges[..n].iter().any(|r| r.overlaps(&self.ranges[n])));
-        if self.ranges.len() <= MOST_ENTRIES && !overlap() {
-            return;
+        if self.ranges.len() > MOST_ENTRIES || overlap() {
+            self.ranges = AddressRange::union(&self.ranges);
         }
-        let family = |is_ipv4| {
-            let mut set = IntervalSet::default();
-            for range in self.ranges.iter().filter(|range| range.is_ipv4() == is_ipv4) {
-                set.insert(bits(range.first()), bits(range.last()));
-            }
-            ranges_of(is_ipv4, &set)
-        };
-        self.ranges = [family(true), family(false)].concat();
     }
 
     /// Removes and returns the addresses that `other` has too.
     pub(super) fn subtract(&mut self, other: &Self) -> Self {
         let mut common = Self::default();
         for range in std::mem::take(&mut self.ranges) {
-            let mut set = IntervalSet::of(bits(range.first()), bits(range.last()));
-            for shared in other.ranges.iter().filter_map(|other| range.intersection(other)) {
-                set.remove(bits(shared.first()), bits(shared.last()));
-                common.ranges.push(shared);
-            }
-            self.ranges.extend(ranges_of(range.is_ipv4(), &set));
+            common.ranges.extend(other.ranges.iter().filter_map(|other| range.intersection(other)));
+            self.ranges.extend(AddressRange::difference(&[range], &other.ranges));
         }
         common
     }
@@ -102,16 +86,4 @@ impl Addresses {
     pub(super) fn texts(&self) -> Vec<String> {
         self.ranges.iter().map(AddressRange::to_string).chain(self.variables.iter().cloned()).collect()
     }
-}
-
-fn ranges_of(is_ipv4: bool, set: &IntervalSet) -> Vec<AddressRange> {
-    set.iter().filter_map(|ends| between(is_ipv4, ends)).collect()
-}
-
-fn between(is_ipv4: bool, (first, last): (u128, u128)) -> Option<AddressRange> {
-    let address = |bits: u128| match u32::try_from(bits) {
-        Ok(bits) if is_ipv4 => IpAddr::V4(Ipv4Addr::from_bits(bits)),
-        Ok(_) | Err(_) => IpAddr::V6(Ipv6Addr::from_bits(bits)),
-    };
-    AddressRange::parse_any(&format!("{}-{}", address(first), address(last))).ok()
 }

@@ -4,12 +4,12 @@
 //! from its start. The position of a block depends only on the subnet and the number. Clusters that cannot see each
 //! other's addresses therefore never overlap as long as their numbers differ.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use anyhow::{Context as _, ensure};
 use crds::speaker::AddressGroup;
-use operator_core::address::AddressRange;
-use operator_core::address::range::bits;
+use operator_core::address::is_buggy;
+use resolved::{AddressRange, bits};
 
 use super::survey::Used;
 use crate::output::list;
@@ -50,12 +50,12 @@ pub(super) fn choose(subnet: AddressRange, offset: Option<u8>, used: &[Used]) ->
 impl Block {
     /// `None` if the subnet has fewer blocks.
     fn of(subnet: AddressRange, offset: u8, used: &[Used]) -> Option<Self> {
-        let size = if subnet.is_ipv4() { subnet.len() } else { subnet.len().min(IPV6_SPAN) };
+        let size = if subnet.first().is_ipv4() { subnet.size() } else { subnet.size().min(IPV6_SPAN) };
         let margin = if size > SMALL_SUBNET { END_MARGIN } else { 0 };
         let end = size.checked_sub(margin + BLOCK_SIZE * u128::from(offset)).filter(|end| *end > 0)?;
         let mut block = Self { offset, free: Vec::new(), skipped: Vec::new() };
         for index in end.saturating_sub(BLOCK_SIZE)..end {
-            let address = nth(subnet, index)?;
+            let address = subnet.family().address(bits(subnet.first()) + index)?;
             let user = used.iter().find(|used| used.range.contains(address)).map(|used| used.by.as_str());
             match user.or_else(|| reserved_for(subnet, index, address)) {
                 Some(user) if block.skipped.iter().any(|skipped| skipped == user) => {}
@@ -84,20 +84,11 @@ impl Block {
     }
 }
 
-fn nth(subnet: AddressRange, index: u128) -> Option<IpAddr> {
-    let number = bits(subnet.first()) + index;
-    Some(if subnet.is_ipv4() {
-        Ipv4Addr::from_bits(number.try_into().ok()?).into()
-    } else {
-        Ipv6Addr::from_bits(number).into()
-    })
-}
-
 /// The use that an address has by convention. No API object names the gateway before a speaker runs.
 fn reserved_for(subnet: AddressRange, index: u128, address: IpAddr) -> Option<&'static str> {
     // Some clients take an address that ends in .0 or .255 for a broadcast, even inside a larger subnet.
-    let looks_like_broadcast = matches!(address, IpAddr::V4(address) if matches!(address.octets()[3], 0 | 255));
-    match index.min(subnet.len() - 1 - index) {
+    let looks_like_broadcast = is_buggy(address);
+    match index.min(subnet.size() - 1 - index) {
         1 => Some("a possible gateway"),
         distance if distance == 0 || looks_like_broadcast => Some("network and broadcast addresses"),
         _ => None,

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use anyhow::{bail, ensure};
 use operator_core::address::AddressRange;
+use operator_core::address::notation::assignable_range;
 use serde_json::Value;
 
 use super::survey::{Survey, name, node_address};
@@ -49,8 +50,8 @@ impl fmt::Display for Subnet {
 /// Parses the value of `--subnet`. Host bits are allowed, so that a line of `ip address` can be pasted.
 pub(super) fn parse(text: &str) -> anyhow::Result<AddressRange> {
     ensure!(text.contains('/'), "a subnet needs a prefix length, as in 192.168.1.0/24");
-    let range: AddressRange = text.parse()?;
-    ensure!(range.len() >= MIN_SUBNET_SIZE, "this subnet has no room for a pool; name a larger one");
+    let range = assignable_range(text)?;
+    ensure!(range.size() >= MIN_SUBNET_SIZE, "this subnet has no room for a pool; name a larger one");
     Ok(range)
 }
 
@@ -67,7 +68,7 @@ pub(super) fn segments(
     for subnet in without_nested(subnets) {
         let is_partner = |other: &Subnet| {
             let shares_node = other.nodes.iter().any(|node| subnet.nodes.contains(node));
-            other.range.is_ipv4() != subnet.range.is_ipv4() && (shares_node || subnet.nodes.is_empty())
+            other.range.first().is_ipv4() != subnet.range.first().is_ipv4() && (shares_node || subnet.nodes.is_empty())
         };
         match segments.iter_mut().find(|segment| segment.iter().all(is_partner)) {
             Some(segment) => segment.push(subnet),
@@ -125,14 +126,14 @@ fn internal_addresses(node: &Value) -> impl Iterator<Item = IpAddr> {
 }
 
 fn usable_subnet(node: &Value, address: IpAddr) -> Option<(AddressRange, Source)> {
-    annotated(node, address).or_else(|| assumed(address)).filter(|(range, _)| range.len() >= MIN_SUBNET_SIZE)
+    annotated(node, address).or_else(|| assumed(address)).filter(|(range, _)| range.size() >= MIN_SUBNET_SIZE)
 }
 
 fn annotated(node: &Value, address: IpAddr) -> Option<(AddressRange, Source)> {
     ANNOTATIONS.into_iter().find_map(|key| {
         // OVN-Kubernetes writes JSON, in which the CIDRs stand between quotes.
         let cidrs = node["metadata"]["annotations"][key].as_str()?.split('"').filter(|text| text.contains('/'));
-        let range = cidrs.filter_map(|cidr| cidr.parse::<AddressRange>().ok()).find(|range| range.contains(address))?;
+        let range = cidrs.filter_map(|cidr| assignable_range(cidr).ok()).find(|range| range.contains(address))?;
         Some((range, Source::Annotation(key)))
     })
 }
@@ -142,7 +143,7 @@ fn assumed(address: IpAddr) -> Option<(AddressRange, Source)> {
         IpAddr::V4(address) => address.is_private().then_some(24),
         IpAddr::V6(address) => address.is_unique_local().then_some(64),
     }?;
-    Some((format!("{address}/{length}").parse().ok()?, Source::Assumed))
+    Some((assignable_range(&format!("{address}/{length}")).ok()?, Source::Assumed))
 }
 
 /// Merges each subnet into the largest one that contains it, so that no two pools overlap. The result is sorted.

@@ -134,7 +134,7 @@ impl<'a> Offers<'a> {
 }
 
 fn ranges(texts: &[String]) -> impl Iterator<Item = AddressRange> {
-    texts.iter().filter_map(|text| AddressRange::parse_any(text).ok())
+    texts.iter().filter_map(|text| crds::resolve::range(text).ok())
 }
 
 fn after(address: IpAddr) -> Option<IpAddr> {

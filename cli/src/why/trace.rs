@@ -9,7 +9,6 @@ use crds::configuration::AcceptedPool;
 use crds::ip_address_pool::Advertise;
 use crds::names::LOAD_BALANCER_CLASS;
 use crds::speaker::Protocol;
-use operator_core::address::AddressRange;
 use operator_core::address::request::is_ours;
 use operator_core::address::view::ServiceView;
 
@@ -183,7 +182,7 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
     // An excluded address is announced from no pool, but the pool that lists it explains it.
     let listing = || facts.content.pools.iter().find(|pool| coverage::entry(pool, address).is_some());
     let Some(pool) = Coverage::new(facts.content).pool(address).or_else(listing) else { return vec![no_pool(address)] };
-    let contains = |text: &String| AddressRange::parse_any(text).is_ok_and(|range| range.contains(address));
+    let contains = |text: &String| crds::resolve::range(text).is_ok_and(|range| range.contains(address));
     let rule = |field: String| Rule::object(POOL, &pool.name, pool.origin, &field);
     let info = |message: String| Link::new("Address", State::Info, message);
     let reservation = pool.spec.reservations.iter().position(|found| found.addresses.iter().any(contains));

@@ -1,8 +1,11 @@
 //! A contiguous range of addresses of one family. A pool consists of such ranges.
 
+use std::fmt;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+
+use crate::{Family, bits};
 
 /// All addresses from `first` to `last` inclusive, of one family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +68,85 @@ impl AddressRange {
         // IpAddr sorts all of IPv4 before all of IPv6, so an address of the other family is never in between.
         self.first <= address && address <= self.last
     }
+
+    /// The family of its addresses.
+    #[must_use]
+    pub fn family(&self) -> Family {
+        Family::of(self.first)
+    }
+
+    /// The number of addresses, saturating at `u128::MAX`.
+    #[must_use]
+    pub fn size(&self) -> u128 {
+        (bits(self.last) - bits(self.first)).saturating_add(1)
+    }
+
+    /// Whether the two have an address in common.
+    #[must_use]
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.intersection(other).is_some()
+    }
+
+    /// The addresses that both ranges contain.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Option<Self> {
+        Self::new(self.first.max(other.first), self.last.min(other.last)).ok()
+    }
+
+    /// The same addresses in the fewest ranges, in ascending order.
+    #[must_use]
+    pub fn union(ranges: &[Self]) -> Vec<Self> {
+        let mut ranges = ranges.to_vec();
+        ranges.sort();
+        ranges.dedup_by(|next, kept| {
+            let touches = next.first <= offset(kept.last, 1).unwrap_or(kept.last);
+            if touches {
+                kept.last = kept.last.max(next.last);
+            }
+            touches
+        });
+        ranges
+    }
+
+    /// The addresses of `ranges` that `others` lack, in ascending order.
+    #[must_use]
+    pub fn difference(ranges: &[Self], others: &[Self]) -> Vec<Self> {
+        let (others, mut left) = (Self::union(others), Vec::new());
+        let between = |first: Option<IpAddr>, last: Option<IpAddr>| Self::new(first?, last?).ok();
+        for range in Self::union(ranges) {
+            let mut first = Some(range.first);
+            let from = others.partition_point(|other| other.last < range.first);
+            for other in others[from..].iter().take_while(|other| other.first <= range.last) {
+                left.extend(between(first, offset(other.first, -1)));
+                first = offset(other.last, 1);
+            }
+            left.extend(between(first, Some(range.last)));
+        }
+        left
+    }
+
+    /// The CIDR that is exactly this range, if there is one.
+    fn as_network(&self) -> Option<IpNet> {
+        let host_bits = u8::try_from((bits(self.first) ^ bits(self.last)).count_ones()).ok()?;
+        let length = IpNet::from(self.first).prefix_len() - host_bits;
+        IpNet::new(self.first, length).ok().filter(|network| Self::from(*network) == *self)
+    }
+}
+
+/// The address `by` places further, if its family has one.
+fn offset(address: IpAddr, by: i128) -> Option<IpAddr> {
+    Family::of(address).address(bits(address).checked_add_signed(by)?)
+}
+
+/// The canonical form: a single address or a CIDR if possible, and `first-last` otherwise.
+impl fmt::Display for AddressRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.as_network() {
+            _ if self.first == self.last => write!(f, "{}", self.first),
+            Some(network) => write!(f, "{network}"),
+            None => write!(f, "{}-{}", self.first, self.last),
+        }
+    }
 }
 
 impl From<IpAddr> for AddressRange {
@@ -79,3 +161,6 @@ impl From<IpNet> for AddressRange {
         Self { first: network.network(), last: network.broadcast() }
     }
 }
+
+#[cfg(test)]
+mod tests;

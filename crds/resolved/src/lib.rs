@@ -17,7 +17,7 @@ mod selector;
 pub use address_range::{AddressRange, AddressRangeError};
 pub use advertisement::{BgpAdvertisement, DEFAULT_LOCAL_PREF, covers, reaches};
 pub use bfd_profile::BfdProfile;
-pub use family::Family;
+pub use family::{Family, bits};
 pub use password::Password;
 pub use peer::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
 pub use pool::{Pool, PoolIndex, PoolName};

@@ -1,7 +1,5 @@
 //! Resolves a pool into the ranges whose addresses are announced.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-
 use ipnet::IpNet;
 use resolved::{AddressRange, Pool};
 
@@ -26,12 +24,13 @@ pub fn pool(accepted: &AcceptedPool) -> Result<Pool, PoolError> {
         let parsed: Result<Vec<_>, _> = entries.iter().map(|entry| parse(entry)).collect();
         parsed.map_err(|source| PoolError { pool: accepted.name.clone(), field, source })
     };
-    let mut ranges = read("addresses", &accepted.spec.addresses)?;
+    let (listed, mut excluded) =
+        (read("addresses", &accepted.spec.addresses)?, read("exclude", &accepted.spec.exclude)?);
     let draining_node_addresses = read("draining", &accepted.draining_node_addresses)?;
     // These return as draining ranges, and no address may be in two ranges.
-    for excluded in read("exclude", &accepted.spec.exclude)?.into_iter().chain(draining_node_addresses.clone()) {
-        ranges = ranges.into_iter().flat_map(|range| without(range, excluded)).collect();
-    }
+    excluded.extend(&draining_node_addresses);
+    let mut ranges: Vec<_> =
+        listed.into_iter().flat_map(|range| AddressRange::difference(&[range], &excluded)).collect();
     ranges.extend(read("draining", &accepted.draining)?);
     let advertise = match accepted.spec.advertise.unwrap_or_default() {
         Advertise::Auto => true,
@@ -42,40 +41,23 @@ pub fn pool(accepted: &AcceptedPool) -> Result<Pool, PoolError> {
     Ok(Pool { name: accepted.name.as_str().into(), ranges, advertise, node_ranges })
 }
 
+/// Parses one range in the syntax of [`crate::range`].
+///
+/// # Errors
+/// If the text is malformed or ambiguous.
+pub fn range(text: &str) -> Result<AddressRange, RangeError> {
+    let (first, last) = crate::range::parse(text)?.into_inner();
+    AddressRange::new(first, last).map_err(|_| RangeError::Malformed(text.to_owned()))
+}
+
+/// The well-formed ones among these ranges. An accepted configuration has no others.
+pub fn ranges(texts: &[String]) -> impl Iterator<Item = AddressRange> {
+    texts.iter().filter_map(|text| range(text).ok())
+}
+
+/// An earlier release stored every CIDR that `ipnet` accepts, including those with leading zeros.
 fn parse(entry: &str) -> Result<AddressRange, RangeError> {
-    match crate::range::parse(entry) {
-        Ok(range) => {
-            AddressRange::new(*range.start(), *range.end()).map_err(|_| RangeError::Malformed(entry.to_owned()))
-        }
-        // An earlier release stored every CIDR that `ipnet` accepts, including those with leading zeros.
-        Err(error) => entry.trim().parse::<IpNet>().map(AddressRange::from).map_err(|_| error),
-    }
-}
-
-/// The parts of `range` outside `excluded`: none, one or two.
-fn without(range: AddressRange, excluded: AddressRange) -> impl Iterator<Item = AddressRange> {
-    let disjoint = excluded.last() < range.first() || excluded.first() > range.last();
-    let whole = disjoint.then_some(range);
-    let cut = |first: Option<IpAddr>, last: Option<IpAddr>| {
-        first.zip(last).filter(|_| !disjoint).and_then(|(first, last)| AddressRange::new(first, last).ok())
-    };
-    let below = cut(Some(range.first()), before(excluded.first()));
-    let above = cut(after(excluded.last()), Some(range.last()));
-    [whole, below, above].into_iter().flatten()
-}
-
-fn before(address: IpAddr) -> Option<IpAddr> {
-    match address {
-        IpAddr::V4(v4) => v4.to_bits().checked_sub(1).map(|bits| Ipv4Addr::from_bits(bits).into()),
-        IpAddr::V6(v6) => v6.to_bits().checked_sub(1).map(|bits| Ipv6Addr::from_bits(bits).into()),
-    }
-}
-
-fn after(address: IpAddr) -> Option<IpAddr> {
-    match address {
-        IpAddr::V4(v4) => v4.to_bits().checked_add(1).map(|bits| Ipv4Addr::from_bits(bits).into()),
-        IpAddr::V6(v6) => v6.to_bits().checked_add(1).map(|bits| Ipv6Addr::from_bits(bits).into()),
-    }
+    range(entry).or_else(|error| entry.trim().parse::<IpNet>().map(AddressRange::from).map_err(|_| error))
 }
 
 #[cfg(test)]

@@ -45,6 +45,10 @@ fn the_ends_of_a_family_do_not_wrap() {
     assert_eq!(without(all, all).count(), 0);
 }
 
+fn without(range: AddressRange, excluded: AddressRange) -> impl Iterator<Item = AddressRange> {
+    AddressRange::difference(&[range], &[excluded]).into_iter()
+}
+
 fn range(first: &str, last: &str) -> AddressRange {
     AddressRange::new(first.parse().unwrap(), last.parse().unwrap()).unwrap()
 }

@@ -5,7 +5,7 @@
 //! should announce it and lbstack fails to. Messages are stable while nothing changes.
 
 use super::warnings::{self, Warning};
-use super::{AddressRange, Holdings, Unannounced, difference};
+use super::{AddressRange, Holdings, Unannounced};
 use crds::SpeakerStatus;
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::speaker::Protocol;
@@ -123,9 +123,9 @@ impl Announcements {
     pub fn announced_by(&self, node: &str, protocol: Protocol) -> Vec<AddressRange> {
         let groups =
             self.groups.iter().filter(|it| it.node == node && it.protocol == protocol && it.withheld.is_none());
-        let ranges: Vec<_> = groups.flat_map(|group| &group.ranges).cloned().map(AddressRange::spanning).collect();
-        // This joins adjacent ranges.
-        difference(&ranges, &[])
+        let spans = groups.flat_map(|group| &group.ranges);
+        let ranges: Vec<_> = spans.filter_map(|span| AddressRange::new(*span.start(), *span.end()).ok()).collect();
+        AddressRange::union(&ranges)
     }
 
     /// Whether any speaker is alive.

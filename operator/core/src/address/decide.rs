@@ -10,7 +10,7 @@
 use super::ServiceKey;
 use super::allocation::{Held, Refusal, Retiring};
 use super::blocked::{Blocked, Blocker};
-use super::facts::{Family, FamilyPolicy, ServiceFacts};
+use super::facts::{FamilyPolicy, ServiceFacts};
 use super::ledger::Ledger;
 use super::named::Named;
 use super::pool::Pool;
@@ -19,6 +19,7 @@ use super::request::Request;
 use super::sharing::{Clash, Sharing};
 use crds::condition::WaitingReason;
 use crds::stack::OnRemoval;
+use resolved::Family;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

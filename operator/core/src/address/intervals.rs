@@ -7,52 +7,48 @@ use std::collections::BTreeMap;
 
 /// A set of disjoint, inclusive intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct IntervalSet {
+pub(crate) struct IntervalSet {
     spans: BTreeMap<u128, u128>,
     len: u128,
 }
 
 impl IntervalSet {
     /// The numbers from `first` to `last`.
-    #[must_use]
-    pub fn of(first: u128, last: u128) -> Self {
+    pub(crate) fn of(first: u128, last: u128) -> Self {
         let mut set = Self::default();
         set.insert(first, last);
         set
     }
 
     /// The number of elements, saturating at `u128::MAX`.
-    #[must_use]
-    pub const fn len(&self) -> u128 {
+    pub(crate) const fn len(&self) -> u128 {
         self.len
     }
 
     /// Whether the set is empty.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.spans.is_empty()
     }
 
     /// Whether `number` is in it.
-    #[must_use]
-    pub fn contains(&self, number: u128) -> bool {
+    pub(crate) fn contains(&self, number: u128) -> bool {
         self.spans.range(..=number).next_back().is_some_and(|(_, last)| number <= *last)
     }
 
     /// The intervals, lowest first.
-    pub fn iter(&self) -> impl Iterator<Item = (u128, u128)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u128, u128)> {
         self.spans.iter().map(|(first, last)| (*first, *last))
     }
 
     /// Removes all elements of `other`.
-    pub fn subtract(&mut self, other: &Self) {
+    pub(crate) fn subtract(&mut self, other: &Self) {
         for (first, last) in other.iter() {
             self.remove(first, last);
         }
     }
 
     /// Inserts the numbers from `first` to `last`.
-    pub fn insert(&mut self, first: u128, last: u128) {
+    pub(crate) fn insert(&mut self, first: u128, last: u128) {
         // After the overlap is removed, only adjacent intervals remain to be merged.
         self.remove(first, last);
         let (mut from, mut to) = (first, last);
@@ -72,7 +68,7 @@ impl IntervalSet {
     }
 
     /// Removes the numbers from `first` to `last`.
-    pub fn remove(&mut self, first: u128, last: u128) {
+    pub(crate) fn remove(&mut self, first: u128, last: u128) {
         while let Some((&from, &to)) = self.spans.range(..=last).next_back()
             && to >= first
         {

@@ -1,12 +1,12 @@
 //! The state of every address of a pool, as runs of equal state. A /64 with ten holders is about as small as a /28.
 
 use super::blocked::reported;
-use super::pool::{Pool, address};
-use super::range::bits;
+use super::pool::Pool;
 use super::request::is_ours;
-use super::{AddressRange, Family, Ledger, ServiceFacts, difference, offered_ranges};
+use super::{AddressRange, Family, Ledger, ServiceFacts, offered_ranges};
 use crds::SpeakerStatus;
 use crds::configuration::{AcceptedPool, Content};
+use resolved::bits;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -80,16 +80,16 @@ pub fn pool_maps<'a>(
 }
 
 fn pool_map(pool: &AcceptedPool, used: &BTreeMap<IpAddr, State>) -> PoolMap {
-    let parse = |texts: &[String]| Vec::from_iter(texts.iter().filter_map(|text| AddressRange::parse_any(text).ok()));
+    let parse = |texts: &[String]| Vec::from_iter(texts.iter().filter_map(|text| crds::resolve::range(text).ok()));
     let within = |range: AddressRange| used.range(range.first()..=range.last()).map(|(at, state)| (*at, *state));
     let (listed, offered) = (parse(&pool.spec.addresses), offered_ranges(pool));
 
     let held = parse(&pool.draining).into_iter().flat_map(within).filter(|(_, state)| *state == State::Held);
     let held: Vec<_> = held.map(|(address, _)| AddressRange::from(address)).collect();
-    let draining = difference(&held, &offered);
-    let excluded = difference(&difference(&listed, &offered), &draining);
+    let draining = AddressRange::difference(&held, &offered);
+    let excluded = AddressRange::difference(&AddressRange::difference(&listed, &offered), &draining);
     let taken: Vec<_> = offered.iter().copied().flat_map(within).map(|(at, state)| (at.into(), state)).collect();
-    let free = difference(&offered, &Vec::from_iter(taken.iter().map(|(range, _)| *range)));
+    let free = AddressRange::difference(&offered, &Vec::from_iter(taken.iter().map(|(range, _)| *range)));
 
     let mut parts = taken;
     for (ranges, state) in [(draining, State::Draining), (excluded, State::Excluded), (free, State::Free)] {
@@ -99,15 +99,15 @@ fn pool_map(pool: &AcceptedPool, used: &BTreeMap<IpAddr, State>) -> PoolMap {
     let mut runs: Vec<Run> = Vec::new();
     for (range, state) in parts {
         match runs.last_mut() {
-            Some(run) if run.state == state && next(run.last) == range.first() => run.last = range.last(),
+            Some(run) if run.state == state && next(run.last) == Some(range.first()) => run.last = range.last(),
             _ => runs.push(Run { first: range.first(), last: range.last(), state }),
         }
     }
     PoolMap { name: pool.name.clone(), addresses: pool.spec.addresses.clone(), runs }
 }
 
-fn next(previous: IpAddr) -> IpAddr {
-    address(Family::of(previous), bits(previous).saturating_add(1))
+fn next(previous: IpAddr) -> Option<IpAddr> {
+    Family::of(previous).address(bits(previous).checked_add(1)?)
 }
 
 #[cfg(test)]

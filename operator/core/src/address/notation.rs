@@ -3,18 +3,78 @@
 //! One entry may list several ranges. The accepted configuration holds the canonical form, one range per entry, because the speakers
 //! of every release must be able to read it.
 
-use super::range::{AddressRange, RangeError};
 use crds::IPAddressPoolSpec;
 use crds::range::{ParseError, tidy};
+use crds::resolve;
 use ipnet::IpNet;
-use std::net::IpAddr;
+use resolved::AddressRange;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// Why a text is not a valid entry of a pool.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RangeError {
+    /// The text is not a range.
+    #[error(transparent)]
+    Parse(#[from] ParseError),
+    /// Two addresses with only a space between them: a list, a range, or a network and its mask.
+    #[error("only a space separates {0} and {1}; write a hyphen for a range, or a comma for two addresses")]
+    MissingSeparator(IpAddr, IpAddr),
+    /// The range contains addresses that no Service can have.
+    #[error("{text:?} contains {kind} addresses ({block}), which no Service can have; remove them")]
+    Refused {
+        /// The text of the range.
+        text: String,
+        /// The kind of those addresses.
+        kind: &'static str,
+        /// The block that contains them.
+        block: IpNet,
+    },
+}
 
 /// The ranges that one entry lists; at least one. Commas, semicolons, line breaks and spaces separate them.
 ///
 /// # Errors
 /// The first range that is malformed or ambiguous.
 pub fn ranges(entry: &str) -> Result<Vec<AddressRange>, RangeError> {
-    items(entry)?.iter().map(|item| AddressRange::parse_any(item)).collect()
+    items(entry)?.iter().map(|item| Ok(resolve::range(item)?)).collect()
+}
+
+/// Parses one range, and checks that Services can have all its addresses.
+///
+/// # Errors
+/// If it is malformed, or as [`assignable`].
+pub fn assignable_range(text: &str) -> Result<AddressRange, RangeError> {
+    assignable(resolve::range(text)?, text)
+}
+
+/// Checks that Services can have all addresses of `range`.
+///
+/// # Errors
+/// If it has multicast, loopback or similar addresses. The error quotes `text`.
+pub fn assignable(range: AddressRange, text: &str) -> Result<AddressRange, RangeError> {
+    match refused_blocks().into_iter().find(|(_, block)| range.overlaps(&(*block).into())) {
+        Some((kind, block)) => Err(RangeError::Refused { text: text.to_owned(), kind, block }),
+        None => Ok(range),
+    }
+}
+
+/// The blocks that no Service can have, by kind. IPv4: RFC 1122 §3.2.1.3, RFC 3927 (link-local), RFC 1112 (multicast)
+/// and RFC 919 (broadcast). IPv6: RFC 4291 §2.5.2, §2.5.3, §2.5.5.2, §2.5.6 and §2.7.
+fn refused_blocks() -> [(&'static str, IpNet); 10] {
+    let v4 = |a, b, length| IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(a, b, 0, 0)), length);
+    let v6 = |first, length| IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(first, 0, 0, 0, 0, 0, 0, 0)), length);
+    [
+        ("unspecified", v4(0, 0, 8)),
+        ("loopback", v4(127, 0, 8)),
+        ("link-local", v4(169, 254, 16)),
+        ("multicast", v4(224, 0, 4)),
+        ("limited broadcast", IpNet::new_assert(IpAddr::V4(Ipv4Addr::BROADCAST), 32)),
+        ("unspecified", IpNet::new_assert(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 128)),
+        ("loopback", IpNet::new_assert(IpAddr::V6(Ipv6Addr::LOCALHOST), 128)),
+        ("IPv4-mapped", IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0, 0, 0, 0, 0, 0xffff, 0, 0)), 96)),
+        ("link-local", v6(0xfe80, 10)),
+        ("multicast", v6(0xff00, 8)),
+    ]
 }
 
 /// The same pool with one range per entry, in canonical form. Entries that cannot be read stay as they are.

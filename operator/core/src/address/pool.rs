@@ -2,16 +2,15 @@
 //!
 //! A pool with a restricting `serviceAllocation` is called pinned. If its selectors match no namespace, it serves none.
 
-use super::facts::{Family, ServiceFacts};
+use super::facts::ServiceFacts;
 use super::intervals::IntervalSet;
-use super::range::{AddressRange, bits};
 use super::{PoolCounters, ServiceKey, selector};
 use crds::configuration::AcceptedPool;
 use crds::ip_address_pool::{IPAddressPoolSpec, ServiceAllocation};
 use kube::core::{Selector, SelectorExt as _};
+use resolved::{AddressRange, Family, bits};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::ops::RangeInclusive;
 
 /// An active pool.
 #[derive(Clone, Debug)]
@@ -111,14 +110,14 @@ impl Pool {
     /// oldest first.
     pub(crate) fn available(&self, family: Family) -> impl Iterator<Item = IpAddr> {
         let spans = self.slots.iter().filter(move |slot| slot.family == family).flat_map(|slot| slot.free.iter());
-        let unused = spans.flat_map(|(first, last)| first..=last).map(move |bits| address(family, bits));
+        let unused = spans.flat_map(|(first, last)| first..=last).filter_map(move |bits| family.address(bits));
         unused.chain(self.retained.range((family, 0)..=(family, u64::MAX)).map(|(_, address)| *address))
     }
 
     /// The spans of that family that the pool offers, held or not, in the order of the ranges.
-    pub(crate) fn offered(&self, family: Family) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+    pub(crate) fn offered(&self, family: Family) -> impl Iterator<Item = AddressRange> {
         let spans = self.slots.iter().filter(move |slot| slot.family == family).flat_map(|slot| slot.offered.iter());
-        spans.map(move |(first, last)| address(family, first)..=address(family, last))
+        spans.filter_map(move |(first, last)| AddressRange::new(family.address(first)?, family.address(last)?).ok())
     }
 
     /// Whether a namespace has used up its quota after gaining `more` addresses and releasing `less`.
@@ -161,28 +160,13 @@ impl Pool {
 /// The ranges that a pool offers: its `addresses` without those that `exclude` and `avoidBuggyIPs` leave out.
 pub(crate) fn offered_ranges(accepted: &AcceptedPool) -> Vec<AddressRange> {
     let pool = Pool::read(accepted);
-    pool.offered(Family::V4).chain(pool.offered(Family::V6)).map(AddressRange::spanning).collect()
+    pool.offered(Family::V4).chain(pool.offered(Family::V6)).collect()
 }
 
 /// The first `limit` addresses of each family that a pool offers.
 pub(crate) fn offered_addresses(accepted: &AcceptedPool, limit: usize) -> Vec<IpAddr> {
     let pool = Pool::read(accepted);
     [Family::V4, Family::V6].into_iter().flat_map(|family| pool.available(family).take(limit)).collect()
-}
-
-/// The addresses of `ranges` that `others` lack, in ascending order.
-pub(crate) fn difference(ranges: &[AddressRange], others: &[AddressRange]) -> Vec<AddressRange> {
-    let mut left = Vec::new();
-    for family in [Family::V4, Family::V6] {
-        let of_family = |range: &&AddressRange| Family::of(range.first()) == family;
-        let mut set = IntervalSet::default();
-        ranges.iter().filter(of_family).for_each(|range| set.insert(bits(range.first()), bits(range.last())));
-        others.iter().filter(of_family).for_each(|range| set.remove(bits(range.first()), bits(range.last())));
-        left.extend(
-            set.iter().map(|(first, last)| AddressRange::spanning(address(family, first)..=address(family, last))),
-        );
-    }
-    left
 }
 
 /// A quota alone does not pin a pool, because it does not restrict which Services may use it.
@@ -202,16 +186,15 @@ impl Slot {
         for excluded in exclude.iter().filter_map(|excluded| range.intersection(excluded)) {
             offered.remove(bits(excluded.first()), bits(excluded.last()));
         }
-        if avoid_buggy && range.is_ipv4() {
+        if avoid_buggy && range.family() == Family::V4 {
             leave_out_buggy(&mut offered, bits(range.first()), bits(range.last()));
         }
-        let family = Family::of(range.first());
-        Self { family, extent, free: offered.clone(), offered }
+        Self { family: range.family(), extent, free: offered.clone(), offered }
     }
 }
 
 /// Whether an address ends in .0 or .255, which old devices mistake for a class C broadcast address.
-pub(crate) fn is_buggy(address: IpAddr) -> bool {
+pub fn is_buggy(address: IpAddr) -> bool {
     matches!(address, IpAddr::V4(address) if matches!(address.octets()[3], 0 | 255))
 }
 
@@ -224,7 +207,7 @@ fn leave_out_buggy(offered: &mut IntervalSet, first: u128, last: u128) {
 }
 
 fn ranges(pool: &str, field: &str, texts: &[String]) -> Vec<AddressRange> {
-    let read = |text: &String| match AddressRange::parse_any(text) {
+    let read = |text: &String| match crds::resolve::range(text) {
         Ok(range) => Some(range),
         Err(error) => {
             tracing::warn!(pool, field, %error, "skipping an unreadable range in the accepted configuration");
@@ -250,13 +233,4 @@ fn reserved(pool: &str, spec: &IPAddressPoolSpec) -> BTreeMap<IpAddr, ServiceKey
         }
     }
     reserved
-}
-
-/// Converts a number back to an address.
-pub(crate) fn address(family: Family, bits: u128) -> IpAddr {
-    match family {
-        // An IPv4 slot was built from IPv4 addresses, so its numbers fit.
-        Family::V4 => IpAddr::V4(std::net::Ipv4Addr::from_bits(u32::try_from(bits).unwrap_or(u32::MAX))),
-        Family::V6 => IpAddr::V6(std::net::Ipv6Addr::from_bits(bits)),
-    }
 }

@@ -3,11 +3,10 @@
 //! An address belongs to at most one pool. Validation rejects overlapping ranges; if they occur anyway, the first one
 //! wins. The allocator updates the index with `take`, `give_back` and `count`.
 
-use super::facts::Family;
 use super::intervals::IntervalSet;
 use super::pool::Pool;
-use super::range::bits;
 use crds::configuration::Content;
+use resolved::{Family, bits};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

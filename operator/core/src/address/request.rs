@@ -5,9 +5,10 @@
 //! spaces.
 
 use super::allocation::Refusal;
-use super::facts::{Family, FamilyPolicy, ServiceFacts};
+use super::facts::{FamilyPolicy, ServiceFacts};
 use crds::condition::WaitingReason;
 use crds::names::{LOAD_BALANCER_CLASS, annotation};
+use resolved::Family;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

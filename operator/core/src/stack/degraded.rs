@@ -1,7 +1,7 @@
 //! The condition `Degraded` of the stack and of pools: what stops or weakens traffic without affecting `Ready`.
 
+use crate::address::Holdings;
 use crate::address::warnings::Warning;
-use crate::address::{AddressRange, Holdings};
 use crate::stack::conclude::ObservedState;
 use crate::stack::fleet::Fleet;
 use crate::stack::status::ConditionUpdate;
@@ -9,6 +9,7 @@ use crate::text::listed_with;
 use crds::announcement::AnnouncementReason;
 use crds::condition::Reason;
 use crds::configuration::Content;
+use crds::resolve;
 use std::collections::BTreeSet;
 
 const SUMMARY_PREFIX: &str = "; Degraded: ";
@@ -46,7 +47,7 @@ pub(super) fn of_stack(observed: &ObservedState<'_>) -> ConditionUpdate {
 /// The message for one pool, or `None` if no warning names one of its addresses.
 pub(super) fn of_pool(content: &Content, holdings: &Holdings, name: &str) -> Option<String> {
     let pool = content.pools.iter().find(|pool| pool.name == name)?;
-    let ranges = pool.spec.addresses.iter().chain(&pool.draining).filter_map(|text| AddressRange::parse_any(text).ok());
+    let ranges = resolve::ranges(&pool.spec.addresses).chain(resolve::ranges(&pool.draining));
     let ranges: Vec<_> = ranges.map(|range| range.first()..=range.last()).collect();
     message(holdings.degrading().iter().filter(|warning| ranges.iter().any(|range| warning.names(range))))
 }

@@ -3,7 +3,7 @@
 //! The condition does not affect `Ready`, because draining addresses work. The stack's message covers all pools,
 //! including removed ones that no longer have an object.
 
-use crate::address::{AddressRange, Holdings, ServiceKey};
+use crate::address::{Holdings, ServiceKey};
 use crate::stack::duration;
 use crate::text::listed;
 use crds::configuration::{AcceptedPool, Content};
@@ -48,7 +48,7 @@ fn addresses(number: i64) -> String {
 
 /// The sorted names of the Services that hold draining addresses.
 fn holders(pools: &[&AcceptedPool], holdings: &Holdings) -> Vec<String> {
-    let ranges = pools.iter().flat_map(|pool| &pool.draining).filter_map(|text| AddressRange::parse_any(text).ok());
+    let ranges = pools.iter().flat_map(|pool| crds::resolve::ranges(&pool.draining));
     let held = ranges.flat_map(|range| holdings.by_address.range(range.first()..=range.last()));
     let holders: BTreeSet<&ServiceKey> = held.flat_map(|(_, holders)| holders).collect();
     holders.into_iter().map(ServiceKey::to_string).collect()

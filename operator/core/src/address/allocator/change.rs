@@ -4,8 +4,8 @@
 //! and the Service is renumbered, it keeps the old address for `drainFor` (make before break).
 
 use super::{Allocator, Held, OnRemoval, Place, Retiring, ServiceKey, Timestamp, Yielded};
-use crate::address::facts::Family;
 use k8s_openapi::jiff::SignedDuration;
+use resolved::Family;
 use std::net::IpAddr;
 use std::time::Duration;
 

@@ -9,11 +9,11 @@
 //! are not claims and are replaced.
 
 use super::super::allocation::{assigned, granted_pool, granted_terms, granted_until};
-use super::super::facts::Family;
 use super::{
     Allocator, Blocker, Held, OnRemoval, Place, PoolIndex, Record, Retiring, ServiceKey, UNKNOWN_POOL, Yielded, request,
 };
 use k8s_openapi::jiff::Timestamp;
+use resolved::Family;
 use std::net::IpAddr;
 
 impl Allocator {

@@ -2,7 +2,7 @@
 
 use super::super::allocation::{Assignment, Grant, Kept, Waiting, granted_terms};
 use super::super::decide::{Choice, Chooser};
-use super::super::facts::{Family, ServiceFacts};
+use super::super::facts::ServiceFacts;
 use super::claim::is_foreign;
 use super::holders::NAMED_PARTNERS;
 use super::queue::{Lack, anything};
@@ -12,6 +12,7 @@ use super::{
 };
 use crds::condition::WaitingReason;
 use k8s_openapi::jiff::Timestamp;
+use resolved::Family;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

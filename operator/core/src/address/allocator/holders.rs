@@ -4,8 +4,8 @@
 //! partners that name each other in their conditions, and holders above a quota.
 
 use super::{Allocator, Blocker, PoolIndex, ServiceKey, Turn, UNKNOWN_POOL, Yielded};
-use crate::address::facts::Family;
 use k8s_openapi::jiff::Timestamp;
+use resolved::Family;
 use std::net::IpAddr;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //! A Service whose needs are unknown is listed under [`anything`].
 
 use super::{Turn, take_out};
-use crate::address::facts::Family;
+use resolved::Family;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 

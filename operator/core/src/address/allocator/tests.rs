@@ -26,11 +26,12 @@ pub(crate) use world::*;
 
 use super::*;
 use crate::address::StatusFacts;
-use crate::address::facts::{Family, FamilyPolicy, Protocol, ServicePort};
+use crate::address::facts::{FamilyPolicy, Protocol, ServicePort};
 use crds::condition::WaitingReason;
 use crds::configuration::{AcceptedPool, Content};
 use crds::ip_address_pool::IPAddressPoolSpec;
 use crds::names::field_manager::OPERATOR_STATUS;
+use resolved::Family;
 use std::time::Duration;
 
 #[test]

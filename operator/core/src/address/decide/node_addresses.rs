@@ -2,10 +2,10 @@
 
 use super::super::allocation::Refusal;
 use super::super::blocked::Blocker;
-use super::super::facts::Family;
 use super::super::node_address::NodeAddress;
 use super::super::pool::Pool;
 use super::Chooser;
+use resolved::Family;
 use std::net::IpAddr;
 
 impl Chooser<'_> {
@@ -49,6 +49,6 @@ impl Chooser<'_> {
 
     fn hosts_if_allowed(&self, pool: &Pool, family: Family) -> impl Iterator<Item = IpAddr> {
         let spans = pool.allows_node_addresses.then(|| pool.offered(family)).into_iter().flatten();
-        spans.flat_map(|span| self.blocked.hosts(span)).map(|(address, _)| address)
+        spans.flat_map(|span| self.blocked.hosts(span.first()..=span.last())).map(|(address, _)| address)
     }
 }

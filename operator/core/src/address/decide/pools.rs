@@ -7,11 +7,11 @@
 //! requests is allocated last.
 
 use super::super::allocation::{Held, Refusal, assigned};
-use super::super::facts::Family;
 use super::super::pool::Pool;
 use super::{Chooser, grant};
 use crds::condition::WaitingReason;
 use crds::configuration::ApiServerSettings;
+use resolved::Family;
 use std::net::IpAddr;
 
 /// How many pools a refusal names.
@@ -155,7 +155,7 @@ impl Chooser<'_> {
     fn joinable<'a>(&'a self, pool: &'a Pool, family: Family) -> impl Iterator<Item = IpAddr> + 'a {
         let found = pool
             .offered(family)
-            .flat_map(move |span| self.sharing.joinable(&self.facts.key, *span.start(), *span.end()));
+            .flat_map(move |span| self.sharing.joinable(&self.facts.key, span.first(), span.last()));
         found.filter(move |found| {
             !pool.reserved.contains_key(found) && self.blocked.against(*found, &self.facts.key).is_none()
         })
@@ -197,7 +197,7 @@ impl Chooser<'_> {
 
     /// The addresses of a full pool that nodes and gateways use, as a parenthesis; empty if there are none.
     fn hosts_in(&self, pool: &Pool, family: Family) -> String {
-        let mut hosts = pool.offered(family).flat_map(|span| self.blocked.hosts(span));
+        let mut hosts = pool.offered(family).flat_map(|span| self.blocked.hosts(span.first()..=span.last()));
         let named = hosts.by_ref().take(NAMED_HOSTS).map(|(address, source)| self.explain_host(address, source, pool));
         let named = named.collect::<Vec<_>>().join(" and ");
         let more = if hosts.next().is_some() { ", among others" } else { "" };

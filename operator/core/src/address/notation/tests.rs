@@ -1,3 +1,5 @@
+mod single_range;
+
 use super::*;
 use proptest::prelude::*;
 use serde_json::json;
@@ -71,7 +73,7 @@ proptest! {
         let rewritten = canonical(&spec);
         match ranges(&entry) {
             Ok(typed) => {
-                let again: Result<Vec<_>, _> = rewritten.addresses.iter().map(|e| AddressRange::parse_any(e)).collect();
+                let again: Result<Vec<_>, _> = rewritten.addresses.iter().map(|e| resolve::range(e)).collect();
                 prop_assert_eq!(again, Ok(typed));
             }
             Err(_) => prop_assert_eq!(rewritten, spec),

@@ -4,7 +4,7 @@
 //! [`without_pool`] restores what users wrote before a configuration is validated again.
 
 use super::AcceptInput;
-use crate::address::AddressRange;
+use crate::address::notation;
 use crate::stack::api_server::service_key;
 use crate::stack::validation::ErrorCollector;
 use crds::condition::Reason;
@@ -54,7 +54,7 @@ pub(super) fn accept(
 fn parse(text: &str, earlier: &[IpAddr]) -> Result<IpAddr, String> {
     let malformed = |_| "is not a single address; write for example 192.0.2.240 or 2001:db8::240".to_owned();
     let address = text.trim().parse::<IpAddr>().map_err(malformed)?.to_canonical();
-    AddressRange::from(address).assignable(text).map_err(|error| error.to_string())?;
+    notation::assignable(address.into(), text).map_err(|error| error.to_string())?;
     match earlier.iter().find(|other| other.is_ipv4() == address.is_ipv4()) {
         Some(other) => Err(format!("has the same family as {other}; write at most one IPv4 and one IPv6 address")),
         None => Ok(address),
@@ -103,7 +103,7 @@ pub(super) fn without_pool(content: &Content) -> Content {
 
 /// The API server's addresses that are in the ranges of a pool.
 fn listed_in(pool: &AcceptedPool, settings: &ApiServerSettings) -> Vec<String> {
-    let ranges: Vec<_> = pool.spec.addresses.iter().filter_map(|text| AddressRange::parse_any(text).ok()).collect();
+    let ranges: Vec<_> = crds::resolve::ranges(&pool.spec.addresses).collect();
     let listed = settings.addresses.iter().filter(|address| ranges.iter().any(|range| range.contains(**address)));
     listed.map(IpAddr::to_string).collect()
 }

@@ -8,6 +8,7 @@ use super::{AcceptInput, pool};
 use crate::address::{AddressRange, ServiceKey, is_buggy};
 use crds::configuration::{AcceptedPool, Content, Origin};
 use crds::ip_address_pool::Advertise;
+use crds::resolve;
 use crds::stack::OnRemoval;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -157,8 +158,7 @@ struct Ranges {
 
 impl Ranges {
     fn of(pool: &AcceptedPool) -> Self {
-        // Accepted ranges are valid, so nothing is skipped in practice.
-        let read = |texts: &[String]| texts.iter().filter_map(|text| AddressRange::parse_any(text).ok()).collect();
+        let read = |texts| resolve::ranges(texts).collect();
         Self {
             listed: read(&pool.spec.addresses),
             excluded: read(&pool.spec.exclude),

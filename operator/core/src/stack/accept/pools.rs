@@ -1,6 +1,7 @@
 //! Validates pools, and finds overlaps between them.
 
-use crate::address::{AddressRange, RangeError, is_buggy, notation};
+use crate::address::notation::{self, RangeError};
+use crate::address::{AddressRange, is_buggy};
 use crate::stack::validation::ErrorCollector;
 use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
@@ -60,12 +61,12 @@ pub(super) fn claims(name: &str, spec: &IPAddressPoolSpec) -> Vec<Claim> {
 
 fn claims_of_entry(pool: &str, text: &str) -> Result<Vec<Claim>, RangeError> {
     let claim = |range| Claim { range, pool: pool.to_owned(), text: text.to_owned() };
-    notation::ranges(text)?.into_iter().map(|range| range.assignable(text).map(claim)).collect()
+    notation::ranges(text)?.into_iter().map(|range| notation::assignable(range, text).map(claim)).collect()
 }
 
 /// Parses the addresses in one entry of a reservation.
 fn reserved(text: &str) -> Result<Vec<IpAddr>, String> {
-    let single = |range: AddressRange| match range.len() {
+    let single = |range: AddressRange| match range.size() {
         1 => Ok(range.first()),
         _ => Err(format!("{range} is a range; reserve single addresses")),
     };

@@ -2,7 +2,7 @@
 //!
 //! The comparison errs on the side of a loss: an edited selector counts as a narrower one.
 
-use crate::address::{AddressRange, difference, offered_ranges};
+use crate::address::{AddressRange, offered_ranges};
 use crate::stack::accept::reaches;
 use crate::text::listed;
 use crds::BGPPeerSpec;
@@ -79,7 +79,7 @@ pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
     let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
     for pool in &old.pools {
         let before = offered_ranges(pool);
-        let ranges = difference(&before, &all_offered);
+        let ranges = AddressRange::difference(&before, &all_offered);
         let is_api_server = pool.name == ApiServerSettings::POOL;
         losses.extend(
             (!ranges.is_empty() && !is_api_server).then(|| Loss::Addresses { pool: pool.name.clone(), ranges }),

@@ -1,7 +1,6 @@
 //! A simulated API server with an allocator, and builders for test objects.
 
 use super::*;
-use crate::address::AddressRange;
 use crate::testing::epoch;
 
 /// Statuses of Services as an API server keeps them, and the allocator that writes them.
@@ -176,7 +175,7 @@ impl World {
 }
 
 fn has(ranges: &[String], address: IpAddr) -> bool {
-    ranges.iter().any(|range| AddressRange::parse_any(range).unwrap().contains(address))
+    ranges.iter().any(|range| crds::resolve::range(range).unwrap().contains(address))
 }
 
 pub(crate) fn pool(name: &str, addresses: &[&str]) -> AcceptedPool {

@@ -2,7 +2,7 @@
 
 use super::community;
 use super::scope::Scope;
-use crate::address::AddressRange;
+use crate::address::{AddressRange, notation};
 use crate::stack::accept::advertisements::{reaches, selected};
 use crate::stack::validation::one_of;
 use crds::BGPAdvertisementSpec;
@@ -35,7 +35,9 @@ pub(super) fn parse(
     scope.check_selectors("ipAddressPoolSelectors", &written.ip_address_pool_selectors);
     scope.check_selectors("nodeSelectors", &written.node_selectors);
     scope.check_selectors("serviceSelectors", &written.service_selectors);
-    if !written.service_selectors.is_empty() && (aggregation(written, true), aggregation(written, false)) != (32, 128) {
+    if !written.service_selectors.is_empty()
+        && Family::ALL.map(|family| aggregation_length(written, family)) != [32, 128]
+    {
         let why = "an aggregate cannot be limited to some Services; remove serviceSelectors or the aggregation lengths";
         scope.invalid("serviceSelectors", "", why);
     }
@@ -68,18 +70,18 @@ pub(in crate::stack::accept) fn drop_unfit_pools(content: &mut Content) {
 
 fn check_aggregation(spec: &BGPAdvertisementSpec, pool: &AcceptedPool, scope: &mut Scope<'_, '_>) {
     let Some(range) = too_small(spec, pool) else { return };
-    let field = if range.is_ipv4() { "aggregationLength" } else { "aggregationLengthV6" };
+    let field = if range.family() == Family::V4 { "aggregationLength" } else { "aggregationLengthV6" };
     let why = format!(
         "the aggregate is larger than range {range} of pool {}; set it to {} or more, or leave this pool out",
         pool.name,
         shortest_prefix(&range)
     );
-    scope.conflict(field, &aggregation(spec, range.is_ipv4()).to_string(), Reason::InvalidValue, why);
+    scope.conflict(field, &aggregation_length(spec, range.family()).to_string(), Reason::InvalidValue, why);
 }
 
 /// Finds a range that contains no whole aggregate, which MetalLB refuses too.
 fn too_small(spec: &BGPAdvertisementSpec, pool: &AcceptedPool) -> Option<AddressRange> {
-    ranges(pool).find(|range| i32::from(shortest_prefix(range)) > aggregation(spec, range.is_ipv4()))
+    ranges(pool).find(|range| i32::from(shortest_prefix(range)) > aggregation_length(spec, range.family()))
 }
 
 /// A peer gets one route per prefix, so two advertisements of the same prefix must agree on its attributes.
@@ -106,7 +108,8 @@ fn check_attributes(
     let their_pools = pools_of(theirs, known.pools);
     let has_same_prefixes = |pool: &AcceptedPool| {
         their_pools.iter().any(|their_pool| their_pool.name == pool.name)
-            && ranges(pool).any(|range| aggregation(spec, range.is_ipv4()) == aggregation(theirs, range.is_ipv4()))
+            && ranges(pool)
+                .any(|range| aggregation_length(spec, range.family()) == aggregation_length(theirs, range.family()))
     };
     let pool = pools.iter().find(|pool| has_same_prefixes(pool));
     let peer = known.peers.iter().find(|peer| reaches(spec, peer) && reaches(theirs, peer));
@@ -126,11 +129,7 @@ fn pools_of<'a>(spec: &BGPAdvertisementSpec, pools: &'a [AcceptedPool]) -> Vec<&
 }
 
 fn ranges(pool: &AcceptedPool) -> impl Iterator<Item = AddressRange> {
-    pool.spec.addresses.iter().filter_map(|text| text.parse().ok())
-}
-
-fn aggregation(spec: &BGPAdvertisementSpec, is_ipv4: bool) -> i32 {
-    aggregation_length(spec, if is_ipv4 { Family::V4 } else { Family::V6 })
+    pool.spec.addresses.iter().filter_map(|text| notation::assignable_range(text).ok())
 }
 
 /// The prefix length of the largest CIDR block within the range.

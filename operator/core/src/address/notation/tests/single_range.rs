@@ -2,11 +2,11 @@ use super::*;
 use proptest::prelude::*;
 
 fn range(text: &str) -> AddressRange {
-    text.parse().unwrap()
+    assignable_range(text).unwrap()
 }
 
 fn refused(text: &str) -> &'static str {
-    match text.parse::<AddressRange>() {
+    match assignable_range(text) {
         Err(RangeError::Refused { kind, .. }) => kind,
         other => panic!("{text}: {other:?}"),
     }
@@ -35,13 +35,13 @@ fn host_bits_of_a_cidr_are_masked_off() {
 #[test]
 fn a_malformed_range_is_rejected_with_its_text() {
     for text in ["", "192.0.2.0/33", "192.0.2", "192.0.2.1-", "-192.0.2.1", "host", "192.0.2.1-192.0.2.2-192.0.2.3"] {
-        assert_eq!(text.parse::<AddressRange>(), Err(ParseError::Malformed(text.to_owned()).into()));
+        assert_eq!(assignable_range(text), Err(ParseError::Malformed(text.to_owned()).into()));
     }
 }
 
 #[test]
 fn a_reversed_range_is_rejected_with_the_fix() {
-    let error = "192.0.2.20-192.0.2.10".parse::<AddressRange>().unwrap_err();
+    let error = assignable_range("192.0.2.20-192.0.2.10").unwrap_err();
     assert_eq!(
         error.to_string(),
         "in \"192.0.2.20-192.0.2.10\" the first address is after the last; write 192.0.2.10-192.0.2.20"
@@ -51,7 +51,7 @@ fn a_reversed_range_is_rejected_with_the_fix() {
 #[test]
 fn a_range_from_one_family_to_the_other_is_refused() {
     let text = "192.0.2.1-2001:db8::1";
-    assert_eq!(text.parse::<AddressRange>(), Err(ParseError::MixedFamilies(text.to_owned()).into()));
+    assert_eq!(assignable_range(text), Err(ParseError::MixedFamilies(text.to_owned()).into()));
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn addresses_that_no_service_can_have_are_refused_also_inside_a_larger_range() {
 
 #[test]
 fn an_exclude_may_name_what_a_pool_may_not() {
-    assert!(AddressRange::parse_any("224.0.0.0/4").is_ok());
+    assert!(resolve::range("224.0.0.0/4").is_ok());
 }
 
 #[test]
@@ -102,9 +102,9 @@ fn the_shown_form_is_canonical() {
 
 #[test]
 fn lengths_are_exact_and_never_overflow() {
-    assert_eq!(range("192.0.2.0/26").len(), 64);
-    assert_eq!(range("2001:db8::/64").len(), 1 << 64);
-    assert_eq!(AddressRange::parse_any("::/0").unwrap().len(), u128::MAX);
+    assert_eq!(range("192.0.2.0/26").size(), 64);
+    assert_eq!(range("2001:db8::/64").size(), 1 << 64);
+    assert_eq!(resolve::range("::/0").unwrap().size(), u128::MAX);
 }
 
 /// Texts that are ranges, nearly ranges, or anything.
@@ -121,9 +121,9 @@ fn texts() -> impl Strategy<Value = String> {
 proptest! {
     #[test]
     fn no_text_makes_reading_panic_and_what_was_read_prints_back(text in texts()) {
-        if let Ok(range) = AddressRange::parse_any(&text) {
+        if let Ok(range) = resolve::range(&text) {
             prop_assert!(range.first() <= range.last());
-            prop_assert_eq!(AddressRange::parse_any(&range.to_string()), Ok(range));
+            prop_assert_eq!(resolve::range(&range.to_string()), Ok(range));
         }
     }
 }
