@@ -1,22 +1,15 @@
 //! Decides whether a plan knows enough to call a change safe.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use crds::configuration::{AcceptedPool, Content};
-use crds::ip_address_pool::Advertise;
-use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
+use operator_core::address::{ServiceFacts, ServiceKey};
+use operator_core::stack::approval::losses::{PoolChange, includes, pool_changes};
 use serde::Serialize;
-use serde_json::{Value, json};
 
 use crate::desired::Desired;
 use crate::repository::Unread;
-use crate::repository::kinds::items;
-
-/// Lists of an advertisement or of `serviceAllocation` that select everything when they are empty.
-const FILTERS: [&str; 6] =
-    ["serviceSelectors", "nodeSelectors", "interfaces", "peers", "namespaces", "namespaceSelectors"];
 
 /// What keeps a plan from being certain.
 #[derive(Debug, Default, Serialize)]
@@ -95,68 +88,20 @@ impl Unknown {
 
 /// Whether some Service could have an address or an announcement under `old` that it does not have under `new`.
 pub(super) fn removes(old: &Content, new: &Content) -> bool {
-    // Between two neighbouring boundaries, all addresses are treated alike.
-    let pools = old.pools.iter().chain(&new.pools);
-    let ranges = pools.flat_map(|pool| ranges(&pool.spec.addresses).chain(ranges(&pool.spec.exclude)));
-    let boundaries: BTreeSet<_> =
-        ranges.flat_map(|range| [Some(range.first()), after(range.last())]).flatten().collect();
-    let (old_offers, new_offers) = (Offers::new(old), Offers::new(new));
-    let is_narrowed = |address: &IpAddr| match (old_offers.pool_of(*address), new_offers.pool_of(*address)) {
-        (None, _) => false,
-        (Some(_), None) => true,
-        (Some(former), Some(pool)) => {
-            let kept = advertisements(new, pool);
-            let is_kept =
-                |(protocol, spec): &(&str, Value)| kept.iter().any(|it| it.0 == *protocol && includes(&it.1, spec));
-            (pool.spec.avoid_buggy_ips == Some(true) && former.spec.avoid_buggy_ips != Some(true))
-                || (former.spec.allow_node_addresses == Some(true) && pool.spec.allow_node_addresses != Some(true))
-                || !includes(&json!(pool.spec.service_allocation), &json!(former.spec.service_allocation))
-                || !advertisements(old, former).iter().all(is_kept)
-        }
+    let peers: Vec<_> = old.bgp_peers.iter().map(|peer| peer.name.as_str()).collect();
+    let is_narrowed = |change: &PoolChange<'_>| {
+        !change.losses(&peers).is_empty() || change.successors.iter().any(|pool| is_stricter(pool, change.pool))
     };
-    boundaries.iter().any(is_narrowed) || (!old.pools.is_empty() && old.load_balancer_class != new.load_balancer_class)
+    pool_changes(old, new).iter().any(is_narrowed)
+        || (!old.pools.is_empty() && old.load_balancer_class != new.load_balancer_class)
 }
 
-/// The pools of a configuration, each with its ranges and exclusions.
-struct Offers<'a>(Vec<(&'a AcceptedPool, [Vec<AddressRange>; 2])>);
-
-impl<'a> Offers<'a> {
-    fn new(content: &'a Content) -> Self {
-        let parsed =
-            |pool: &AcceptedPool| [&pool.spec.addresses, &pool.spec.exclude].map(|list| ranges(list).collect());
-        Self(content.pools.iter().map(|pool| (pool, parsed(pool))).collect())
-    }
-
-    fn pool_of(&self, address: IpAddr) -> Option<&'a AcceptedPool> {
-        let has = |ranges: &[AddressRange]| ranges.iter().any(|range| range.contains(address));
-        self.0.iter().find(|(_, [offered, excluded])| has(offered) && !has(excluded)).map(|(pool, _)| *pool)
-    }
-}
-
-fn ranges(texts: &[String]) -> impl Iterator<Item = AddressRange> {
-    texts.iter().filter_map(|text| crds::resolve::range(text).ok())
-}
-
-fn after(address: IpAddr) -> Option<IpAddr> {
-    match address {
-        IpAddr::V4(address) => address.to_bits().checked_add(1).map(|bits| Ipv4Addr::from_bits(bits).into()),
-        IpAddr::V6(address) => address.to_bits().checked_add(1).map(|bits| Ipv6Addr::from_bits(bits).into()),
-    }
-}
-
-/// The protocol and the spec of each advertisement of a pool.
-fn advertisements(content: &Content, pool: &AcceptedPool) -> Vec<(&'static str, Value)> {
-    let selects = |pools: &[String]| pool.spec.advertise != Some(Advertise::None) && pools.contains(&pool.name);
-    let layer2 = content.l2_advertisements.iter().filter(|it| selects(&it.pools)).map(|it| ("layer 2", json!(it.spec)));
-    layer2
-        .chain(content.bgp_advertisements.iter().filter(|it| selects(&it.pools)).map(|it| ("BGP", json!(it.spec))))
-        .collect()
-}
-
-/// Whether the filters of `new` certainly select everything that those of `old` do.
-fn includes(new: &Value, old: &Value) -> bool {
-    FILTERS.iter().all(|filter| {
-        let [new, old] = [new, old].map(|spec| items(&spec[filter]).collect::<Vec<_>>());
-        new.is_empty() || (!old.is_empty() && old.iter().all(|item| new.contains(item)))
-    })
+/// Whether `new` has a restriction that `old` lacks. That needs no approval, but it can keep a Service that is created
+/// again from getting its address.
+fn is_stricter(new: &AcceptedPool, old: &AcceptedPool) -> bool {
+    let [now, before] = [new, old].map(|pool| pool.spec.service_allocation.clone().unwrap_or_default());
+    (new.spec.avoid_buggy_ips == Some(true) && old.spec.avoid_buggy_ips != Some(true))
+        || !includes(&now.namespaces, &before.namespaces)
+        || !includes(&now.namespace_selectors, &before.namespace_selectors)
+        || !includes(&now.service_selectors, &before.service_selectors)
 }

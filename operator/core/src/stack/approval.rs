@@ -11,7 +11,7 @@ use crds::condition::Reason;
 use crds::configuration::Content;
 use serde_json::json;
 
-mod losses;
+pub mod losses;
 
 pub use losses::{Loss, of_api_server as api_server_losses};
 

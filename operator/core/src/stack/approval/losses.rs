@@ -74,31 +74,11 @@ impl fmt::Display for Loss {
 
 /// The losses of replacing `old` by `new`.
 pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
+    // A removed peer is a loss of its own.
+    let peers = new.bgp_peers.iter().map(|peer| peer.name.as_str());
+    let staying: Vec<_> = peers.filter(|name| old.bgp_peers.iter().any(|peer| peer.name == *name)).collect();
     let mut losses = of_api_server(old, new);
-    let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
-    let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
-    for pool in &old.pools {
-        let before = offered_ranges(pool);
-        let ranges = AddressRange::difference(&before, &all_offered);
-        let is_api_server = pool.name == ApiServerSettings::POOL;
-        losses.extend(
-            (!ranges.is_empty() && !is_api_server).then(|| Loss::Addresses { pool: pool.name.clone(), ranges }),
-        );
-        // A renamed or split pool keeps its Services, so its announcements are compared by address.
-        let overlaps = |ranges: &[AddressRange]| ranges.iter().any(|a| before.iter().any(|b| a.overlaps(b)));
-        let successors: Vec<_> = offered
-            .iter()
-            .filter(|(_, ranges)| overlaps(ranges))
-            .map(|(pool, _)| *pool)
-            // No Service follows an address into or out of the API server's pool.
-            .filter(|successor| (successor.name == ApiServerSettings::POOL) == is_api_server)
-            .collect();
-        let allows = |pool: &AcceptedPool| pool.spec.allow_node_addresses == Some(true);
-        if allows(pool) && !successors.iter().copied().all(allows) {
-            losses.push(Loss::NodeAddresses(pool.name.clone()));
-        }
-        losses.extend(announcements((old, pool), (new, &successors)));
-    }
+    losses.extend(pool_changes(old, new).iter().flat_map(|change| change.losses(&staying)));
     for peer in &old.bgp_peers {
         let stays = new.bgp_peers.iter().any(|now| now.name == peer.name && keeps_sessions(&peer.spec, &now.spec));
         losses.extend((!stays).then(|| Loss::Peer(peer.name.clone())));
@@ -142,19 +122,63 @@ fn keeps_sessions(old: &BGPPeerSpec, new: &BGPPeerSpec) -> bool {
         && includes(&new.node_selectors, &old.node_selectors)
 }
 
-/// The announcements of `pool` that one of its successors lacks. A removed peer is a loss of its own.
-fn announcements((old, pool): (&Content, &AcceptedPool), (new, successors): (&Content, &[&AcceptedPool])) -> Vec<Loss> {
-    let peers = new.bgp_peers.iter().map(|peer| peer.name.as_str());
-    let staying = peers.filter(|name| old.bgp_peers.iter().any(|peer| peer.name == *name));
-    let is_lost = |peer: &Option<&str>| {
-        let before = scopes(old, pool, *peer);
-        successors.iter().any(|successor| {
-            let after = scopes(new, successor, *peer);
-            before.iter().any(|scope| !after.iter().any(|now| now.includes(scope)))
-        })
+/// What becomes of the addresses of one pool. A renamed or split pool keeps its Services, so pools are matched by
+/// address.
+#[derive(Debug)]
+pub struct PoolChange<'a> {
+    /// The pool before the change.
+    pub pool: &'a AcceptedPool,
+    /// The pools that offer some of its addresses afterwards.
+    pub successors: Vec<&'a AcceptedPool>,
+    /// Its addresses that no pool offers afterwards.
+    removed: Vec<AddressRange>,
+    old: &'a Content,
+    new: &'a Content,
+}
+
+/// The change of each pool of `old`.
+#[must_use]
+pub fn pool_changes<'a>(old: &'a Content, new: &'a Content) -> Vec<PoolChange<'a>> {
+    let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
+    let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
+    let change = |pool| {
+        let before = offered_ranges(pool);
+        let overlaps = |ranges: &[AddressRange]| ranges.iter().any(|a| before.iter().any(|b| a.overlaps(b)));
+        // No Service follows an address into or out of the API server's pool, whose losses `of_api_server` finds.
+        let is_api_server = |pool: &AcceptedPool| pool.name == ApiServerSettings::POOL;
+        let successors =
+            offered.iter().filter(|(now, ranges)| is_api_server(now) == is_api_server(pool) && overlaps(ranges));
+        let removed = if is_api_server(pool) { Vec::new() } else { AddressRange::difference(&before, &all_offered) };
+        PoolChange { pool, successors: successors.map(|(pool, _)| *pool).collect(), removed, old, new }
     };
-    let lost = std::iter::once(None).chain(staying.map(Some)).filter(is_lost);
-    lost.map(|peer| Loss::Announcement { pool: pool.name.clone(), peer: peer.map(str::to_owned) }).collect()
+    old.pools.iter().map(change).collect()
+}
+
+impl PoolChange<'_> {
+    /// The removed addresses, and what a successor lacks: node addresses, or an announcement on layer 2 or to one of
+    /// `peers`.
+    #[must_use]
+    pub fn losses(&self, peers: &[&str]) -> Vec<Loss> {
+        let is_lost = |peer: &Option<&str>| {
+            let before = scopes(self.old, self.pool, *peer);
+            self.successors.iter().any(|successor| {
+                let after = scopes(self.new, successor, *peer);
+                before.iter().any(|scope| !after.iter().any(|now| now.includes(scope)))
+            })
+        };
+        let pool = || self.pool.name.clone();
+        let allows = |pool: &AcceptedPool| pool.spec.allow_node_addresses == Some(true);
+        let mut losses = Vec::new();
+        if !self.removed.is_empty() {
+            losses.push(Loss::Addresses { pool: pool(), ranges: self.removed.clone() });
+        }
+        if allows(self.pool) && !self.successors.iter().copied().all(allows) {
+            losses.push(Loss::NodeAddresses(pool()));
+        }
+        let lost = std::iter::once(None).chain(peers.iter().copied().map(Some)).filter(is_lost);
+        losses.extend(lost.map(|peer| Loss::Announcement { pool: pool(), peer: peer.map(str::to_owned) }));
+        losses
+    }
 }
 
 /// The limits of one advertisement. An empty list is no limit.
@@ -197,6 +221,7 @@ fn scopes<'a>(content: &'a Content, pool: &AcceptedPool, peer: Option<&str>) -> 
 }
 
 /// Whether a list of alternatives selects all that another does. An empty list selects everything.
-fn includes<T: PartialEq>(wider: &[T], narrower: &[T]) -> bool {
+#[must_use]
+pub fn includes<T: PartialEq>(wider: &[T], narrower: &[T]) -> bool {
     wider.is_empty() || (!narrower.is_empty() && narrower.iter().all(|item| wider.contains(item)))
 }
