@@ -48,7 +48,7 @@ fn generated_docs_list_every_label_value() {
         ("DropReason", "speaker/core/src/layer2/responder/output.rs"),
         ("Skip", "operator/core/src/dead_pods/marker.rs"),
     ] {
-        table("metrics.md", name, ["value", "meaning"], &variants(file, &format!("pub enum {name} {{")));
+        table("metrics.md", name, ["value", "meaning"], &variants(file, &format!(" {name} {{")));
     }
 }
 

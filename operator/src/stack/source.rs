@@ -23,11 +23,11 @@ pub(crate) async fn kustomization(client: &kube::Client, owner: &FluxOwner) -> O
 }
 
 async fn get(client: &kube::Client, owner: &FluxOwner) -> Option<Value> {
-    let (group, version, plural) = match owner.kind {
-        "HelmRelease" => ("helm.toolkit.fluxcd.io", "v2", "helmreleases"),
-        _ => ("kustomize.toolkit.fluxcd.io", "v1", "kustomizations"),
+    let (group, version) = match owner.kind {
+        "HelmRelease" => ("helm.toolkit.fluxcd.io", "v2"),
+        _ => ("kustomize.toolkit.fluxcd.io", "v1"),
     };
-    let resource = ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, owner.kind), plural);
+    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, owner.kind));
     let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), &owner.namespace, &resource);
     match timeout(TIMEOUT, api.get_opt(&owner.name)).await {
         Ok(Ok(found)) => found.map(|object| json!(object)),

@@ -129,10 +129,7 @@ impl Watches {
 
 /// The API resource of a kind of child.
 pub(crate) fn resource_of(kind: Kind) -> ApiResource {
-    ApiResource::from_gvk_with_plural(
-        &GroupVersionKind::gvk(kind.group(), kind.version(), kind.as_str()),
-        kind.plural(),
-    )
+    ApiResource::from_gvk(&GroupVersionKind::gvk(kind.group(), kind.version(), kind.as_str()))
 }
 
 /// The API resource of stacks.

@@ -15,29 +15,17 @@ const RECHECK: Duration = Duration::from_secs(5);
 /// The wait after a request has failed, or another replica has patched a pod first.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Why the pods of a reported node are not marked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Skip {
-    /// The node is alive.
-    KubeletAnswers,
-    /// The operator cannot tell whether the node is alive.
-    KubeletsUnreachable,
-    /// More than a third of the nodes look dead.
-    TooManyDeadNodes,
-    /// The node has recently had a false alarm.
-    RecentFalseAlarm,
-}
-
-impl Skip {
-    /// The name in logs and metrics.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::KubeletAnswers => "KubeletAnswers",
-            Self::KubeletsUnreachable => "KubeletsUnreachable",
-            Self::TooManyDeadNodes => "TooManyDeadNodes",
-            Self::RecentFalseAlarm => "RecentFalseAlarm",
-        }
+crds::string_enum! {
+    /// Why the pods of a reported node are not marked.
+    Skip {
+        /// The node is alive.
+        KubeletAnswers = "KubeletAnswers",
+        /// The operator cannot tell whether the node is alive.
+        KubeletsUnreachable = "KubeletsUnreachable",
+        /// More than a third of the nodes look dead.
+        TooManyDeadNodes = "TooManyDeadNodes",
+        /// The node has recently had a false alarm.
+        RecentFalseAlarm = "RecentFalseAlarm",
     }
 }
 

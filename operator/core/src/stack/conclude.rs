@@ -89,7 +89,7 @@ pub fn steps(applied: &ApplyResults, observed: &ObservedState<'_>) -> Vec<StepOu
         reached &= state == StepState::Succeeded;
         StepOutcome { name, state, message }
     };
-    StepName::ALL.into_iter().map(outcome).collect()
+    StepName::ALL.iter().copied().map(outcome).collect()
 }
 
 fn step(name: StepName, applied: &ApplyResults, observed: &ObservedState<'_>) -> (StepState, String) {

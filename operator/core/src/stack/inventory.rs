@@ -56,7 +56,7 @@ impl Inventory {
 fn parse(id: &str) -> Option<ObjectId> {
     let mut parts = id.split('_');
     let (namespace, name, group, kind) = (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
-    let kind = Kind::ALL.into_iter().find(|k| k.as_str() == kind && k.group() == group)?;
+    let kind = Kind::ALL.iter().copied().find(|k| k.as_str() == kind && k.group() == group)?;
     (parts.next().is_none() && !name.is_empty()).then(|| ObjectId::new(kind, namespace, name))
 }
 

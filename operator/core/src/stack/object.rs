@@ -8,51 +8,37 @@ use crds::names::{GROUP, VERSION, annotation, label};
 use serde_json::{Map, Value, json};
 use std::fmt;
 
-/// The kinds that the stack controller creates, in the order in which they are applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
-    /// `apiextensions.k8s.io` CustomResourceDefinition.
-    CustomResourceDefinition,
-    /// Core Secret.
-    Secret,
-    /// lbstack's BFDProfile.
-    BFDProfile,
-    /// lbstack's Community.
-    Community,
-    /// lbstack's IPAddressPool.
-    IPAddressPool,
-    /// lbstack's BGPPeer.
-    BGPPeer,
-    /// lbstack's L2Advertisement.
-    L2Advertisement,
-    /// lbstack's BGPAdvertisement.
-    BGPAdvertisement,
-    /// Core ConfigMap.
-    ConfigMap,
-    /// Core Service.
-    Service,
-    /// `discovery.k8s.io` EndpointSlice.
-    EndpointSlice,
-    /// `apps` DaemonSet.
-    DaemonSet,
+crds::string_enum! {
+    /// The kinds that the stack controller creates, in the order in which they are applied.
+    Kind {
+        /// `apiextensions.k8s.io` CustomResourceDefinition.
+        CustomResourceDefinition = "CustomResourceDefinition",
+        /// Core Secret.
+        Secret = "Secret",
+        /// lbstack's BFDProfile.
+        BFDProfile = "BFDProfile",
+        /// lbstack's Community.
+        Community = "Community",
+        /// lbstack's IPAddressPool.
+        IPAddressPool = "IPAddressPool",
+        /// lbstack's BGPPeer.
+        BGPPeer = "BGPPeer",
+        /// lbstack's L2Advertisement.
+        L2Advertisement = "L2Advertisement",
+        /// lbstack's BGPAdvertisement.
+        BGPAdvertisement = "BGPAdvertisement",
+        /// Core ConfigMap.
+        ConfigMap = "ConfigMap",
+        /// Core Service.
+        Service = "Service",
+        /// `discovery.k8s.io` EndpointSlice.
+        EndpointSlice = "EndpointSlice",
+        /// `apps` DaemonSet.
+        DaemonSet = "DaemonSet",
+    }
 }
 
 impl Kind {
-    /// All kinds, in the order in which they are applied.
-    pub const ALL: [Self; 12] = [
-        Self::CustomResourceDefinition,
-        Self::Secret,
-        Self::BFDProfile,
-        Self::Community,
-        Self::IPAddressPool,
-        Self::BGPPeer,
-        Self::L2Advertisement,
-        Self::BGPAdvertisement,
-        Self::ConfigMap,
-        Self::Service,
-        Self::EndpointSlice,
-        Self::DaemonSet,
-    ];
     /// The kinds that users may also create as direct objects.
     pub const CONFIGURATION: [Self; 6] = [
         Self::BFDProfile,
@@ -95,44 +81,6 @@ impl Kind {
         }
     }
 
-    /// The kind as written in manifests.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::CustomResourceDefinition => "CustomResourceDefinition",
-            Self::Secret => "Secret",
-            Self::BFDProfile => "BFDProfile",
-            Self::Community => "Community",
-            Self::IPAddressPool => "IPAddressPool",
-            Self::BGPPeer => "BGPPeer",
-            Self::L2Advertisement => "L2Advertisement",
-            Self::BGPAdvertisement => "BGPAdvertisement",
-            Self::ConfigMap => "ConfigMap",
-            Self::Service => "Service",
-            Self::EndpointSlice => "EndpointSlice",
-            Self::DaemonSet => "DaemonSet",
-        }
-    }
-
-    /// The resource name in API paths.
-    #[must_use]
-    pub const fn plural(self) -> &'static str {
-        match self {
-            Self::CustomResourceDefinition => "customresourcedefinitions",
-            Self::Secret => "secrets",
-            Self::BFDProfile => "bfdprofiles",
-            Self::Community => "communities",
-            Self::IPAddressPool => "ipaddresspools",
-            Self::BGPPeer => "bgppeers",
-            Self::L2Advertisement => "l2advertisements",
-            Self::BGPAdvertisement => "bgpadvertisements",
-            Self::ConfigMap => "configmaps",
-            Self::Service => "services",
-            Self::EndpointSlice => "endpointslices",
-            Self::DaemonSet => "daemonsets",
-        }
-    }
-
     /// Whether objects of this kind have a namespace.
     #[must_use]
     pub const fn is_namespaced(self) -> bool {
@@ -143,12 +91,6 @@ impl Kind {
     #[must_use]
     pub fn is_configuration(self) -> bool {
         Self::CONFIGURATION.contains(&self)
-    }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

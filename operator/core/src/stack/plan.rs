@@ -11,53 +11,30 @@ use crate::stack::password::Passwords;
 use crds::configuration::Content;
 use crds::{Configuration, LoadBalancerStackSpec};
 use std::collections::BTreeSet;
-use std::fmt;
 
-/// The steps of a reconciliation, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StepName {
-    /// The CRDs exist and are served.
-    Definitions,
-    /// The membership key exists.
-    Membership,
-    /// The stack's inline entries exist as objects.
-    Objects,
-    /// The accepted configuration is written.
-    Configuration,
-    /// The speakers are rolled out.
-    Speakers,
-    /// The speakers use this configuration, and every address that can be announced is announced.
-    Convergence,
+crds::string_enum! {
+    /// The steps of a reconciliation, in order.
+    StepName {
+        /// The CRDs exist and are served.
+        Definitions = "CustomResourceDefinitions",
+        /// The membership key exists.
+        Membership = "Membership",
+        /// The stack's inline entries exist as objects.
+        Objects = "ConfigurationObjects",
+        /// The accepted configuration is written.
+        Configuration = "Configuration",
+        /// The speakers are rolled out.
+        Speakers = "Speakers",
+        /// The speakers use this configuration, and every address that can be announced is announced.
+        Convergence = "Convergence",
+    }
 }
 
 impl StepName {
-    /// All steps, in order.
-    pub const ALL: [Self; 6] =
-        [Self::Definitions, Self::Membership, Self::Objects, Self::Configuration, Self::Speakers, Self::Convergence];
-
-    /// The name in statuses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Definitions => "CustomResourceDefinitions",
-            Self::Membership => "Membership",
-            Self::Objects => "ConfigurationObjects",
-            Self::Configuration => "Configuration",
-            Self::Speakers => "Speakers",
-            Self::Convergence => "Convergence",
-        }
-    }
-
     /// The position of the step, such as `2/6`.
     #[must_use]
     pub fn position(self) -> String {
         format!("{}/{}", self as usize + 1, Self::ALL.len())
-    }
-}
-
-impl fmt::Display for StepName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

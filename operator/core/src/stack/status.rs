@@ -23,29 +23,17 @@ const HISTORY: usize = 5;
 /// The maximum length of a condition's message, in bytes. The API allows 32 KiB.
 const LONGEST_MESSAGE: usize = 8_192;
 
-/// The state of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepState {
-    /// An earlier step is not done.
-    Pending,
-    /// The step is in progress.
-    Progressing,
-    /// The step is done.
-    Succeeded,
-    /// The step failed.
-    Failed,
-}
-
-impl StepState {
-    /// The string that appears in statuses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Pending => "Pending",
-            Self::Progressing => "Progressing",
-            Self::Succeeded => "Succeeded",
-            Self::Failed => "Failed",
-        }
+crds::string_enum! {
+    /// The state of a step.
+    StepState {
+        /// An earlier step is not done.
+        Pending = "Pending",
+        /// The step is in progress.
+        Progressing = "Progressing",
+        /// The step is done.
+        Succeeded = "Succeeded",
+        /// The step failed.
+        Failed = "Failed",
     }
 }
 

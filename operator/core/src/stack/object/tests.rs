@@ -68,7 +68,7 @@ fn an_object_of_helm_is_nobody_elses() {
 
 #[test]
 fn kinds_are_told_apart_by_group_and_name_and_ordered_as_applied() {
-    let names: BTreeSet<_> = Kind::ALL.iter().map(|kind| (kind.group(), kind.as_str(), kind.plural())).collect();
+    let names: BTreeSet<_> = Kind::ALL.iter().map(|kind| (kind.group(), kind.as_str())).collect();
     assert_eq!(names.len(), Kind::ALL.len());
     assert!(Kind::ALL.is_sorted());
     assert!(Kind::IPAddressPool < Kind::L2Advertisement, "what is named comes before what names it");
