@@ -5,6 +5,7 @@
 
 use crate::leader::Fence;
 use k8s_openapi::api::core::v1::ObjectReference;
+use kube::Resource;
 use kube::runtime::events::{Event, EventType, Recorder as KubeRecorder, Reporter};
 use prometheus_client::metrics::counter::Counter;
 use std::collections::BTreeMap;
@@ -76,6 +77,22 @@ impl Recorder {
             // An error means that the task has ended, so there is nothing to wait for.
             let _ = flushed.await;
         }
+    }
+}
+
+/// The subject of an event.
+pub(crate) fn reference<K: Resource<DynamicType = ()>>(
+    namespace: &str,
+    name: &str,
+    uid: Option<&str>,
+) -> ObjectReference {
+    ObjectReference {
+        api_version: Some(K::api_version(&()).into_owned()),
+        kind: Some(K::kind(&()).into_owned()),
+        namespace: Some(namespace.to_owned()),
+        name: Some(name.to_owned()),
+        uid: uid.map(str::to_owned),
+        ..ObjectReference::default()
     }
 }
 

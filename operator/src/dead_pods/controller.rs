@@ -6,7 +6,7 @@ use crate::context::{Context, Links};
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::{self as core, ObjectReference};
 use kube::runtime::events::EventType;
 use operator_core::dead_pods::{self, Checks, Cluster, Marker, Output, Pod, PodRef, Probe, ProbeResult, REASON};
 use runtime::deadline::sleep_until;
@@ -154,12 +154,5 @@ fn successes(context: &Context, results: Vec<Result<Pod, api::Error>>) -> (Vec<P
 }
 
 fn reference(pod: &Pod) -> ObjectReference {
-    ObjectReference {
-        api_version: Some("v1".to_owned()),
-        kind: Some("Pod".to_owned()),
-        namespace: Some(pod.id.namespace.clone()),
-        name: Some(pod.id.name.clone()),
-        uid: Some(pod.uid.clone()),
-        ..ObjectReference::default()
-    }
+    crate::events::reference::<core::Pod>(&pod.id.namespace, &pod.id.name, Some(&pod.uid))
 }

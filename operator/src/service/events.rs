@@ -3,10 +3,11 @@
 //! An event uses the same reason as the condition. A warning means that someone may have to fix something.
 
 use crate::context::Context;
+use crate::events::reference;
 use crate::service::status::Change;
 use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, ConditionType, WaitingReason};
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
 use operator_core::address::view::ObservedStatus;
@@ -147,14 +148,7 @@ impl ServiceEvent {
     }
 
     pub(crate) fn publish(self, context: &Context, key: &ServiceKey, uid: &str) {
-        let object = ObjectReference {
-            api_version: Some("v1".to_owned()),
-            kind: Some("Service".to_owned()),
-            namespace: Some(key.namespace().to_owned()),
-            name: Some(key.name().to_owned()),
-            uid: Some(uid.to_owned()),
-            ..ObjectReference::default()
-        };
+        let object = reference::<Service>(key.namespace(), key.name(), Some(uid));
         context.recorder.publish(object, self.severity, (&self.reason, self.action), self.message);
     }
 }

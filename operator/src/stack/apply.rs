@@ -16,7 +16,7 @@ use operator_core::stack::conclude::{ApplyResults, Run};
 use operator_core::stack::diff::{Change, Observed, content, diff, settles};
 use operator_core::stack::object::{Child, Kind, ObjectId, Owner, is_leaving, is_taken_over};
 use operator_core::stack::plan::{Plan, StepName};
-use operator_core::stack::validation::{Scope, ValidationError};
+use operator_core::stack::validation::ValidationError;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -116,32 +116,20 @@ async fn try_step(
 
 fn name_taken(id: &ObjectId, owner: Option<&str>) -> ValidationError {
     let owner = owner.map(|owner| format!(", applied by {owner},")).unwrap_or_default();
-    ValidationError {
-        object: id.to_string(),
-        field: "metadata.name".to_owned(),
-        value: id.name.clone(),
-        reason: Reason::NameTaken,
-        why: format!(
-            "an object with this name{owner} already exists in namespace {} and was not created by lbstack; delete or \
-             rename it, or use another name in the stack",
-            id.namespace
-        ),
-        scope: Scope::BetweenObjects,
-    }
+    let why = format!(
+        "an object with this name{owner} already exists in namespace {} and was not created by lbstack; delete or \
+         rename it, or use another name in the stack",
+        id.namespace
+    );
+    ValidationError::new(id, "metadata.name", Reason::NameTaken, why).with_value(&id.name).between_objects()
 }
 
 fn refused(id: &ObjectId, error: &WriteError) -> ValidationError {
-    ValidationError {
-        object: id.to_string(),
-        field: "spec".to_owned(),
-        value: String::new(),
-        reason: Reason::ChildRefused,
-        why: format!(
-            "the API server rejected the generated object ({error}); correct the stack field that it comes from, or \
-             the policy that forbids it"
-        ),
-        scope: Scope::WithinOneObject,
-    }
+    let why = format!(
+        "the API server rejected the generated object ({error}); correct the stack field that it comes from, or the \
+         policy that forbids it"
+    );
+    ValidationError::new(id, "spec", Reason::ChildRefused, why)
 }
 
 /// Reads the owning CRD from the API server, and returns whether it exists and is not being deleted.

@@ -4,6 +4,7 @@
 //! reported only when it is complete.
 
 use crate::context::Context;
+use crate::events::reference;
 use crate::service::ANNOUNCE_GRACE;
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::observe;
@@ -17,7 +18,7 @@ use crds::names::object::SPEAKER;
 use crds::stack_status::Source;
 use crds::status::ObjectStatus;
 use crds::{Configuration, LoadBalancerStackStatus, support};
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
 use operator_core::stack::accept::DirectResult;
@@ -121,19 +122,9 @@ impl Reporter {
     pub(crate) fn guarded_deletion(&self) {
         let message = approval::after_deletion();
         tracing::warn!("{message}");
-        let speakers = ObjectReference {
-            api_version: Some("apps/v1".to_owned()),
-            kind: Some(Kind::DaemonSet.as_str().to_owned()),
-            name: Some(SPEAKER.to_owned()),
-            namespace: Some(self.context.namespace.clone()),
-            ..ObjectReference::default()
-        };
-        self.context.recorder.publish(
-            speakers,
-            EventType::Warning,
-            (Reason::ApprovalRequired.as_str(), "Delete"),
-            message,
-        );
+        let speakers = reference::<DaemonSet>(&self.context.namespace, SPEAKER, None);
+        let reason = Reason::ApprovalRequired.as_str();
+        self.context.recorder.publish(speakers, EventType::Warning, (reason, "Delete"), message);
     }
 
     /// Reports on the active stack.
@@ -363,7 +354,8 @@ impl Reporter {
         let parts = |status: &LoadBalancerStackStatus, type_| {
             condition::get(&status.conditions, type_).map(|c| (c.status.clone(), c.reason.clone(), c.message.clone()))
         };
-        let object = reference(stack);
+        let namespace = stack.object["metadata"]["namespace"].as_str().unwrap_or_default();
+        let object = reference::<crds::LoadBalancerStack>(namespace, &stack.name, Some(&stack.uid));
         let stalled = parts(now, ConditionType::Stalled);
         if let Some((_, reason, message)) =
             stalled.filter(|s| parts(before, ConditionType::Stalled).as_ref() != Some(s))
@@ -380,18 +372,6 @@ impl Reporter {
             "False" => self.context.recorder.publish(object, EventType::Warning, (&reason, "Reconcile"), message),
             _ => {}
         }
-    }
-}
-
-fn reference(stack: &Stack) -> ObjectReference {
-    let resource = stacks();
-    ObjectReference {
-        api_version: Some(resource.api_version),
-        kind: Some(resource.kind),
-        name: Some(stack.name.clone()),
-        namespace: stack.object["metadata"]["namespace"].as_str().map(str::to_owned),
-        uid: Some(stack.uid.clone()),
-        ..ObjectReference::default()
     }
 }
 

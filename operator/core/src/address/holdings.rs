@@ -45,14 +45,8 @@ impl Holdings {
         }
         let withheld = withheld.into_iter().filter_map(|(reason, addresses)| {
             let reason = AnnouncementReason::parse(reason)?;
-            Some(Warning {
-                reason: reason.to_string(),
-                message: format!("not announced, because {}", reason.meaning()),
-                fix: reason.fix().map(str::to_owned),
-                peer: None,
-                nodes: Vec::new(),
-                addresses: addresses.into_iter().map(|address| address..=address).collect(),
-            })
+            let warning = Warning::new(reason, format!("not announced, because {}", reason.meaning()));
+            Some(Warning { addresses: addresses.into_iter().map(|address| address..=address).collect(), ..warning })
         });
         withheld.chain(self.warnings.iter().filter(|warning| warning.degrades()).cloned()).collect()
     }

@@ -84,6 +84,12 @@ pub(super) fn overlaps(ranges: &[RangeInclusive<IpAddr>], wanted: &RangeInclusiv
 }
 
 impl Warning {
+    /// A warning that the operator finds itself, with the reason's fix.
+    pub(crate) fn new(reason: AnnouncementReason, message: String) -> Self {
+        let fix = reason.fix().map(str::to_owned);
+        Self { reason: reason.to_string(), message, fix, peer: None, nodes: Vec::new(), addresses: Vec::new() }
+    }
+
     /// Whether it makes the stack `Degraded`. Other warnings are only notes.
     #[must_use]
     pub fn degrades(&self) -> bool {

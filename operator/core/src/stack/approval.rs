@@ -4,7 +4,7 @@
 //! compute them without a cluster, and an approval cannot expire because a Service was created in the meantime.
 
 use super::accept::without_holders;
-use super::validation::{Scope, ValidationError};
+use super::validation::ValidationError;
 use crate::digest::digest_of;
 use crate::text::listed_with;
 use crds::condition::Reason;
@@ -58,20 +58,12 @@ impl Approval {
         }
         let value = self.given.clone().unwrap_or_default();
         let stale = if value.is_empty() { "" } else { "is the ID of another change; " };
-        let losses: Vec<_> = self.losses.iter().map(ToString::to_string).collect();
-        Some(ValidationError {
-            object: object.to_owned(),
-            field: "spec.approved".to_owned(),
-            value,
-            reason: Reason::ApprovalRequired,
-            why: format!(
-                "{stale}set it to {} or revert the change, which requireApproval holds back: it {}",
-                self.id,
-                listed_with(&losses, "; it ")
-            ),
-            // The approval may be in another object of the same commit.
-            scope: Scope::BetweenObjects,
-        })
+        let losses = listed_with(&Vec::from_iter(self.losses.iter().map(ToString::to_string)), "; it ");
+        let id = &self.id;
+        let why = format!("{stale}set it to {id} or revert the change, which requireApproval holds back: it {losses}");
+        let error = ValidationError::new(object, "spec.approved", Reason::ApprovalRequired, why);
+        // The approval may be in another object of the same commit.
+        Some(error.with_value(value).between_objects())
     }
 }
 

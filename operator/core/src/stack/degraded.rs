@@ -25,14 +25,8 @@ pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
 /// New speaker pods do not start while the old ones still run. A node without any makes the stack not `Ready`.
 fn stuck_rollout(fleet: &Fleet) -> Option<Warning> {
     let reason = AnnouncementReason::RolloutStuck;
-    (fleet.is_ready() && !fleet.is_rolled_out && !fleet.obstacles.is_empty()).then(|| Warning {
-        reason: reason.as_str().to_owned(),
-        message: format!("{}; {}", reason.meaning(), listed_with(&fleet.obstacles, "; ")),
-        fix: reason.fix().map(str::to_owned),
-        peer: None,
-        nodes: Vec::new(),
-        addresses: Vec::new(),
-    })
+    (fleet.is_ready() && !fleet.is_rolled_out && !fleet.obstacles.is_empty())
+        .then(|| Warning::new(reason, format!("{}; {}", reason.meaning(), listed_with(&fleet.obstacles, "; "))))
 }
 
 /// The stack's condition. It stays unchanged while the speakers' reports are unknown.

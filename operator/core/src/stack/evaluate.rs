@@ -6,7 +6,7 @@ use super::manifests::{Manifests, Stack, direct_objects, documents};
 use super::merge::merge;
 use super::object::Kind;
 use super::password::Passwords;
-use super::validation::{Scope, ValidationError};
+use super::validation::ValidationError;
 use crate::address::{Holdings, notation};
 use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
@@ -183,16 +183,9 @@ fn merged(
 }
 
 fn no_image(stack: &Stack) -> ValidationError {
-    ValidationError {
-        object: stack.title(),
-        field: "spec.speakers.image".to_owned(),
-        value: String::new(),
-        reason: Reason::Incomplete,
-        why: "the operator runs without a pod of its own (POD_NAME is not set), whose image the speakers would get; name \
-              lbstack's image here"
-            .to_owned(),
-        scope: Scope::WithinOneObject,
-    }
+    let why = "the operator runs without a pod of its own (POD_NAME is not set), whose image the speakers would get; \
+               name lbstack's image here";
+    ValidationError::new(stack.title(), "spec.speakers.image", Reason::Incomplete, why)
 }
 
 /// The placeholder for a cluster without a configuration. It keeps the class and `onDeletion` of the `former`

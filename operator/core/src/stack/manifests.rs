@@ -4,8 +4,9 @@ use super::accept::{Direct, DirectObjects};
 use super::merge::Document;
 use super::object::{Kind, is_ours, is_taken_over};
 use super::password;
-use super::validation::{Scope, ValidationError};
+use super::validation::ValidationError;
 use crds::LoadBalancerStackSpec;
+use crds::condition::Reason;
 use crds::names::annotation;
 use crds::stack::ValuesReference;
 use k8s_openapi::jiff::Timestamp;
@@ -77,14 +78,12 @@ fn title(stack: &str) -> String {
 }
 
 fn unreadable(stack: &str, error: &serde_json::Error) -> Box<ValidationError> {
-    Box::new(ValidationError {
-        object: title(stack),
-        field: "spec".to_owned(),
-        value: String::new(),
-        reason: crds::condition::Reason::InvalidValue,
-        why: format!("cannot be read: {error}; correct it"),
-        scope: Scope::WithinOneObject,
-    })
+    Box::new(ValidationError::new(
+        title(stack),
+        "spec",
+        Reason::InvalidValue,
+        format!("cannot be read: {error}; correct it"),
+    ))
 }
 
 /// The direct objects: every configuration object that is not ours, and those of ours that a user has taken over and
@@ -166,14 +165,8 @@ fn missing(stack: &Stack, index: usize, reference: &ValuesReference, (key, exist
     } else {
         "there is no such ConfigMap in the stack's namespace; add it, or set optional: true".to_owned()
     };
-    ValidationError {
-        object: stack.title(),
-        field: format!("spec.valuesFrom[{index}]"),
-        value: reference.name.clone(),
-        reason: crds::condition::Reason::ValuesNotFound,
-        why,
-        scope: Scope::BetweenObjects,
-    }
+    let error = ValidationError::new(stack.title(), format!("spec.valuesFrom[{index}]"), Reason::ValuesNotFound, why);
+    error.with_value(&reference.name).between_objects()
 }
 
 #[cfg(test)]

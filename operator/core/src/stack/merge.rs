@@ -4,7 +4,7 @@
 //! overrides an earlier one, and the spec overrides all of them. An unknown key is an error, and a key without a value
 //! counts as unset.
 
-use crate::stack::validation::{ErrorCollector, ValidationError};
+use crate::stack::validation::ValidationError;
 use crds::condition::Reason;
 use crds::{LoadBalancerStackSpec, schema};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
@@ -130,9 +130,7 @@ fn remove_empty_keys(value: &mut Value) {
 }
 
 fn merge_error(object: &str, field: &str, reason: Reason, why: String) -> Box<ValidationError> {
-    let mut errors = ErrorCollector::of(object);
-    errors.within(field, "", reason, why);
-    Box::new(errors.found.remove(0))
+    Box::new(ValidationError::new(object, field, reason, why))
 }
 
 fn merge_value(under: &mut Value, over: Value) {

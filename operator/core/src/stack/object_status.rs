@@ -63,16 +63,9 @@ pub fn status(known: Known<'_>, wall: Timestamp) -> Option<Value> {
 /// The status of an object outside the operator's namespace; `None` if the object has it already.
 #[must_use]
 pub fn wrong_namespace(id: &ObjectId, object: &Value, operator_namespace: &str, wall: Timestamp) -> Option<Value> {
-    let error = ValidationError {
-        object: id.to_string(),
-        field: "metadata.namespace".to_owned(),
-        value: id.namespace.clone(),
-        reason: Reason::WrongNamespace,
-        why: format!(
-            "the operator uses only the objects of its own namespace, {operator_namespace}; move this one there"
-        ),
-        scope: Scope::WithinOneObject,
-    };
+    let why =
+        format!("the operator uses only the objects of its own namespace, {operator_namespace}; move this one there");
+    let error = ValidationError::new(id, "metadata.namespace", Reason::WrongNamespace, why).with_value(&id.namespace);
     let result = DirectResult { kind: id.kind.as_str(), name: id.name.clone(), error: Some(error), warning: None };
     status(Known { id, object, result: Some(&result), has_stood: true, holdings: None, content: None }, wall)
 }

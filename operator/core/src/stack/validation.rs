@@ -30,6 +30,26 @@ pub struct ValidationError {
     pub scope: Scope,
 }
 
+impl ValidationError {
+    /// An error within `object`, without a value.
+    pub fn new(object: impl ToString, field: impl ToString, reason: Reason, why: impl ToString) -> Self {
+        let (object, field, why) = (object.to_string(), field.to_string(), why.to_string());
+        Self { object, field, value: String::new(), reason, why, scope: Scope::WithinOneObject }
+    }
+
+    /// Adds the value as written.
+    #[must_use]
+    pub fn with_value(self, value: impl ToString) -> Self {
+        Self { value: value.to_string(), ..self }
+    }
+
+    /// Marks it as an error that a change of another object can fix.
+    #[must_use]
+    pub fn between_objects(self) -> Self {
+        Self { scope: Scope::BetweenObjects, ..self }
+    }
+}
+
 impl fmt::Display for ValidationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { object, field, value, why, .. } = self;
@@ -53,29 +73,13 @@ impl<'a> ErrorCollector<'a> {
     }
 
     /// Adds an error within the object.
-    pub(crate) fn within(
-        &mut self,
-        field: impl Into<String>,
-        value: impl Into<String>,
-        reason: Reason,
-        why: impl Into<String>,
-    ) {
-        self.push(Scope::WithinOneObject, (field.into(), value.into()), reason, why.into());
+    pub(crate) fn within(&mut self, field: impl ToString, value: impl ToString, reason: Reason, why: impl ToString) {
+        self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value));
     }
 
     /// Adds an error that a change of another object can fix.
-    pub(crate) fn between(
-        &mut self,
-        field: impl Into<String>,
-        value: impl Into<String>,
-        reason: Reason,
-        why: impl Into<String>,
-    ) {
-        self.push(Scope::BetweenObjects, (field.into(), value.into()), reason, why.into());
-    }
-
-    fn push(&mut self, scope: Scope, (field, value): (String, String), reason: Reason, why: String) {
-        self.found.push(ValidationError { object: self.object.to_owned(), field, value, reason, why, scope });
+    pub(crate) fn between(&mut self, field: impl ToString, value: impl ToString, reason: Reason, why: impl ToString) {
+        self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value).between_objects());
     }
 }
 

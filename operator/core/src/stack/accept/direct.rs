@@ -95,13 +95,11 @@ pub(super) fn validate_references(direct: &DirectObjects, content: &Content, res
 fn reference(kind: &'static str, name: &str, pools: &[String], content: &Content) -> DirectResult {
     let missing = pools.iter().find(|name| pool(content, name).is_none());
     let is_removed = |name: &&String| pool(content, name).is_some_and(|pool| pool.spec.addresses.is_empty());
-    let error = missing.map(|pool| ValidationError {
-        object: format!("{kind} {name}"),
-        field: "spec.ipAddressPools".to_owned(),
-        value: pool.clone(),
-        reason: Reason::ReferenceNotFound,
-        why: "names a pool that does not exist; it takes effect as soon as there is one of that name".to_owned(),
-        scope: Scope::BetweenObjects,
+    let error = missing.map(|pool| {
+        let why = "names a pool that does not exist; it takes effect as soon as there is one of that name";
+        let error =
+            ValidationError::new(format!("{kind} {name}"), "spec.ipAddressPools", Reason::ReferenceNotFound, why);
+        error.with_value(pool).between_objects()
     });
     let warning = pools.iter().find(is_removed).map(|pool| {
         let text = format!(

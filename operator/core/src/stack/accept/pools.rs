@@ -48,7 +48,7 @@ pub(super) fn validate(
             "pool {name}: a namespace's quota must be at least 1; raise it, leave it out for no limit, or list the namespaces \
              that the pool serves in serviceAllocation.namespaces"
         );
-        errors.within(format!("{field}.serviceAllocation.quota"), quota.to_string(), Reason::InvalidValue, why);
+        errors.within(format!("{field}.serviceAllocation.quota"), quota, Reason::InvalidValue, why);
     }
     validate_reservations(name, spec, field, &claims, errors);
     claims

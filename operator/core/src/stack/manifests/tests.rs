@@ -1,5 +1,5 @@
 use super::*;
-use crds::condition::Reason;
+use crate::stack::validation::Scope;
 use crds::names::label;
 use serde_json::json;
 

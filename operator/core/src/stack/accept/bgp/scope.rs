@@ -30,7 +30,7 @@ impl<'f, 'o> Scope<'f, 'o> {
         Scope { path: format!("{}.{list}[{name}]", self.path), errors: self.errors }
     }
 
-    pub(super) fn invalid(&mut self, field: &str, value: &str, why: impl Into<String>) {
+    pub(super) fn invalid(&mut self, field: &str, value: &str, why: impl ToString) {
         self.errors.within(self.path_of(field), value, Reason::InvalidValue, why);
     }
 
@@ -39,7 +39,7 @@ impl<'f, 'o> Scope<'f, 'o> {
     }
 
     /// Reports an error that a change of another object can fix.
-    pub(super) fn conflict(&mut self, field: &str, value: &str, reason: Reason, why: impl Into<String>) {
+    pub(super) fn conflict(&mut self, field: &str, value: &str, reason: Reason, why: impl ToString) {
         self.errors.between(self.path_of(field), value, reason, why);
     }
 
