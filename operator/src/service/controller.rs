@@ -18,10 +18,9 @@ use crate::service::status::DesiredStatus;
 use crate::service::watch::WatchEvent;
 use crate::service::write::{MAX_IN_FLIGHT, Outcome, StatusWriter, allocate_span};
 use crate::version::is_newer;
-use crds::{Configuration, Speaker, SpeakerStatus};
+use crds::{Configuration, SpeakerStatus};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
-use kube::runtime::watcher::Event;
 use operator_core::address::settle::Settle;
 use operator_core::address::view::ServiceView;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
@@ -121,55 +120,32 @@ impl Controller {
                 }
                 Step::Started => {}
             },
-            WatchEvent::Namespace(event) => match self.listings.namespaces.step(event, |object| object.name_any()) {
-                Step::Applied(object) => self.allocator.namespace(&object.name_any(), Some(object.labels().clone())),
-                Step::Deleted(object) => self.allocator.namespace(&object.name_any(), None),
-                Step::Listed(gone) => {
-                    gone.iter().for_each(|name| self.allocator.namespace(name, None));
-                    self.sync.namespaces = true;
+            WatchEvent::Namespace(event) => {
+                let (applied, gone) = self.listings.namespaces.by_name(event, &mut self.sync.namespaces);
+                applied.inspect(|it| self.allocator.namespace(&it.name_any(), Some(it.labels().clone())));
+                gone.iter().for_each(|name| self.allocator.namespace(name, None));
+            }
+            WatchEvent::Node(event) => {
+                let (applied, gone) = self.listings.nodes.by_name(event, &mut self.sync.nodes);
+                applied.inspect(|node| self.allocator.block(Blocker::Node(node.name_any()), node.addresses()));
+                gone.iter().for_each(|name| self.allocator.node_gone(name));
+            }
+            WatchEvent::Speaker(event) => {
+                let (applied, gone) = self.listings.speakers.by_name(event, &mut self.sync.speakers);
+                if let Some(speaker) = applied {
+                    self.set_node_report(&speaker.name_any(), speaker.status.as_ref());
+                    self.announcements.set_speaker(speaker);
                 }
-                Step::Started => {}
-            },
-            WatchEvent::Node(event) => match self.listings.nodes.step(event, |node| node.name_any()) {
-                Step::Applied(node) => self.allocator.block(Blocker::Node(node.name_any()), node.addresses()),
-                Step::Deleted(node) => self.allocator.node_gone(&node.name_any()),
-                Step::Listed(gone) => {
-                    gone.iter().for_each(|name| self.allocator.node_gone(name));
-                    self.sync.nodes = true;
-                }
-                Step::Started => {}
-            },
-            WatchEvent::Speaker(event) => self.handle_speaker(event),
+                gone.iter().for_each(|name| self.remove_speaker(name));
+                self.announcements.schedule(self.next_scan);
+            }
             WatchEvent::Slice(event) => {
-                let serving = &mut self.announcements.serving;
-                match self.listings.slices.step(event, |slice| slice.name_any()) {
-                    Step::Applied(slice) => serving.set_slice(&slice),
-                    Step::Deleted(slice) => serving.remove_slice(&slice.name_any()),
-                    Step::Listed(gone) => {
-                        gone.iter().for_each(|name| serving.remove_slice(name));
-                        self.sync.slices = true;
-                    }
-                    Step::Started => {}
-                }
+                let (applied, gone) = self.listings.slices.by_name(event, &mut self.sync.slices);
+                applied.inspect(|slice| self.announcements.serving.set_slice(slice));
+                gone.iter().for_each(|name| self.announcements.serving.remove_slice(name));
                 self.announcements.schedule(self.next_scan);
             }
         }
-    }
-
-    fn handle_speaker(&mut self, event: Event<Speaker>) {
-        match self.listings.speakers.step(event, |speaker| speaker.name_any()) {
-            Step::Applied(speaker) => {
-                self.set_node_report(&speaker.name_any(), speaker.status.as_ref());
-                self.announcements.set_speaker(speaker);
-            }
-            Step::Deleted(speaker) => self.remove_speaker(&speaker.name_any()),
-            Step::Listed(gone) => {
-                gone.iter().for_each(|name| self.remove_speaker(name));
-                self.sync.speakers = true;
-            }
-            Step::Started => {}
-        }
-        self.announcements.schedule(self.next_scan);
     }
 
     /// Applies the subnets, gateways and addresses that a speaker reports for its node.

@@ -82,11 +82,17 @@ pub(crate) struct Reporter {
     /// When the cross-object error of each direct object first appeared, by kind and name.
     error_since: BTreeMap<(&'static str, String), std::time::Instant>,
     sync_deadline: Instant,
-    stack_uid: String,
-    debounce: Debouncer,
     obstacles: Obstacles,
-    is_working: bool,
     progress_since: Option<Instant>,
+    active: ActiveStack,
+}
+
+/// The state that starts over when another stack becomes active.
+#[derive(Default)]
+struct ActiveStack {
+    uid: String,
+    debounce: Debouncer,
+    is_working: bool,
     source_due: Option<Instant>,
     source: Option<Source>,
 }
@@ -100,13 +106,9 @@ impl Reporter {
             unanswered: BTreeMap::new(),
             error_since: BTreeMap::new(),
             sync_deadline: Instant::now() + SYNC_TIMEOUT,
-            stack_uid: String::new(),
-            debounce: Debouncer::default(),
             obstacles: Obstacles::default(),
-            is_working: false,
             progress_since: None,
-            source_due: None,
-            source: None,
+            active: ActiveStack::default(),
         }
     }
 
@@ -132,7 +134,7 @@ impl Reporter {
         self.begin(stack, outcome);
         let mut wake = Wake::default();
         // A restart on an unchanged cluster must not write a status from incomplete data.
-        if !self.is_working && !outcome.has_seen_all && self.sync_deadline > Instant::now() {
+        if !self.active.is_working && !outcome.has_seen_all && self.sync_deadline > Instant::now() {
             wake.at(self.sync_deadline);
             return wake;
         }
@@ -160,15 +162,15 @@ impl Reporter {
             gossip_port: daemonset.map_or(GOSSIP_PORT, gossip_port),
             holdings: outcome.holdings.as_deref(),
             policy: policy(stack, outcome),
-            is_working: self.is_working,
-            awaits_new: self.is_working
+            is_working: self.active.is_working,
+            awaits_new: self.active.is_working
                 && self.progress_since.is_none_or(|since| since + ANNOUNCE_GRACE > Instant::now()),
         };
         let mut report = report(stack, outcome, &observed_state);
         report.source = source;
         let observed = observe::observed(cache, &self.context.namespace);
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
-        let (wanted, look_again) = status::status(&stack.status, &report, &mut self.debounce, now);
+        let (wanted, look_again) = status::status(&stack.status, &report, &mut self.active.debounce, now);
         self.context.metrics.stack.set_conditions(&wanted.conditions);
         self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
         wake.at(look_again.map(Instant::from_std));
@@ -183,17 +185,13 @@ impl Reporter {
 
     /// Determines whether a change is in progress, including one that the previous leader started.
     fn begin(&mut self, stack: &Stack, outcome: &Outcome<'_>) {
-        if self.stack_uid != stack.uid {
-            stack.uid.clone_into(&mut self.stack_uid);
-            self.debounce = Debouncer::default();
-            self.is_working = false;
-            self.source = None;
-            self.source_due = None;
+        if self.active.uid != stack.uid {
+            self.active = ActiveStack { uid: stack.uid.clone(), ..ActiveStack::default() };
         }
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let is_undecided = status::ready(&stack.status) == Ready::Unknown;
         let is_changing = outcome.has_written || outcome.is_superseded;
-        self.is_working |= is_changing || is_new || is_undecided || status::is_reconciling(&stack.status);
+        self.active.is_working |= is_changing || is_new || is_undecided || status::is_reconciling(&stack.status);
     }
 
     /// Returns the time until which a change in progress stays unreported.
@@ -205,7 +203,7 @@ impl Reporter {
             }
             StackState::Good(_) => {
                 self.progress_since = None;
-                self.is_working = false;
+                self.active.is_working = false;
                 None
             }
             StackState::NotActive(_)
@@ -222,15 +220,16 @@ impl Reporter {
     async fn source(&mut self, stack: &Stack, wake: &mut Wake) -> Option<Source> {
         let of = flux_owner(&stack.object)?;
         let is_new = stack.status.observed_generation != Some(stack.generation);
-        let before = self.source.as_ref().or(stack.status.source.as_ref());
+        let before = self.active.source.as_ref().or(stack.status.source.as_ref());
         let now = Instant::now();
-        if self.source_due.is_none_or(|due| due <= now) || before.is_none() || is_new {
+        if self.active.source_due.is_none_or(|due| due <= now) || before.is_none() || is_new {
             let kustomization = source::kustomization(&self.context.client, &of).await;
-            self.source = Some(operator_core::stack::source::source(&of, kustomization.as_ref(), before, is_new));
-            self.source_due = Some(now + SOURCE_PERIOD);
+            self.active.source =
+                Some(operator_core::stack::source::source(&of, kustomization.as_ref(), before, is_new));
+            self.active.source_due = Some(now + SOURCE_PERIOD);
         }
-        wake.at(self.source_due);
-        self.source.clone()
+        wake.at(self.active.source_due);
+        self.active.source.clone()
     }
 
     /// Writes a stack's status if it differs and [`SPACING`] has passed.

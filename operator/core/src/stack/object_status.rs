@@ -7,6 +7,7 @@
 use crate::address::{Holdings, PoolCounters, notation};
 use crate::stack::accept::DirectResult;
 use crate::stack::object::{Kind, ObjectId};
+use crate::stack::status::dated;
 use crate::stack::validation::{Scope, ValidationError};
 use crate::stack::{degraded, draining};
 use crds::condition::{self, ConditionType, Reason, condition};
@@ -51,7 +52,8 @@ pub fn status(known: Known<'_>, wall: Timestamp) -> Option<Value> {
         note_host_bits(&known.object["spec"], &mut wanted);
         wanted.extend(pool_conditions(known, &before.conditions));
     }
-    let conditions = conditions(&before.conditions, wanted, generation, wall);
+    let complete = |it| dated(&before.conditions, Condition { observed_generation: Some(generation), ..it }, wall);
+    let conditions = wanted.into_iter().map(complete).collect();
     let wanted = if known.id.kind == Kind::IPAddressPool {
         json!(pool_status(known, conditions, generation))
     } else {
@@ -131,16 +133,6 @@ fn pool_conditions(known: Known<'_>, before: &[Condition]) -> impl Iterator<Item
         };
         Some(condition(type_, true, reason.as_str(), message(content, holdings, &known.id.name)?))
     })
-}
-
-fn conditions(before: &[Condition], wanted: Vec<Condition>, generation: i64, wall: Timestamp) -> Vec<Condition> {
-    let mut conditions = Vec::new();
-    for one_wanted in wanted {
-        let mut one: Vec<_> = before.iter().filter(|c| c.type_ == one_wanted.type_).cloned().collect();
-        condition::set(&mut one, Condition { observed_generation: Some(generation), ..one_wanted }, wall);
-        conditions.append(&mut one);
-    }
-    conditions
 }
 
 fn wanted(result: Option<&DirectResult>, has_stood: bool) -> Vec<Condition> {

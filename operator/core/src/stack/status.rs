@@ -179,14 +179,17 @@ fn conditions(
         ConditionUpdate::Unchanged => kept(*type_),
         ConditionUpdate::Absent => None,
     }));
-    let mut conditions = Vec::new();
-    for wanted in wanted {
-        let mut one: Vec<_> = before.conditions.iter().filter(|c| c.type_ == wanted.type_).cloned().collect();
+    let complete = |wanted: Condition| {
         let observed_generation = wanted.observed_generation.or(Some(report.generation));
-        condition::set(&mut one, Condition { observed_generation, message: cut(wanted.message), ..wanted }, wall);
-        conditions.append(&mut one);
-    }
-    conditions
+        dated(&before.conditions, Condition { observed_generation, message: cut(wanted.message), ..wanted }, wall)
+    };
+    wanted.into_iter().map(complete).collect()
+}
+
+/// Sets the transition time: that of the same condition in `before` if its status is unchanged, and otherwise `wall`.
+pub(super) fn dated(before: &[Condition], wanted: Condition, wall: Timestamp) -> Condition {
+    let same = before.iter().find(|it| it.type_ == wanted.type_ && it.status == wanted.status);
+    Condition { last_transition_time: same.map_or(Time(wall), |it| it.last_transition_time.clone()), ..wanted }
 }
 
 fn cut(mut message: String) -> String {

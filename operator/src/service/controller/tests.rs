@@ -8,7 +8,7 @@ use crate::service::burst;
 use crate::stub;
 use crds::configuration::{AcceptedPool, Content};
 use crds::ip_address_pool::IPAddressPoolSpec;
-
+use kube::runtime::watcher::Event;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Mutex;

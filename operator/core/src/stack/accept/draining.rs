@@ -115,23 +115,17 @@ fn add(present: &Content, name: &str, left: Vec<String>, content: &mut Content) 
 
 fn carry_advertisements(present: &Content, name: &str, content: &mut Content) {
     let covers = |pools: &[String]| pools.iter().any(|pool| pool == name);
-    let why = why_kept(name);
-    for former in present.l2_advertisements.iter().filter(|adv| covers(&adv.pools)) {
-        let mut kept = former.clone();
-        kept.name = copy_name(&former.name, name);
-        kept.implicit = Some(why.clone());
-        kept.pools = vec![name.to_owned()];
+    let copy_of = |advertisement: &str| (copy_name(advertisement, name), Some(why_kept(name)), vec![name.to_owned()]);
+    for mut kept in present.l2_advertisements.iter().filter(|adv| covers(&adv.pools)).cloned() {
+        (kept.name, kept.implicit, kept.pools) = copy_of(&kept.name);
         content.l2_advertisements.push(kept);
     }
     // A BGP advertisement that still selects the pool must not be copied again in every reconciliation.
     if content.bgp_advertisements.iter().any(|adv| covers(&adv.pools)) {
         return;
     }
-    for former in present.bgp_advertisements.iter().filter(|adv| covers(&adv.pools)) {
-        let mut kept = former.clone();
-        kept.name = copy_name(&former.name, name);
-        kept.implicit = Some(why.clone());
-        kept.pools = vec![name.to_owned()];
+    for mut kept in present.bgp_advertisements.iter().filter(|adv| covers(&adv.pools)).cloned() {
+        (kept.name, kept.implicit, kept.pools) = copy_of(&kept.name);
         content.bgp_advertisements.push(kept);
     }
 }
