@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use operator_core::address::request::Request;
+use operator_core::address::input::request::Request;
 use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
-use operator_core::decision::Commit;
-use operator_core::stack::manifests::Stack;
+use operator_core::simulation::Commit;
+use operator_core::stack::input::manifests::Stack;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

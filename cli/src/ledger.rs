@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use crds::names::object;
-use operator_core::address::request::is_ours;
+use operator_core::address::input::request::is_ours;
 use operator_core::address::{Ledger, ServiceKey};
 use serde_json::json;
 

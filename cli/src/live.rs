@@ -6,8 +6,8 @@ use anyhow::ensure;
 use crds::names::{GROUP, VERSION, label, object};
 use crds::{Configuration, Speaker};
 use operator_core::address::Ledger;
-use operator_core::address::view::ServiceView;
-use operator_core::stack::active::Stored;
+use operator_core::address::input::view::ServiceView;
+use operator_core::stack::configuration::active::Stored;
 use serde::Deserialize as _;
 use serde_json::Value;
 

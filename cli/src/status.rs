@@ -9,10 +9,11 @@ use crds::stack_status::{PeerStatus, PoolStatus};
 use crds::{LoadBalancerStackStatus, Speaker};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt as _;
-use operator_core::address::map::{PoolMap, pool_maps};
-use operator_core::address::request::is_ours;
-use operator_core::address::view::ServiceView;
-use operator_core::address::{Announcements, warnings};
+use operator_core::address::Announcements;
+use operator_core::address::input::request::is_ours;
+use operator_core::address::input::view::ServiceView;
+use operator_core::address::status::map::{PoolMap, pool_maps};
+use operator_core::address::status::warnings;
 use serde::{Deserialize as _, Serialize};
 
 use crate::cluster::ClusterArgs;

@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::ensure;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::Allocation;
-use operator_core::decision::{Inputs, Simulation};
+use operator_core::simulation::{Inputs, Simulation};
 use serde::Serialize;
 use serde_json::json;
 

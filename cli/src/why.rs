@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use crds::LoadBalancerStackStatus;
 use crds::condition::ConditionType;
 use kube::ResourceExt as _;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::view::ServiceView;
 use serde::Deserialize as _;
 
 use self::blame::Blamer;

@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use operator_core::stack::duration;
+use crds::duration;
 use resolved::bits;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use crate::leader::Fence;
 use crate::metrics::Metrics;
 use crds::Configuration;
 use operator_core::address::Holdings;
-use operator_core::stack::status::ConditionUpdate;
+use operator_core::stack::status::update::ConditionUpdate;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;

@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use operator_core::address::{AddressRange, Family, notation};
+use operator_core::address::input::notation;
+use operator_core::address::{AddressRange, Family};
 
 use super::source::{Field, split};
 use crate::input::vars::has_variable;

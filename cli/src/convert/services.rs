@@ -6,10 +6,11 @@ use std::time::Instant;
 
 use crds::names::{LOAD_BALANCER_CLASS, annotation};
 use k8s_openapi::jiff::Timestamp;
-use operator_core::address::view::ServiceView;
-use operator_core::address::{ServiceFacts, request};
-use operator_core::decision::{Commit, Inputs, Outcome, Simulation};
-use operator_core::stack::manifests::Stack;
+use operator_core::address::ServiceFacts;
+use operator_core::address::input::request;
+use operator_core::address::input::view::ServiceView;
+use operator_core::simulation::{Commit, Inputs, Outcome, Simulation};
+use operator_core::stack::input::manifests::Stack;
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -2,9 +2,9 @@
 
 use crds::condition::Reason;
 use crds::names::{GROUP, VERSION};
-use operator_core::stack::evaluate::Evaluation;
-use operator_core::stack::password::Password;
-use operator_core::stack::validation::ValidationError;
+use operator_core::stack::configuration::Evaluation;
+use operator_core::stack::error::ValidationError;
+use operator_core::stack::input::password::Password;
 use serde_json::json;
 
 use super::{Desired, Object, Service};

@@ -2,7 +2,7 @@
 //!
 //! Charts agree on little but the names of a Service's own fields, so values are searched for those at any depth.
 
-use operator_core::address::request::is_request_annotation;
+use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde_json::{Value, json};
 

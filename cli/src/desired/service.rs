@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use operator_core::address::request::is_request_annotation;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::request::is_request_annotation;
+use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
 use serde_json::Value;
 

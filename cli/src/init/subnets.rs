@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use anyhow::{bail, ensure};
 use operator_core::address::AddressRange;
-use operator_core::address::notation::assignable_range;
+use operator_core::address::input::notation::assignable_range;
 use serde_json::Value;
 
 use super::survey::{Survey, name, node_address};

@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use crds::names::{GROUP, VERSION, label, object};
-use operator_core::address::request::Request;
-use operator_core::address::view::ServiceView;
-use operator_core::address::{AddressRange, notation};
+use operator_core::address::AddressRange;
+use operator_core::address::input::notation;
+use operator_core::address::input::request::Request;
+use operator_core::address::input::view::ServiceView;
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -11,8 +11,8 @@ use crds::ip_address_pool::Advertise;
 use crds::names::label;
 use crds::selector::any_matches;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use operator_core::decision::{Decision, Outcome};
-use operator_core::stack::api_server::service_key;
+use operator_core::simulation::{Decision, Outcome};
+use operator_core::stack::children::api_server::service_key;
 use serde::Serialize;
 
 use super::services::is_served;

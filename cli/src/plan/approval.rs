@@ -1,6 +1,6 @@
 //! What `requireApproval` means for a change. The plan always shows the effect that the change has once it is approved.
 
-use operator_core::decision::Decision;
+use operator_core::simulation::Decision;
 use serde::Serialize;
 
 use super::report::{Impact, Plan, Source};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crds::configuration::Content;
-use operator_core::decision::Decision;
+use operator_core::simulation::Decision;
 use serde::Serialize;
 use serde_json::{Value, json};
 

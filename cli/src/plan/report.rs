@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crds::configuration::Content;
-use operator_core::decision::Decision;
-use operator_core::stack::approval::api_server_losses;
+use operator_core::simulation::Decision;
+use operator_core::stack::configuration::approval::api_server_losses;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};

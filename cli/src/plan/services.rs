@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use operator_core::address::allocation::{Assignment, Grant, Kept, Retiring};
+use operator_core::address::status::allocation::{Assignment, Grant, Kept, Retiring};
 use operator_core::address::{Allocation, ServiceKey};
-use operator_core::decision::{Decision, Outcome};
+use operator_core::simulation::{Decision, Outcome};
 use serde::Serialize;
 
 use super::announcements::Withdrawal;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crds::resolve;
-use operator_core::decision::Decision;
+use operator_core::simulation::Decision;
 use resolved::{ConfiguredPeer, any_matches};
 use serde::Serialize;
 

@@ -3,8 +3,8 @@
 use std::iter::successors;
 use std::path::Path;
 
-use operator_core::decision::{Commit, Decision, Simulation};
-use operator_core::stack::accept::digest_of_offered;
+use operator_core::simulation::{Commit, Decision, Simulation};
+use operator_core::stack::configuration::accept::digest_of_offered;
 
 use super::approval;
 use super::clusters::Change;

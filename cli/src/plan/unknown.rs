@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crds::configuration::{AcceptedPool, Content};
 use operator_core::address::{ServiceFacts, ServiceKey};
-use operator_core::stack::approval::losses::{PoolChange, includes, pool_changes};
+use operator_core::stack::configuration::approval::losses::{PoolChange, includes, pool_changes};
 use serde::Serialize;
 
 use crate::desired::Desired;

@@ -1,6 +1,6 @@
 //! Selects the objects of a repository that concern lbstack.
 
-use operator_core::address::request::is_request_annotation;
+use operator_core::address::input::request::is_request_annotation;
 use serde_json::Value;
 
 use super::appliers::is_applier;

@@ -8,7 +8,7 @@ use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use kube::runtime::watcher::Event;
 use operator_core::address::ServiceKey;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::view::ServiceView;
 use serde_json::{Value, json};
 
 use crate::live::{Installation, Source};

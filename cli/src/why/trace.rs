@@ -9,8 +9,8 @@ use crds::configuration::AcceptedPool;
 use crds::ip_address_pool::Advertise;
 use crds::names::LOAD_BALANCER_CLASS;
 use crds::speaker::Protocol;
-use operator_core::address::request::is_ours;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::request::is_ours;
+use operator_core::address::input::view::ServiceView;
 
 use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, Kind, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
 use super::{nodes, warnings};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
 use crds::speaker::{AddressFamily, Protocol, SessionState};
-use operator_core::address::warnings::{self, Warning};
+use operator_core::address::status::warnings::{self, Warning};
 
 use super::chain::{Facts, Link, State};
 use super::nodes;

@@ -1,46 +1,31 @@
-//! Allocates addresses to Services: Service → [`request`] → [`allocator`] → [`allocation`].
+//! Allocates addresses to Services. Data flows one way:
+//!
+//! 1. [`input`] reads Services and Nodes, and parses what a Service requests.
+//! 2. The [`allocator`] decides. The [`registry`] is its state: pools, holders and waiting Services.
+//! 3. [`status`] has the results, and the conditions that report them.
 //!
 //! The rules are in `docs/addresses.md`. An address has one holder, unless Services agree to share it. A Service keeps
 //! its address until its own request or the stack's `onRemoval` says otherwise. The same input in any order gives the
 //! same output. The caller passes in all observations and the time, and writes the results.
 
-pub mod allocation;
 pub mod allocator;
-pub mod announced;
-pub mod blocked;
-mod decide;
-pub mod facts;
-pub mod holdings;
-mod intervals;
-pub mod ledger;
-pub mod map;
-mod named;
-mod node_address;
-pub mod notation;
-mod overwrites;
-mod pool;
-mod pool_index;
-pub mod request;
-mod selector;
-pub mod service_key;
-pub mod settle;
-mod sharing;
-pub mod view;
-pub mod warnings;
+pub mod input;
+pub mod registry;
+pub mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use allocation::{Allocation, Held, Refusal, Yielded};
 pub use allocator::Allocator;
-pub use announced::Announcements;
-pub use blocked::Blocker;
-pub use facts::{FamilyPolicy, Protocol, ServiceFacts, ServicePort, StatusFacts};
-pub use holdings::{Holdings, PoolCounters, Unannounced};
-pub use ledger::Ledger;
-pub use pool::is_buggy;
-pub(crate) use pool::{offered_addresses, offered_ranges};
+pub use input::facts::{FamilyPolicy, Protocol, ServiceFacts, ServicePort, StatusFacts};
+pub use input::service_key::ServiceKey;
+pub use registry::blocked::Blocker;
+pub use registry::ledger::Ledger;
+pub use registry::pool::is_buggy;
+pub(crate) use registry::pool::{offered_addresses, offered_ranges};
 pub use resolved::{AddressRange, Family};
-pub use service_key::ServiceKey;
+pub use status::allocation::{Allocation, Held, Refusal, Yielded};
+pub use status::announced::Announcements;
+pub use status::holdings::{Holdings, PoolCounters, Unannounced};
 
 /// Removes `value` from the set under `key`, and the set once it is empty.
 fn take_out<K: Ord, V: Ord>(index: &mut BTreeMap<K, BTreeSet<V>>, key: &K, value: &V) {

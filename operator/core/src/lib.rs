@@ -2,13 +2,13 @@
 //!
 //! [`stack`] turns a stack into an accepted configuration, child objects and a status. [`address`] allocates addresses
 //! to Services. The first produces the [`crds::Configuration`] that the second follows, and the second publishes the
-//! [`address::Holdings`] from which the first learns which addresses are draining. [`decision`] runs both without a
+//! [`address::Holdings`] from which the first learns which addresses are draining. [`simulation`] runs both without a
 //! cluster. [`dead_pods`] decides which pods of a dead node leave their Services early.
 
 pub mod address;
 pub mod dead_pods;
-pub mod decision;
 pub mod digest;
+pub mod simulation;
 pub mod stack;
 #[cfg(test)]
 mod testing;

@@ -1,29 +1,15 @@
-//! Turns a stack into cluster objects and a status: [`merge`] → [`accept`] → [`plan`] → [`diff`] → [`status`].
+//! Turns a stack into cluster objects and a status. Data flows one way:
+//!
+//! 1. [`input`] reads what users wrote.
+//! 2. [`configuration`] validates it, and decides which configuration is to be active.
+//! 3. [`children`] plans the objects that this requires, and compares them with the cluster.
+//! 4. [`status`] reports the result, and whether the load balancer works.
+//!
+//! All steps use the [`object`] identities and the validation [`error`].
 
-pub mod accept;
-pub mod active;
-pub mod api_server;
-pub mod approval;
 pub mod children;
-pub mod conclude;
-pub mod debounce;
-pub mod degraded;
-pub mod diff;
-pub mod draining;
-pub mod election;
-pub mod evaluate;
-pub mod fleet;
-pub mod inventory;
-pub mod manifests;
-pub mod merge;
+pub mod configuration;
+pub mod error;
+pub mod input;
 pub mod object;
-pub mod object_status;
-pub mod obstacles;
-pub mod password;
-pub mod plan;
-pub mod sessions;
-pub mod source;
 pub mod status;
-pub mod validation;
-
-pub use crds::duration;

@@ -18,7 +18,7 @@ use addresses::convert::{configuration, epoch, facts, ip, key, time};
 use addresses::operation::{Edit, Operation, Pace, Sequence, sequences};
 use addresses::plain::{Git, Name, Pool, Removal, SIX, Shown, Spec};
 use addresses::regressions::regressions;
-use operator_core::address::ledger::PER_POOL;
+use operator_core::address::registry::ledger::PER_POOL;
 use operator_core::address::{Allocation, Allocator, Ledger};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;

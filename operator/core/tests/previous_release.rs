@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use k8s_openapi::jiff::Timestamp;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Ledger, ServiceFacts, ServiceKey};
-use operator_core::decision::{Commit, Decision, Inputs, Simulation};
-use operator_core::stack::active::Stored;
-use operator_core::stack::manifests::Stack;
+use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
+use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::input::manifests::Stack;
 use serde_json::Value;
 
 fn fixture(name: &str) -> Value {

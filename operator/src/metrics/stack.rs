@@ -3,7 +3,7 @@
 use super::add;
 use crds::announcement::{AnnouncementReason, Severity};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use operator_core::address::warnings::Warning;
+use operator_core::address::status::warnings::Warning;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

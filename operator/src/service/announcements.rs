@@ -10,7 +10,7 @@ use crate::speakers::Serving;
 use crate::wake::Wake;
 use crds::{Speaker, SpeakerStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use operator_core::address::announced::{AnnouncedCondition, announced_condition};
+use operator_core::address::status::announced::{AnnouncedCondition, announced_condition};
 use operator_core::address::{Allocation, Announcements, ServiceKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

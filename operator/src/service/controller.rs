@@ -21,8 +21,8 @@ use crate::version::is_newer;
 use crds::{Configuration, SpeakerStatus};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
-use operator_core::address::settle::Settle;
-use operator_core::address::view::ServiceView;
+use operator_core::address::allocator::driver::Driver;
+use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -314,7 +314,7 @@ impl Controller {
     }
 }
 
-impl Settle for Controller {
+impl Driver for Controller {
     fn allocator(&mut self) -> &mut Allocator {
         &mut self.allocator
     }

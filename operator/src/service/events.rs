@@ -10,7 +10,7 @@ use crds::condition::{AllocatedReason, ConditionType, WaitingReason};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
-use operator_core::address::view::ObservedStatus;
+use operator_core::address::input::view::ObservedStatus;
 use operator_core::address::{Allocation, ServiceKey, Yielded};
 use std::net::IpAddr;
 

@@ -2,8 +2,8 @@
 
 use crate::service::events::ServiceEvent;
 use crate::service::status::Change;
-use operator_core::address::announced::AnnouncedCondition;
-use operator_core::address::view::ObservedStatus;
+use operator_core::address::input::view::ObservedStatus;
+use operator_core::address::status::announced::AnnouncedCondition;
 use operator_core::address::{Allocation, ServiceKey, Yielded};
 use std::collections::BTreeMap;
 use tokio::time::Instant;

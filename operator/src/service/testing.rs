@@ -1,7 +1,7 @@
 //! Allocations for tests. Every address is from pool `a`.
 
 use operator_core::address::Allocation;
-use operator_core::address::allocation::{Grant, Held};
+use operator_core::address::status::allocation::{Grant, Held};
 use std::net::IpAddr;
 
 pub(super) fn ip(text: &str) -> IpAddr {

@@ -12,7 +12,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Api;
 use kube::core::DeserializeGuard;
 use kube::runtime::watcher::Event;
-use operator_core::address::view::{NamespaceView, NodeView, ServiceView};
+use operator_core::address::input::view::{NamespaceView, NodeView, ServiceView};
 
 pub(crate) enum WatchEvent {
     Service(Event<ServiceView>),

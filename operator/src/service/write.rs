@@ -12,7 +12,7 @@ use crds::names::field_manager::OPERATOR_STATUS;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
 use operator_core::address::ServiceKey;
-use operator_core::address::view::ServiceView;
+use operator_core::address::input::view::ServiceView;
 use runtime::telemetry::TRACED;
 use serde_json::Value;
 use std::sync::Arc;

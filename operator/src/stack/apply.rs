@@ -12,11 +12,11 @@ use crds::condition::Reason;
 use kube::api::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use operator_core::digest::digest_of;
-use operator_core::stack::conclude::{ApplyResults, Run};
-use operator_core::stack::diff::{Change, Observed, content, diff, settles};
+use operator_core::stack::children::diff::{Change, Observed, content, diff, settles};
+use operator_core::stack::children::plan::{Plan, StepName};
+use operator_core::stack::error::ValidationError;
 use operator_core::stack::object::{Child, Kind, ObjectId, Owner, is_leaving, is_taken_over};
-use operator_core::stack::plan::{Plan, StepName};
-use operator_core::stack::validation::ValidationError;
+use operator_core::stack::status::observed::{ApplyResults, Run};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -3,12 +3,12 @@
 use crate::stack::cache::{Cache, Watched};
 use crds::condition::ConditionType;
 use crds::names::object;
-use operator_core::stack::api_server::ApiServers;
-use operator_core::stack::diff::Observed;
-use operator_core::stack::election::Candidate;
-use operator_core::stack::manifests::Manifests;
+use operator_core::stack::children::api_server::ApiServers;
+use operator_core::stack::children::diff::Observed;
+use operator_core::stack::input::election::Candidate;
+use operator_core::stack::input::manifests::Manifests;
 use operator_core::stack::object::{Kind, ObjectId, is_leaving};
-use operator_core::stack::sessions;
+use operator_core::stack::status::sessions;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

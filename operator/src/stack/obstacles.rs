@@ -10,7 +10,7 @@ use crds::names::label;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::Api;
 use kube::api::{ApiResource, ListParams};
-use operator_core::stack::obstacles::explain;
+use operator_core::stack::status::obstacles::explain;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};

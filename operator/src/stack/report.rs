@@ -21,22 +21,24 @@ use crds::{Configuration, LoadBalancerStackStatus, support};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
-use operator_core::stack::accept::DirectResult;
-use operator_core::stack::approval;
 use operator_core::stack::children::daemonset::{GOSSIP_PORT, gossip_port};
-use operator_core::stack::conclude::{self, ApplyResults, ObservedState};
-use operator_core::stack::debounce::{CROSS_OBJECT_DEBOUNCE, Cause, Debouncer, Ready, StackState};
-use operator_core::stack::degraded;
-use operator_core::stack::evaluate::Evaluation;
-use operator_core::stack::fleet::{self, Fleet, Node};
-use operator_core::stack::inventory::Inventory;
-use operator_core::stack::manifests::Stack;
+use operator_core::stack::children::inventory::Inventory;
+use operator_core::stack::configuration::Evaluation;
+use operator_core::stack::configuration::accept::DirectResult;
+use operator_core::stack::configuration::approval;
+use operator_core::stack::error::Scope;
+use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, ObjectId, is_leaving, is_ours};
-use operator_core::stack::object_status::{self, Known};
-use operator_core::stack::sessions::Sessions;
-use operator_core::stack::source::flux_owner;
-use operator_core::stack::status::{self, ConditionUpdate, Now, Report};
-use operator_core::stack::validation::Scope;
+use operator_core::stack::status::conditions;
+use operator_core::stack::status::degraded;
+use operator_core::stack::status::fleet::{self, Fleet, Node};
+use operator_core::stack::status::kstatus::{CROSS_OBJECT_DEBOUNCE, Cause, Debouncer, Ready, StackState};
+use operator_core::stack::status::object_status::{self, Known};
+use operator_core::stack::status::observed::{ApplyResults, ObservedState};
+use operator_core::stack::status::report::{self, Now, Report};
+use operator_core::stack::status::sessions::Sessions;
+use operator_core::stack::status::source::flux_owner;
+use operator_core::stack::status::update::ConditionUpdate;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -116,7 +118,7 @@ impl Reporter {
     pub(crate) async fn inactive_stack(&mut self, cache: &mut Cache, stack: &Stack, cause: Cause, now: Now) -> Wake {
         let mut report = blank(stack, StackState::NotActive(cause));
         report.inventory = Inventory::read(stack.status.inventory.as_ref());
-        let (wanted, _) = status::status(&stack.status, &report, &mut Debouncer::default(), now);
+        let (wanted, _) = report::status(&stack.status, &report, &mut Debouncer::default(), now);
         self.write(cache, stack, &wanted).await
     }
 
@@ -170,7 +172,7 @@ impl Reporter {
         report.source = source;
         let observed = observe::observed(cache, &self.context.namespace);
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
-        let (wanted, look_again) = status::status(&stack.status, &report, &mut self.active.debounce, now);
+        let (wanted, look_again) = report::status(&stack.status, &report, &mut self.active.debounce, now);
         self.context.metrics.stack.set_conditions(&wanted.conditions);
         self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
         wake.at(look_again.map(Instant::from_std));
@@ -189,9 +191,9 @@ impl Reporter {
             self.active = ActiveStack { uid: stack.uid.clone(), ..ActiveStack::default() };
         }
         let is_new = stack.status.observed_generation != Some(stack.generation);
-        let is_undecided = status::ready(&stack.status) == Ready::Unknown;
+        let is_undecided = report::ready(&stack.status) == Ready::Unknown;
         let is_changing = outcome.has_written || outcome.is_superseded;
-        self.active.is_working |= is_changing || is_new || is_undecided || status::is_reconciling(&stack.status);
+        self.active.is_working |= is_changing || is_new || is_undecided || report::is_reconciling(&stack.status);
     }
 
     /// Returns the time until which a change in progress stays unreported.
@@ -225,7 +227,7 @@ impl Reporter {
         if self.active.source_due.is_none_or(|due| due <= now) || before.is_none() || is_new {
             let kustomization = source::kustomization(&self.context.client, &of).await;
             self.active.source =
-                Some(operator_core::stack::source::source(&of, kustomization.as_ref(), before, is_new));
+                Some(operator_core::stack::status::source::source(&of, kustomization.as_ref(), before, is_new));
             self.active.source_due = Some(now + SOURCE_PERIOD);
         }
         wake.at(self.active.source_due);
@@ -393,15 +395,15 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
 }
 
 fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &ObservedState<'a>) -> Report<'a> {
-    let steps = conclude::steps(&outcome.applied, observed_state);
+    let steps = conditions::steps(&outcome.applied, observed_state);
     // Without speakers there is no data path to evaluate.
     let works = outcome.active.is_some() && !observed_state.fleet.wanted.is_empty();
     let stack_state = match (stack.is_suspended, works) {
-        (false, _) => conclude::stack_state(&outcome.applied, observed_state, &steps),
-        (true, true) => conclude::suspended_stack_state(observed_state),
+        (false, _) => conditions::stack_state(&outcome.applied, observed_state, &steps),
+        (true, true) => conditions::suspended_stack_state(observed_state),
         (true, false) => StackState::Suspended(Cause::new(Reason::Suspended, SUSPENDED)),
     };
-    let mut condition_updates = conclude::condition_updates(&outcome.applied, observed_state);
+    let mut condition_updates = conditions::condition_updates(&outcome.applied, observed_state);
     condition_updates.push((ConditionType::NotYetSupported, not_yet_supported(stack, outcome)));
     condition_updates.push((ConditionType::FastFailoverUnavailable, outcome.fast_failover.clone()));
     condition_updates.push((
@@ -449,7 +451,7 @@ fn policy(stack: &Stack, outcome: &Outcome<'_>) -> crds::stack::ReadyPolicy {
 
 fn fleet(cache: &Cache, nodes: &[Node], daemonset: Option<&Value>, stack: &Stack, now: Now) -> Fleet {
     let ready = fleet::ready_nodes(cache.all(Watched::Slices));
-    let spared = (status::ready(&stack.status) == Ready::True).then_some(now.wall);
+    let spared = (report::ready(&stack.status) == Ready::True).then_some(now.wall);
     fleet::evaluate(nodes, daemonset, &ready, spared)
 }
 

@@ -2,7 +2,7 @@
 
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
-use operator_core::stack::source::{FluxOwner, flux_owner};
+use operator_core::stack::status::source::{FluxOwner, flux_owner};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::timeout;

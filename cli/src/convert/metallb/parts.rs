@@ -2,7 +2,7 @@
 //!
 //! Where two keys are given, the second is the ConfigMap's spelling.
 
-use operator_core::stack::duration;
+use crds::duration;
 use serde_json::{Value, json};
 
 use crate::convert::addresses::Addresses;

@@ -2,7 +2,7 @@
 
 use super::nodes::MIN_REPORTS;
 use super::view::Cluster;
-use crate::stack::status::ConditionUpdate;
+use crate::stack::status::update::ConditionUpdate;
 use crds::condition::Reason;
 
 /// The results of the operator's periodic checks. `None` means not known yet.

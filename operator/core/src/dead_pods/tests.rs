@@ -1,5 +1,5 @@
 use super::*;
-use crate::stack::status::ConditionUpdate;
+use crate::stack::status::update::ConditionUpdate;
 use crds::condition::Reason;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

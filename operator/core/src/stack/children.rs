@@ -1,8 +1,13 @@
-//! Builds the objects that the operator creates.
+//! The objects that the operator creates. [`plan`] lists them in order, [`diff`] compares them with the cluster, and the
+//! [`inventory`] records them. This module and the others build one object each.
 
+pub mod api_server;
 pub mod custom_resources;
 pub mod daemonset;
+pub mod diff;
+pub mod inventory;
 pub mod passwords;
+pub mod plan;
 
 use crate::stack::object::{Child, Kind, Ownership};
 use crds::names::{label, object};

@@ -11,7 +11,7 @@ use super::convert::{configuration, epoch, facts, ip, key, labels, number, time}
 use super::model::{Model, Outcome, Retained};
 use super::operation::WriteResult;
 use super::plain::{Address, Git, Name, Pool, Shown, Spec};
-use operator_core::address::allocation::Kept;
+use operator_core::address::status::allocation::Kept;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;

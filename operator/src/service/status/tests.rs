@@ -1,6 +1,6 @@
 use super::*;
 use crate::service::testing::{ip, keep};
-use operator_core::address::allocation::{Held, Kept, Refusal, Waiting};
+use operator_core::address::status::allocation::{Held, Kept, Refusal, Waiting};
 
 fn waiting(kept: Kept) -> Allocation {
     let refusal = Refusal::new(crds::condition::WaitingReason::NoFreeAddress, "none free");

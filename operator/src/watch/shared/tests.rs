@@ -2,7 +2,7 @@ use super::*;
 use crate::leader::Fence;
 use crate::stub;
 use futures::FutureExt as _;
-use operator_core::address::view::NodeView;
+use operator_core::address::input::view::NodeView;
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::mpsc;

@@ -1,8 +1,8 @@
 //! The inputs that block addresses: Nodes, the speakers' reports, and the wait for the first reports.
 
 use super::{Allocator, Blocker, ServiceKey};
-use crate::address::blocked::{possible_subnet_addresses, reported};
-use crate::address::ledger::MACHINES;
+use crate::address::registry::blocked::{possible_subnet_addresses, reported};
+use crate::address::registry::ledger::MACHINES;
 use crds::SpeakerStatus;
 use std::collections::BTreeSet;
 use std::mem;

@@ -8,10 +8,10 @@
 //! address is draining for another Service. Node addresses that another controller wrote, as the ServiceLB of k3s does,
 //! are not claims and are replaced.
 
-use super::super::allocation::{assigned, granted_pool, granted_terms, granted_until};
 use super::{
     Allocator, Blocker, Held, OnRemoval, Place, PoolIndex, Record, Retiring, ServiceKey, UNKNOWN_POOL, Yielded, request,
 };
+use crate::address::status::allocation::{assigned, granted_pool, granted_terms, granted_until};
 use k8s_openapi::jiff::Timestamp;
 use resolved::Family;
 use std::net::IpAddr;

@@ -6,7 +6,7 @@
 //! Invariant: an exchange starts only if every member's whole request can be met, and no other Service gets its addresses meanwhile.
 
 use super::{Allocator, Blocker, Request, ServiceKey, Turn};
-use crate::address::decide::{Choice, Chooser};
+use crate::address::allocator::choice::{Choice, Chooser};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

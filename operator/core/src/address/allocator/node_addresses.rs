@@ -1,8 +1,8 @@
 //! Applies the rules of [`NodeAddress`] to the Services that hold such an address.
 
 use super::{Allocator, Blocker, ServiceKey};
-use crate::address::node_address::NodeAddress;
-use crate::address::sharing::Clash;
+use crate::address::registry::node_address::NodeAddress;
+use crate::address::registry::sharing::Clash;
 use std::net::IpAddr;
 
 impl Allocator {

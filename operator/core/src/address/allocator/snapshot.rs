@@ -1,7 +1,7 @@
 //! Takes a snapshot of the holders and of the pools' counters.
 
 use super::{Allocator, Place, ServiceKey, UNKNOWN_POOL, assigned};
-use crate::address::holdings::{Holdings, PoolCounters};
+use crate::address::status::holdings::{Holdings, PoolCounters};
 use std::net::IpAddr;
 
 impl Allocator {

@@ -26,7 +26,7 @@ pub(crate) use world::*;
 
 use super::*;
 use crate::address::StatusFacts;
-use crate::address::facts::{FamilyPolicy, Protocol, ServicePort};
+use crate::address::input::facts::{FamilyPolicy, Protocol, ServicePort};
 use crds::condition::WaitingReason;
 use crds::configuration::{AcceptedPool, Content};
 use crds::ip_address_pool::IPAddressPoolSpec;

@@ -71,7 +71,8 @@ pub fn action_for(wanted: &Child, observed: Option<&Value>) -> CrdAction {
         return CrdAction::Newer;
     }
     let same = observed["metadata"]["annotations"][annotation::DIGEST] == wanted.digest();
-    let drifted = observed.get("spec").is_some() && crate::stack::diff::difference(&wanted.object, observed).is_some();
+    let drifted =
+        observed.get("spec").is_some() && crate::stack::children::diff::difference(&wanted.object, observed).is_some();
     if same && !drifted { CrdAction::Keep } else { CrdAction::Apply }
 }
 

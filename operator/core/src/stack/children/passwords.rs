@@ -1,9 +1,8 @@
 //! The Secret from which speakers read the passwords of all peers.
 
+use crate::stack::input::password::{Passwords, reference};
 use crate::stack::object::{Child, Kind, Ownership};
-use crate::stack::password::Passwords;
 use crds::BGPPeerSpec;
-use crds::bgp_peer::SecretReference;
 use crds::configuration::Content;
 use crds::names::object::BGP_PASSWORDS;
 use serde_json::{Map, Value, json};
@@ -24,11 +23,6 @@ pub fn secret(ownership: &Ownership, content: &Content, passwords: &Passwords) -
     let mut child = Ownership { stack: None, ..ownership.clone() }.child(Kind::Secret, BGP_PASSWORDS, fields);
     child.object["data"] = Value::Object(data);
     Some(child)
-}
-
-/// A reference to the Secret.
-pub(crate) fn reference() -> SecretReference {
-    SecretReference { name: Some(BGP_PASSWORDS.to_owned()), namespace: None }
 }
 
 /// Replaces an inline password by a reference to the Secret.

@@ -4,8 +4,8 @@ use super::super::convert::{ip, key, number};
 use super::super::model::Record;
 use super::super::plain::{Address, Name, Removal, Shown, family};
 use super::{Allocation, Cluster, Exemption, Outcome, ServiceKey, Violation, outcome};
-use operator_core::address::allocation::Kept;
-use operator_core::address::ledger::PER_POOL;
+use operator_core::address::registry::ledger::PER_POOL;
+use operator_core::address::status::allocation::Kept;
 
 impl Cluster {
     /// Checks that every Service holds what the model allocates, and that none waits for an available address.

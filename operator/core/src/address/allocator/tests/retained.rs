@@ -1,7 +1,7 @@
 //! Released addresses are retained: the same namespace and name gets them first, and other Services last.
 
 use super::*;
-use crate::address::ledger::PER_POOL;
+use crate::address::registry::ledger::PER_POOL;
 
 /// The retained addresses of a pool with their last holders, oldest first.
 pub(super) fn retained(world: &World, pool: &str) -> Vec<String> {

@@ -1,0 +1,219 @@
+//! Parses the request of a Service: its class, pool, addresses and families.
+//!
+//! An annotation with lbstack's prefix takes precedence over `metallb.io/`, and that over `metallb.universe.tf/`. If
+//! `spec.loadBalancerIP` is set too, it must agree with the annotation. Address lists may contain stray commas and
+//! spaces.
+
+use super::facts::{FamilyPolicy, ServiceFacts};
+use crate::address::status::allocation::Refusal;
+use crds::condition::WaitingReason;
+use crds::names::{LOAD_BALANCER_CLASS, annotation};
+use resolved::Family;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+mod fallback;
+mod unknown;
+
+pub(crate) use fallback::unread_addresses;
+pub(crate) use unknown::unknown_annotations;
+
+/// The addresses that a Service requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    /// Its families, in order. Never empty.
+    pub families: Vec<Family>,
+    /// Whether it needs all of its families.
+    pub policy: FamilyPolicy,
+    /// The requested pool.
+    pub pool: Option<String>,
+    /// The requested addresses, at most one for each of `families`.
+    pub addresses: Vec<IpAddr>,
+    /// Where `addresses` come from if that is another product's annotation or `spec.externalIPs`.
+    pub fallback: Option<&'static str>,
+}
+
+/// Whether lbstack serves this Service: it is a `LoadBalancer` with lbstack's class or the stack's. A Service without a
+/// class is served if the stack sets none.
+#[must_use]
+pub fn is_ours(facts: &ServiceFacts, stack_class: &str) -> bool {
+    facts.load_balancer
+        && match facts.class.as_deref() {
+            None | Some("") => stack_class.is_empty(),
+            Some(class) => class == LOAD_BALANCER_CLASS || class == stack_class,
+        }
+}
+
+impl Request {
+    /// Parses the request of a Service.
+    ///
+    /// # Errors
+    /// [`WaitingReason::InvalidRequest`] or [`WaitingReason::FamilyMismatch`], with the field, the value and the fix.
+    pub fn of(facts: &ServiceFacts) -> Result<Self, Refusal> {
+        let mut families = facts.families.clone();
+        families.dedup();
+        if families.is_empty() {
+            families.push(Family::V4);
+        }
+        let pool = read(&facts.annotations, annotation::ADDRESS_POOL).map(|(_, value)| value.trim().to_owned());
+        let request = Self {
+            policy: facts.policy,
+            pool: pool.filter(|name| !name.is_empty()),
+            addresses: addresses(facts)?,
+            families,
+            fallback: None,
+        };
+        request.check_families()?;
+        request.check_dual_stack()?;
+        Ok(request)
+    }
+
+    /// The requested address of a family.
+    #[must_use]
+    pub fn explicit(&self, family: Family) -> Option<IpAddr> {
+        self.addresses.iter().copied().find(|address| Family::of(*address) == family)
+    }
+
+    fn check_families(&self) -> Result<(), Refusal> {
+        for address in &self.addresses {
+            let family = Family::of(*address);
+            if !self.families.contains(&family) {
+                let has = self.families.iter().map(|f| f.as_str()).collect::<Vec<_>>().join(" and ");
+                return Err(Refusal::new(
+                    WaitingReason::FamilyMismatch,
+                    format!("asks for {address}, which is {family}, but spec.ipFamilies has {has} only"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_dual_stack(&self) -> Result<(), Refusal> {
+        if self.policy == FamilyPolicy::RequireDualStack && self.addresses.len() == 1 && self.families.len() > 1 {
+            let address = self.addresses[0];
+            return Err(Refusal::new(
+                WaitingReason::FamilyMismatch,
+                format!(
+                    "asks for {address} only, but ipFamilyPolicy RequireDualStack needs one address of each family"
+                ),
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The addresses that a load balancer Service names in `spec.loadBalancerIP` or in an annotation, whether or not it can have them.
+pub(crate) fn named_addresses(facts: &ServiceFacts) -> Vec<IpAddr> {
+    if !facts.load_balancer {
+        return Vec::new();
+    }
+    match addresses(facts) {
+        Ok(own) if own.is_empty() => fallback::annotated(facts).find_map(|(_, named)| named.ok()).unwrap_or_default(),
+        own => own.unwrap_or_default(),
+    }
+}
+
+fn addresses(facts: &ServiceFacts) -> Result<Vec<IpAddr>, Refusal> {
+    let annotated = read(&facts.annotations, annotation::LOAD_BALANCER_IPS);
+    let annotated = annotated.map_or(Ok(Vec::new()), |(key, value)| parse_list(&format!("annotation {key}"), value))?;
+    let field = parse_list("spec.loadBalancerIP", facts.load_balancer_ip.as_deref().unwrap_or_default())?;
+    match (annotated.is_empty(), field.is_empty()) {
+        (_, true) => Ok(annotated),
+        (true, false) => Ok(field),
+        (false, false) if field == annotated => Ok(field),
+        (false, false) => Err(invalid(format!(
+            "spec.loadBalancerIP asks for {} and the annotation loadBalancerIPs for {}; remove one of them",
+            show(&field),
+            show(&annotated)
+        ))),
+    }
+}
+
+fn parse_list(place: &str, text: &str) -> Result<Vec<IpAddr>, Refusal> {
+    let mut addresses = Vec::new();
+    for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+        let address = part.parse::<IpAddr>().map_err(|_| invalid(format!("{place}: {part:?} is not an IP address")))?;
+        let address = address.to_canonical();
+        if !addresses.contains(&address) {
+            addresses.push(address);
+        }
+    }
+    for family in [Family::V4, Family::V6] {
+        if addresses.iter().filter(|address| Family::of(**address) == family).count() > 1 {
+            return Err(invalid(format!(
+                "{place}: {} are all {family}; name one address per family",
+                show(&addresses)
+            )));
+        }
+    }
+    Ok(addresses)
+}
+
+type Annotations = BTreeMap<String, String>;
+
+/// The annotations that make up a request.
+const NAMES: [&str; 3] = [annotation::ADDRESS_POOL, annotation::LOAD_BALANCER_IPS, annotation::ALLOW_SHARED_IP];
+
+/// The key with which a Service allows sharing its address. An empty key does not count.
+#[must_use]
+pub fn sharing_key(annotations: &Annotations) -> Option<&str> {
+    read(annotations, annotation::ALLOW_SHARED_IP).map(|(_, value)| value).filter(|key| !key.is_empty())
+}
+
+/// Whether a Service requests a specific pool.
+#[must_use]
+pub fn names_pool(annotations: &Annotations) -> bool {
+    read(annotations, annotation::ADDRESS_POOL).is_some_and(|(_, name)| !name.trim().is_empty())
+}
+
+/// One sentence for each annotation that has different values under different prefixes.
+#[must_use]
+pub fn disagreements(annotations: &Annotations) -> Vec<String> {
+    let reported = |ours: &str| {
+        let all: Vec<_> = written(annotations, ours).collect();
+        let ((key, value), rest) = all.split_first()?;
+        let (other, differs) = rest.iter().find(|(_, other)| other.trim() != value.trim())?;
+        Some(format!("{key}: {value:?} counts and {other}: {differs:?} does not; remove one of them"))
+    };
+    NAMES.into_iter().filter_map(reported).collect()
+}
+
+/// The key and value of the annotation `ours`, or of MetalLB's equivalent.
+fn read<'a>(annotations: &'a Annotations, ours: &str) -> Option<(String, &'a str)> {
+    written(annotations, ours).next()
+}
+
+/// The annotation `ours` under every prefix, in order of precedence.
+fn written<'a>(annotations: &'a Annotations, ours: &str) -> impl Iterator<Item = (String, &'a str)> {
+    let name = ours.strip_prefix(annotation::PREFIX).unwrap_or(ours);
+    // Most Services have no annotations, and skipping the allocations keeps a burst of new Services fast.
+    let prefixes = [annotation::PREFIX].into_iter().chain(annotation::METALLB_PREFIXES);
+    let keys = prefixes.filter(|_| !annotations.is_empty()).map(move |prefix| format!("{prefix}{name}"));
+    keys.filter_map(|key| {
+        let value = annotations.get(&key)?;
+        Some((key, value.as_str()))
+    })
+}
+
+/// Whether an annotation is meant for a load balancer. Other annotations need not be kept in memory.
+#[must_use]
+pub fn is_request_annotation(key: &str) -> bool {
+    is_read(key) || fallback::ANNOTATIONS.contains(&key) || key == annotation::FAST_FAILOVER || unknown::is_unknown(key)
+}
+
+/// Whether `key` is one of [`NAMES`], under our prefix or one of MetalLB's.
+fn is_read(key: &str) -> bool {
+    let name = [annotation::PREFIX].into_iter().chain(annotation::METALLB_PREFIXES).find_map(|p| key.strip_prefix(p));
+    name.is_some_and(|name| NAMES.iter().any(|ours| ours.strip_prefix(annotation::PREFIX) == Some(name)))
+}
+
+fn invalid(message: String) -> Refusal {
+    Refusal::new(WaitingReason::InvalidRequest, message)
+}
+
+fn show(addresses: &[IpAddr]) -> String {
+    addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests;

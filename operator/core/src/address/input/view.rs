@@ -1,0 +1,231 @@
+//! Lean views of Kubernetes objects, which deserialize only the fields that the allocator needs.
+//!
+//! The operator never writes a whole object back, so skipping fields loses nothing. It keeps only the facts and the
+//! [`ObservedStatus`], not the views.
+
+use super::request::{is_request_annotation, sharing_key};
+use crate::address::{Family, FamilyPolicy, Protocol, ServiceFacts, ServiceKey, ServicePort, StatusFacts};
+use crds::condition::{self, ConditionType};
+use k8s_openapi::api::core::v1::{LoadBalancerIngress, NodeAddress, Service};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ManagedFieldsEntry, ObjectMeta};
+use kube::{Resource, ResourceExt as _};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+mod conditions;
+mod metadata;
+
+/// The relevant fields of a Service.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Resource)]
+#[resource(inherit = Service)]
+pub struct ServiceView {
+    /// Its metadata, without the parts that no decision needs.
+    #[serde(deserialize_with = "metadata::lean")]
+    pub metadata: ObjectMeta,
+    #[serde(default)]
+    spec: SpecView,
+    #[serde(default)]
+    status: StatusView,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct SpecView {
+    r#type: Option<String>,
+    load_balancer_class: Option<String>,
+    #[serde(rename = "loadBalancerIP")]
+    load_balancer_ip: Option<String>,
+    ip_families: Vec<String>,
+    ip_family_policy: Option<String>,
+    #[serde(rename = "clusterIPs")]
+    cluster_ips: Vec<String>,
+    #[serde(rename = "externalIPs")]
+    external_ips: Vec<String>,
+    external_traffic_policy: Option<String>,
+    ports: Vec<PortView>,
+    selector: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct PortView {
+    protocol: Option<String>,
+    port: u16,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct StatusView {
+    load_balancer: LoadBalancerView,
+    #[serde(deserialize_with = "conditions::ours")]
+    conditions: Vec<Condition>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct LoadBalancerView {
+    ingress: Vec<LoadBalancerIngress>,
+}
+
+/// The parts of a Service's status that lbstack writes, for comparison with the desired status.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ObservedStatus {
+    /// The addresses under `status.loadBalancer.ingress`.
+    pub addresses: Vec<IpAddr>,
+    /// Every entry has the form that lbstack writes: an address with `ipMode: VIP` and nothing else.
+    pub exact: bool,
+    /// The condition `lbstack.dev/Allocated`.
+    pub allocated: Option<Condition>,
+    /// The condition `lbstack.dev/Announced`.
+    pub announced: Option<Condition>,
+}
+
+impl ServiceView {
+    /// Its namespace and name.
+    pub fn key(&self) -> ServiceKey {
+        ServiceKey::new(self.namespace().unwrap_or_default(), self.name_any())
+    }
+
+    /// Its ports.
+    pub fn ports(&self) -> impl Iterator<Item = ServicePort> {
+        self.spec.ports.iter().map(port)
+    }
+
+    /// Extracts the facts for the allocator.
+    pub fn facts(&self) -> ServiceFacts {
+        let spec = &self.spec;
+        let load_balancer = spec.r#type.as_deref() == Some("LoadBalancer");
+        let labels = self.metadata.labels.as_ref().filter(|_| load_balancer);
+        let annotations = self.metadata.annotations.iter().flatten().filter(|(key, _)| is_request_annotation(key));
+        let created = self.metadata.creation_timestamp.as_ref();
+        let annotations: BTreeMap<_, _> = annotations.map(|(key, value)| (key.clone(), value.clone())).collect();
+        // The traffic policy and the selector matter only for sharing.
+        let shares = sharing_key(&annotations).is_some();
+        let needs_ports = shares || load_balancer || !spec.external_ips.is_empty();
+        ServiceFacts {
+            key: self.key(),
+            created: created.map_or(0, |time| time.0.as_second()),
+            deleting: self.metadata.deletion_timestamp.is_some(),
+            load_balancer,
+            class: spec.load_balancer_class.clone(),
+            labels: labels.cloned().unwrap_or_default(),
+            annotations,
+            load_balancer_ip: spec.load_balancer_ip.clone(),
+            families: self.families(),
+            policy: match spec.ip_family_policy.as_deref() {
+                Some("PreferDualStack") => FamilyPolicy::PreferDualStack,
+                Some("RequireDualStack") => FamilyPolicy::RequireDualStack,
+                Some(_) | None => FamilyPolicy::SingleStack,
+            },
+            external_ips: addresses(&spec.external_ips),
+            ports: if needs_ports { self.ports().collect() } else { BTreeSet::new() },
+            local: shares && spec.external_traffic_policy.as_deref() == Some("Local"),
+            selector: if shares { spec.selector.clone() } else { BTreeMap::new() },
+            status: self.status_facts(),
+        }
+    }
+
+    /// Extracts the parts of the status that lbstack writes.
+    pub fn observed_status(&self) -> ObservedStatus {
+        let ingress = &self.status.load_balancer.ingress;
+        let ours = |type_| condition::get(&self.status.conditions, type_).cloned();
+        ObservedStatus {
+            addresses: ingress.iter().filter_map(address).collect(),
+            exact: ingress.iter().all(is_as_we_write),
+            allocated: ours(ConditionType::ServiceAllocated),
+            announced: ours(ConditionType::ServiceAnnounced),
+        }
+    }
+
+    fn families(&self) -> Vec<Family> {
+        let named = self.spec.ip_families.iter().filter_map(|name| match name.as_str() {
+            "IPv4" => Some(Family::V4),
+            "IPv6" => Some(Family::V6),
+            _ => None,
+        });
+        let mut families: Vec<Family> = named.collect();
+        if families.is_empty() {
+            families = addresses(&self.spec.cluster_ips).into_iter().map(Family::of).collect();
+        }
+        families
+    }
+
+    fn status_facts(&self) -> StatusFacts {
+        let ingress = &self.status.load_balancer.ingress;
+        let allocated = condition::get(&self.status.conditions, ConditionType::ServiceAllocated);
+        StatusFacts {
+            addresses: ingress.iter().filter_map(address).collect(),
+            hostnames: ingress.iter().any(|entry| address(entry).is_none()),
+            writer: writer(self.metadata.managed_fields.as_deref().unwrap_or_default()),
+            allocated_message: allocated.map(|condition| condition.message.clone()),
+        }
+    }
+}
+
+/// The field manager of the addresses: lbstack's if it is one of them, and otherwise the most recent.
+fn writer(managed: &[ManagedFieldsEntry]) -> Option<String> {
+    let ours =
+        |entry: &ManagedFieldsEntry| entry.manager.as_deref() == Some(crds::names::field_manager::OPERATOR_STATUS);
+    managed.iter().max_by_key(|entry| (ours(entry), entry.time.as_ref().map(|time| time.0)))?.manager.clone()
+}
+
+fn port(view: &PortView) -> ServicePort {
+    let protocol = match view.protocol.as_deref() {
+        Some("UDP") => Protocol::Udp,
+        Some("SCTP") => Protocol::Sctp,
+        Some(_) | None => Protocol::Tcp,
+    };
+    ServicePort { protocol, number: view.port }
+}
+
+fn address(entry: &LoadBalancerIngress) -> Option<IpAddr> {
+    entry.ip.as_deref()?.parse().ok()
+}
+
+fn is_as_we_write(entry: &LoadBalancerIngress) -> bool {
+    address(entry).is_some()
+        && entry.ip_mode.as_deref() == Some("VIP")
+        && entry.hostname.as_deref().is_none_or(str::is_empty)
+        && entry.ports.as_ref().is_none_or(Vec::is_empty)
+}
+
+fn addresses(texts: &[String]) -> Vec<IpAddr> {
+    texts.iter().filter_map(|text| text.parse().ok()).collect()
+}
+
+/// The metadata of a Namespace, for its labels.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Resource)]
+#[resource(inherit = k8s_openapi::api::core::v1::Namespace)]
+pub struct NamespaceView {
+    /// Its metadata, without the parts that no decision needs.
+    #[serde(deserialize_with = "metadata::lean")]
+    pub metadata: ObjectMeta,
+}
+
+/// The metadata and addresses of a Node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Resource)]
+#[resource(inherit = k8s_openapi::api::core::v1::Node)]
+pub struct NodeView {
+    /// Its metadata, without the parts that no decision needs.
+    #[serde(deserialize_with = "metadata::lean")]
+    pub metadata: ObjectMeta,
+    #[serde(default)]
+    status: NodeStatusView,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct NodeStatusView {
+    addresses: Vec<NodeAddress>,
+}
+
+impl NodeView {
+    /// Its IP addresses, internal and external.
+    pub fn addresses(&self) -> BTreeSet<IpAddr> {
+        self.status.addresses.iter().filter_map(|address| address.address.parse().ok()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,177 @@
+//! The ledger, which records the last holder of each released address.
+//!
+//! A released address is retained: a Service with the same namespace and name gets it first, and other Services get it
+//! last. The ledger keeps [`PER_POOL`] addresses per pool and drops the oldest entry first. An address has at most one
+//! entry, and none while it is held.
+//!
+//! The ledger is stored in a ConfigMap, with one key per pool and one line `address namespace/name number` per address,
+//! oldest first. The per-pool limit does not apply when reading, so that a user can write the addresses of a whole
+//! cluster into the ledger before rebuilding it.
+
+use crate::address::{ServiceKey, take_out};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// The pool name for an address whose pool is unknown: a draining address that only lbstack's field manager identifies
+/// as allocated, or an address that was released while there was no stack.
+pub(crate) const UNKNOWN_POOL: &str = "unknown-pool";
+/// The pseudo-namespace for addresses of deleted Nodes. No real namespace has a capital letter.
+pub(crate) const MACHINES: &str = "Node";
+/// Set in the position of a Node's address, so that it is allocated after all others.
+const LAST: u64 = 1 << 63;
+/// The maximum number of entries per pool.
+pub const PER_POOL: usize = 1_024;
+/// The maximum size of all lines. It leaves room for the rest of the ConfigMap below Kubernetes' limit of 1 MiB.
+const MAX_BYTES: usize = 900 * 1_024;
+
+/// The retained addresses, in the order of their release.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Ledger {
+    entries: BTreeMap<u64, Entry>,
+    by_address: BTreeMap<IpAddr, u64>,
+    by_service: BTreeMap<ServiceKey, BTreeSet<u64>>,
+    by_pool: BTreeMap<String, BTreeSet<u64>>,
+    next: u64,
+    bytes: usize,
+    changes: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Entry {
+    address: IpAddr,
+    service: ServiceKey,
+    pool: String,
+}
+
+impl Entry {
+    fn line(&self, number: u64) -> String {
+        format!("{} {} {number}\n", self.address, self.service)
+    }
+
+    /// The position in the order of reuse: the oldest entry first, and the addresses of Nodes last.
+    fn since(&self, number: u64) -> u64 {
+        if self.service.namespace() == MACHINES { number | LAST } else { number }
+    }
+
+    fn bytes(&self) -> usize {
+        self.line(u64::MAX).len()
+    }
+}
+
+impl Ledger {
+    /// Retains an address that `service` released. Returns the entries that were dropped for it, with their positions.
+    pub fn retain_for(&mut self, pool: &str, address: IpAddr, service: &ServiceKey) -> Vec<(IpAddr, u64)> {
+        self.add(pool, address, service);
+        // The unknown pool combines the addresses of several pools, so the per-pool limit does not apply.
+        let is_limited = |numbers: &&BTreeSet<u64>| pool != UNKNOWN_POOL && numbers.len() > PER_POOL;
+        let of_pool = self.by_pool.get(pool).filter(is_limited);
+        let first = of_pool.and_then(|numbers| numbers.first()).copied();
+        let mut forgotten: Vec<_> = first.and_then(|number| self.forget(number)).into_iter().collect();
+        forgotten.append(&mut self.fit_into_object());
+        forgotten
+    }
+
+    fn add(&mut self, pool: &str, address: IpAddr, service: &ServiceKey) {
+        self.end_retention(address);
+        let entry = Entry { address, service: service.clone(), pool: pool.to_owned() };
+        let number = self.next;
+        self.next += 1;
+        self.changes += 1;
+        self.bytes += entry.bytes();
+        self.by_address.insert(address, number);
+        self.by_service.entry(service.clone()).or_default().insert(number);
+        self.by_pool.entry(pool.to_owned()).or_default().insert(number);
+        self.entries.insert(number, entry);
+    }
+
+    fn fit_into_object(&mut self) -> Vec<(IpAddr, u64)> {
+        let mut forgotten = Vec::new();
+        while self.bytes > MAX_BYTES
+            && let Some(oldest) = self.entries.first_key_value().map(|(number, _)| *number)
+        {
+            forgotten.extend(self.forget(oldest));
+        }
+        forgotten
+    }
+
+    fn forget(&mut self, number: u64) -> Option<(IpAddr, u64)> {
+        let entry = self.entries.get(&number)?;
+        let forgotten = (entry.address, entry.since(number));
+        self.end_retention(forgotten.0);
+        Some(forgotten)
+    }
+
+    /// Removes the entry of an address. Returns whether there was one.
+    pub(crate) fn end_retention(&mut self, address: IpAddr) -> bool {
+        let Some(number) = self.by_address.remove(&address) else { return false };
+        self.changes += 1;
+        if let Some(entry) = self.entries.remove(&number) {
+            self.bytes -= entry.bytes();
+            take_out(&mut self.by_service, &entry.service, &number);
+            take_out(&mut self.by_pool, &entry.pool, &number);
+        }
+        true
+    }
+
+    /// The position of a retained address in the order of reuse.
+    pub(crate) fn since(&self, address: IpAddr) -> Option<u64> {
+        let number = *self.by_address.get(&address)?;
+        self.entries.get(&number).map(|entry| entry.since(number))
+    }
+
+    /// The addresses that are retained for a Service, most recently released first.
+    pub(crate) fn of<'a>(&'a self, service: &ServiceKey) -> impl Iterator<Item = IpAddr> + 'a {
+        let numbers = self.by_service.get(service).into_iter().flatten().rev();
+        numbers.filter_map(|number| Some(self.entries.get(number)?.address))
+    }
+
+    /// All retained addresses, with their positions.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (IpAddr, u64)> + '_ {
+        self.by_address.keys().filter_map(|address| Some((*address, self.since(*address)?)))
+    }
+
+    /// Increases with every change, so that the caller can skip writing an unchanged ledger.
+    #[must_use]
+    pub const fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    /// Serializes the ledger as the data of a ConfigMap.
+    #[must_use]
+    pub fn write(&self) -> BTreeMap<String, String> {
+        let text = |numbers: &BTreeSet<u64>| {
+            let lines = numbers.iter().filter_map(|number| Some(self.entries.get(number)?.line(*number)));
+            lines.collect::<String>()
+        };
+        self.by_pool.iter().map(|(pool, numbers)| (pool.clone(), text(numbers))).collect()
+    }
+
+    /// Parses the data of a ConfigMap. Also returns the malformed lines, each with its pool.
+    #[must_use]
+    pub fn read(data: &BTreeMap<String, String>) -> (Self, Vec<String>) {
+        let lines = data.iter().flat_map(|(pool, text)| text.lines().map(move |line| (pool, line)));
+        let (read, unread): (Vec<_>, Vec<_>) =
+            lines.map(|(pool, line)| (pool, line, parse(line))).partition(|l| l.2.is_some());
+        let mut read: Vec<_> = read.into_iter().filter_map(|(pool, _, parsed)| Some((parsed?, pool))).collect();
+        // Restore the order of release across pools. The sort is stable, so lines without a number keep their order.
+        read.sort_by_key(|((number, ..), _)| *number);
+        let mut ledger = Self::default();
+        for ((_, address, service), pool) in read {
+            ledger.add(pool, address, &service);
+        }
+        ledger.fit_into_object();
+        ledger.changes = 0;
+        (ledger, unread.into_iter().map(|(pool, line, _)| format!("{pool}: {line:?}")).collect())
+    }
+}
+
+/// Parses a line into its number, address and Service. The number is optional.
+fn parse(line: &str) -> Option<(u64, IpAddr, ServiceKey)> {
+    let mut parts = line.split_whitespace();
+    let (address, service) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let number = parts.next().map_or(Some(0), |number| number.parse().ok())?;
+    parts.next().is_none().then_some((number, address, service))
+}
+
+#[cfg(test)]
+mod tests;

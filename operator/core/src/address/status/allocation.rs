@@ -1,0 +1,314 @@
+//! The allocator's decision for a Service, and the condition that reports it.
+//!
+//! The addresses, the condition and the event all derive from one [`Allocation`], so they give the same reason.
+//! Messages contain no counts or changing times, so an unchanged decision causes no status write.
+//!
+//! The condition's message is also stored state. After a restart, the allocator reads back the pool of each address,
+//! the expiry of a renumbered Service's old address, and the digest of the sharing terms. Every release must be able to
+//! read the format of earlier ones.
+
+use crate::address::ServiceKey;
+use crds::condition::{AllocatedReason, WaitingReason};
+use k8s_openapi::jiff::Timestamp;
+use std::net::IpAddr;
+
+/// An address that a Service holds.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Held {
+    /// The address.
+    pub address: IpAddr,
+    /// The pool that it was allocated from, if known.
+    pub pool: Option<String>,
+}
+
+/// The old address of a renumbered Service, which it holds in addition to the new one until a deadline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Retiring {
+    /// The address.
+    pub held: Held,
+    /// The time when the Service releases it.
+    pub until: Timestamp,
+}
+
+/// The addresses that belong in a Service's status, in order: the current ones, then the retiring ones.
+pub(crate) fn assigned<'a>(held: &'a [Held], retiring: &'a [Retiring]) -> impl Iterator<Item = &'a Held> {
+    held.iter().chain(retiring.iter().map(|old| &old.held))
+}
+
+/// An address that a Service had to give up to another Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Yielded {
+    /// The address.
+    pub address: IpAddr,
+    /// The Service that keeps it.
+    pub to: ServiceKey,
+    /// The explanation, as a clause that follows "because".
+    pub why: String,
+}
+
+/// Why a Service does not get what it requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The reason of the condition.
+    pub reason: WaitingReason,
+    /// The cause and the fix, for users.
+    pub message: String,
+}
+
+impl Refusal {
+    /// Creates a refusal.
+    pub fn new(reason: WaitingReason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
+    }
+}
+
+/// The addresses that a Service holds, with the remarks for its condition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Grant {
+    /// The current addresses, in the order of `spec.ipFamilies`.
+    pub held: Vec<Held>,
+    /// The old addresses after renumbering.
+    pub retiring: Vec<Retiring>,
+    /// One of the addresses was removed from the pools.
+    pub draining: bool,
+    /// The Service still wants an address: a second family (`PreferDualStack`), or a replacement for renumbering.
+    pub incomplete: bool,
+    /// Further information for the condition's message.
+    pub remarks: Vec<String>,
+    /// One sentence for each pair of conflicting annotations.
+    pub disagreements: Vec<String>,
+    /// One sentence for each annotation or field that has no effect.
+    pub ignored: Vec<String>,
+    /// The digest of the Service's sharing terms, or `None` if it does not allow sharing.
+    pub terms: Option<String>,
+}
+
+/// The allocator's decision for a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Allocation {
+    /// Do not touch the status: the Service belongs to another controller, is being deleted, or holds an address while
+    /// no configuration is active.
+    LeaveAlone,
+    /// The Service's class is no longer served. Remove lbstack's conditions but keep the addresses, so that reverting
+    /// the change restores the Service.
+    Disown,
+    /// The Service keeps its addresses.
+    Keep(Grant),
+    /// The Service's addresses change.
+    Assign(Assignment),
+    /// The Service is no longer a load balancer and releases these addresses.
+    Release(Vec<IpAddr>),
+    /// The Service does not have what it requests.
+    Waiting(Waiting),
+}
+
+/// A change of a Service's addresses.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Assignment {
+    /// The addresses that it holds now.
+    pub grant: Grant,
+    /// The addresses that it releases.
+    pub released: Vec<IpAddr>,
+    /// An address that it gave up to another Service.
+    pub yielded: Option<Yielded>,
+}
+
+/// A Service that does not have what it requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Waiting {
+    /// The reason why it waits.
+    pub refusal: Refusal,
+    /// The addresses that stay in its status meanwhile.
+    pub kept: Kept,
+    /// The old addresses after renumbering.
+    pub retiring: Vec<Retiring>,
+    /// One sentence for each pair of conflicting annotations.
+    pub disagreements: Vec<String>,
+    /// One sentence for each annotation or field that has no effect.
+    pub ignored: Vec<String>,
+    /// An address that it gave up to another Service.
+    pub yielded: Option<Yielded>,
+    /// The digest of the Service's sharing terms, or `None` if it does not allow sharing.
+    pub terms: Option<String>,
+}
+
+/// The addresses in the status of a waiting Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kept {
+    /// No address.
+    Nothing,
+    /// The addresses that it held before its request changed.
+    Old(Vec<Held>),
+    /// The status is left as it is, because another controller wrote it.
+    Untouched,
+}
+
+/// The content of the condition `lbstack.dev/Allocated`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AllocatedCondition {
+    /// Whether the Service holds an address.
+    pub allocated: bool,
+    /// The condition's reason.
+    pub reason: &'static str,
+    /// The condition's message.
+    pub message: String,
+}
+
+impl Allocation {
+    /// The addresses to write to the status, in order, or `None` to leave them as they are.
+    #[must_use]
+    pub fn addresses(&self) -> Option<Vec<IpAddr>> {
+        let of = |held: &[Held], retiring: &[Retiring]| assigned(held, retiring).map(|held| held.address).collect();
+        match self {
+            Self::LeaveAlone | Self::Disown => None,
+            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => Some(of(&grant.held, &grant.retiring)),
+            Self::Release(_) => Some(Vec::new()),
+            Self::Waiting(waiting) => match &waiting.kept {
+                Kept::Nothing => Some(of(&[], &waiting.retiring)),
+                Kept::Old(held) => Some(of(held, &waiting.retiring)),
+                Kept::Untouched => None,
+            },
+        }
+    }
+
+    /// The reason why the Service waits, if it does.
+    #[must_use]
+    pub const fn waits_for(&self) -> Option<WaitingReason> {
+        match self {
+            Self::Waiting(waiting) => Some(waiting.refusal.reason),
+            Self::LeaveAlone | Self::Disown | Self::Keep(_) | Self::Assign(_) | Self::Release(_) => None,
+        }
+    }
+
+    /// One sentence for each pair of conflicting annotations.
+    #[must_use]
+    pub fn disagreements(&self) -> &[String] {
+        match self {
+            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.disagreements,
+            Self::Waiting(waiting) => &waiting.disagreements,
+            Self::LeaveAlone | Self::Disown | Self::Release(_) => &[],
+        }
+    }
+
+    /// One sentence for each annotation or field that has no effect.
+    #[must_use]
+    pub fn ignored(&self) -> &[String] {
+        match self {
+            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.ignored,
+            Self::Waiting(waiting) => &waiting.ignored,
+            Self::LeaveAlone | Self::Disown | Self::Release(_) => &[],
+        }
+    }
+
+    /// The condition `lbstack.dev/Allocated`, or `None` if it must be removed or left as it is.
+    #[must_use]
+    pub fn condition(&self) -> Option<AllocatedCondition> {
+        match self {
+            Self::LeaveAlone | Self::Disown | Self::Release(_) => None,
+            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => Some(grant.condition()),
+            Self::Waiting(waiting) => Some(waiting.condition()),
+        }
+    }
+}
+
+impl Grant {
+    fn condition(&self) -> AllocatedCondition {
+        let reason = match (self.retiring.is_empty(), self.draining) {
+            (false, _) => AllocatedReason::Renumbering,
+            (true, true) => AllocatedReason::Draining,
+            (true, false) => AllocatedReason::Allocated,
+        };
+        let message = with(show(&self.held, &self.retiring), &self.remarks);
+        let message = with_terms(with(message, self.disagreements.iter().chain(&self.ignored)), self.terms.as_deref());
+        AllocatedCondition { allocated: true, reason: reason.as_str(), message }
+    }
+}
+
+impl Waiting {
+    /// A Service that waits for `refusal`, with nothing else to report.
+    #[must_use]
+    pub fn new(refusal: Refusal, kept: Kept) -> Self {
+        let (retiring, disagreements, ignored) = (Vec::new(), Vec::new(), Vec::new());
+        Self { refusal, kept, retiring, disagreements, ignored, yielded: None, terms: None }
+    }
+
+    fn condition(&self) -> AllocatedCondition {
+        let held = match &self.kept {
+            Kept::Old(held) => held.as_slice(),
+            Kept::Nothing | Kept::Untouched => &[],
+        };
+        if held.is_empty() && self.retiring.is_empty() {
+            let message = with(self.refusal.message.clone(), self.disagreements.iter().chain(&self.ignored));
+            return AllocatedCondition { allocated: false, reason: self.refusal.reason.as_str(), message };
+        }
+        let shown = show(held, &self.retiring);
+        let message = format!("{shown}; {}: {}", self.refusal.reason, self.refusal.message);
+        let message = with_terms(with(message, self.disagreements.iter().chain(&self.ignored)), self.terms.as_deref());
+        AllocatedCondition { allocated: true, reason: AllocatedReason::KeptOldAddress.as_str(), message }
+    }
+}
+
+fn with<'a>(mut message: String, remarks: impl IntoIterator<Item = &'a String>) -> String {
+    for remark in remarks {
+        message.push_str("; ");
+        message.push_str(remark);
+    }
+    message
+}
+
+/// Precedes the digest of the sharing terms, at the end of a message. Stored format.
+const TERMS: &str = "; sharing terms ";
+
+fn with_terms(message: String, terms: Option<&str>) -> String {
+    match terms {
+        Some(terms) => message + TERMS + terms,
+        None => message,
+    }
+}
+
+/// Separates an address from the name of its pool. Stored format.
+const FROM_POOL: &str = " from pool ";
+
+/// Precedes the expiry of a retiring address. Stored format.
+const UNTIL: &str = " until ";
+
+fn show(held: &[Held], retiring: &[Retiring]) -> String {
+    let one = |held: &Held| match &held.pool {
+        Some(pool) => format!("{}{FROM_POOL}{pool}", held.address),
+        None => format!("{} of no pool", held.address),
+    };
+    let retiring = retiring.iter().map(|old| format!("{}{UNTIL}{}", one(&old.held), old.until));
+    held.iter().map(one).chain(retiring).collect::<Vec<_>>().join(", ")
+}
+
+/// Reads from a condition's message which pool `address` was allocated from.
+///
+/// A Service that requests pool `a` keeps its address when the range moves to pool `b`. This function preserves that
+/// across an operator restart.
+#[must_use]
+pub fn granted_pool(message: &str, address: IpAddr) -> Option<&str> {
+    let rest = part_about(message, address)?.strip_prefix(FROM_POOL)?;
+    rest.split(' ').next().filter(|name| !name.is_empty())
+}
+
+/// Reads from a condition's message when the retiring `address` expires.
+#[must_use]
+pub fn granted_until(message: &str, address: IpAddr) -> Option<Timestamp> {
+    part_about(message, address)?.split_once(UNTIL)?.1.parse().ok()
+}
+
+/// Reads the digest of the sharing terms from a condition's message. There is none if sharing was not allowed.
+#[must_use]
+pub fn granted_terms(message: &str) -> Option<&str> {
+    message.rsplit_once(TERMS).map(|(_, terms)| terms)
+}
+
+/// The part of a condition's message that follows `address` in the list of held addresses.
+fn part_about(message: &str, address: IpAddr) -> Option<&str> {
+    let listed = message.split(';').next()?;
+    let address = address.to_string();
+    listed.split(", ").find_map(|part| part.strip_prefix(address.as_str()).filter(|rest| rest.starts_with(' ')))
+}
+
+#[cfg(test)]
+mod tests;

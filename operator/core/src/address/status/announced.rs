@@ -1,0 +1,292 @@
+//! Combines the `Speaker` statuses to find out which nodes announce each address, and with which protocol.
+//!
+//! Only live speakers count, because a dead node's status is stale. A status lists every address: the first 200 of
+//! layer 2 one by one, and all others as ranges. An address is announced if any protocol announces it, unless layer 2
+//! should announce it and lbstack fails to. Messages are stable while nothing changes.
+
+use super::warnings::{self, Warning};
+use crate::address::{AddressRange, Holdings, Unannounced};
+use crds::SpeakerStatus;
+use crds::announcement::{AnnouncementReason, Severity};
+use crds::speaker::Protocol;
+use crds::status::LIST_CAP;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+
+/// The combined reports of all live speakers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Announcements {
+    /// Sorted by node name.
+    groups: Vec<Group>,
+    warnings: Vec<Warning>,
+    /// A speaker of an older release truncated its lists and does not report the remaining addresses.
+    is_incomplete: bool,
+    live_speakers: usize,
+}
+
+/// The addresses that one node announces, or withholds for one reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Group {
+    node: String,
+    protocol: Protocol,
+    /// `None` if the node announces them.
+    withheld: Option<Why>,
+    /// In ascending order.
+    ranges: Vec<RangeInclusive<IpAddr>>,
+}
+
+/// Why an address is withheld.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Why {
+    reason: String,
+    message: String,
+}
+
+/// What one protocol does with an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Outcome<'a> {
+    /// These nodes announce it.
+    By(Vec<&'a str>),
+    /// It is this node's own address, which works without an announcement.
+    OnNode(&'a str),
+    Withheld {
+        reason: &'a str,
+        message: &'a str,
+    },
+}
+
+/// The outcomes of the protocols that report an address; at least one.
+#[derive(Debug)]
+struct Outcomes<'a>(Vec<(Protocol, Outcome<'a>)>);
+
+/// The reasons that concern only the reporting node and do not explain why no other node announces the address.
+const OF_ONE_NODE: [AnnouncementReason; 4] = [
+    AnnouncementReason::AddressOfOtherNode,
+    AnnouncementReason::NodeExcluded,
+    AnnouncementReason::NodeNotSelected,
+    AnnouncementReason::NoPeer,
+];
+/// The reasons of a node that would announce the address if its BGP sessions worked.
+const OF_SESSIONS: [AnnouncementReason; 2] = [AnnouncementReason::FamilyNotSent, AnnouncementReason::NoSession];
+/// How many nodes a message names. Nodes beyond these come and go without a write to every Service.
+const NAMED_NODES: usize = 5;
+
+impl Announcements {
+    /// Reads the status of each live speaker, with its node name.
+    pub fn of<'a>(speakers: impl IntoIterator<Item = (&'a str, &'a SpeakerStatus)>) -> Self {
+        let speakers: Vec<_> = speakers.into_iter().collect();
+        let mut all = Self { warnings: warnings::collect(speakers.iter().copied()), ..Self::default() };
+        for (node, status) in speakers {
+            all.live_speakers += 1;
+            all.is_incomplete |= is_incomplete(status);
+            all.groups.extend(groups(node, status));
+        }
+        all
+    }
+
+    /// `None` if the address may be among those that an older speaker does not report.
+    fn outcomes(&self, address: IpAddr) -> Option<Outcomes<'_>> {
+        let protocols = [Protocol::Layer2, Protocol::Bgp].into_iter();
+        let reported: Vec<_> =
+            protocols.filter_map(|protocol| Some((protocol, self.outcome(protocol, address)?))).collect();
+        if !reported.is_empty() {
+            return Some(Outcomes(reported));
+        }
+        let reason =
+            if self.live_speakers == 0 { AnnouncementReason::NoSpeaker } else { AnnouncementReason::NotYetAnnounced };
+        let (reason, message) = (reason.as_str(), reason.meaning());
+        (!self.is_incomplete).then(|| Outcomes(vec![(Protocol::Layer2, Outcome::Withheld { reason, message })]))
+    }
+
+    fn outcome(&self, protocol: Protocol, address: IpAddr) -> Option<Outcome<'_>> {
+        let contains = |group: &Group| warnings::overlaps(&group.ranges, &(address..=address));
+        let groups = || self.groups.iter().filter(move |group| group.protocol == protocol && contains(group));
+        let announcing = groups().filter(|group| group.withheld.is_none()).map(|group| group.node.as_str());
+        let nodes: Vec<_> = announcing.take(NAMED_NODES + 1).collect();
+        if !nodes.is_empty() {
+            return Some(Outcome::By(nodes));
+        }
+        let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
+        if let Some(group) = groups().find(|group| group.withheld.as_ref().is_some_and(is_own)) {
+            return Some(Outcome::OnNode(&group.node));
+        }
+        // Quote the first node, unless another node's reason is more informative.
+        let is_in = |reasons: &[AnnouncementReason], why: &Why| reasons.iter().any(|it| it.as_str() == why.reason);
+        let rank = |why: &&Why| (!is_in(&OF_SESSIONS, why), is_in(&OF_ONE_NODE, why));
+        let why = groups().filter_map(|group| group.withheld.as_ref()).min_by_key(rank)?;
+        Some(Outcome::Withheld { reason: &why.reason, message: &why.message })
+    }
+
+    /// The addresses that a node announces with a protocol, in ascending order.
+    #[must_use]
+    pub fn announced_by(&self, node: &str, protocol: Protocol) -> Vec<AddressRange> {
+        let groups =
+            self.groups.iter().filter(|it| it.node == node && it.protocol == protocol && it.withheld.is_none());
+        let spans = groups.flat_map(|group| &group.ranges);
+        let ranges: Vec<_> = spans.filter_map(|span| AddressRange::new(*span.start(), *span.end()).ok()).collect();
+        AddressRange::union(&ranges)
+    }
+
+    /// Whether any speaker is alive.
+    #[must_use]
+    pub const fn has_speakers(&self) -> bool {
+        self.live_speakers > 0
+    }
+
+    /// Adds the announcement state to a snapshot of the holdings.
+    pub fn fill(&self, holdings: &mut Holdings) {
+        let mut announced = 0;
+        let mut unannounced = Vec::new();
+        for (address, services) in &holdings.by_address {
+            let Some(outcomes) = self.outcomes(*address) else { continue };
+            let Some(reason) = outcomes.failure() else {
+                announced += 1;
+                continue;
+            };
+            unannounced.extend(services.iter().map(|service| Unannounced {
+                service: service.clone(),
+                address: *address,
+                reason: reason.to_owned(),
+                severity: Severity::of(reason),
+                is_new: false,
+            }));
+        }
+        unannounced.sort_by(|a, b| (&a.service, a.address).cmp(&(&b.service, b.address)));
+        holdings.announced = announced;
+        holdings.unannounced = unannounced;
+        holdings.warnings.clone_from(&self.warnings);
+    }
+
+    /// The warnings that name one of these addresses, each with that address, the most severe first.
+    fn warnings_for(&self, addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, &Warning)> {
+        self.warnings.iter().flat_map(move |warning| {
+            let named = addresses.iter().filter(|address| warning.names(&(**address..=**address)));
+            named.map(move |address| (*address, warning))
+        })
+    }
+}
+
+impl<'a> Outcomes<'a> {
+    /// The reason for which the address does not count as announced.
+    fn failure(&self) -> Option<&'a str> {
+        let is_announced = self.0.iter().any(|(_, outcome)| matches!(outcome, Outcome::By(_) | Outcome::OnNode(_)));
+        self.0.iter().find_map(|(protocol, outcome)| {
+            let Outcome::Withheld { reason, .. } = outcome else { return None };
+            (!is_announced || (*protocol == Protocol::Layer2 && Severity::of(reason) == Severity::Error))
+                .then_some(*reason)
+        })
+    }
+
+    fn is_handover(&self) -> bool {
+        self.0.iter().any(|outcome| matches!(outcome, (Protocol::Layer2, Outcome::By(nodes)) if nodes.len() > 1))
+    }
+
+    /// One sentence for each protocol.
+    fn describe(&self, address: IpAddr) -> impl Iterator<Item = String> {
+        self.0.iter().map(move |(protocol, outcome)| match outcome {
+            Outcome::By(nodes) => {
+                format!("announcing {address} from {} with protocol {}", name(nodes), protocol.as_str())
+            }
+            Outcome::OnNode(node) => format!("serving {address} on node {node}"),
+            Outcome::Withheld { reason, message } => {
+                let from =
+                    if self.0.len() > 1 { format!(" from protocol {}", protocol.as_str()) } else { String::new() };
+                let separator = if message.is_empty() { "" } else { ": " };
+                format!("{address} is withheld{from}: {reason}{separator}{message}")
+            }
+        })
+    }
+}
+
+fn name(nodes: &[&str]) -> String {
+    match nodes {
+        [node] => format!("node {node}"),
+        _ if nodes.len() > NAMED_NODES => format!("nodes {} and others", nodes[..NAMED_NODES].join(", ")),
+        _ => format!("nodes {}", nodes.join(", ")),
+    }
+}
+
+/// The lists and the address groups of one status, in one form.
+fn groups(node: &str, status: &SpeakerStatus) -> impl Iterator<Item = Group> {
+    let why = |reason: &String, message: &Option<String>| Why {
+        reason: reason.clone(),
+        message: message.clone().unwrap_or_default(),
+    };
+    let announced = status.announcing.iter().map(|it| (None, &it.address));
+    let withheld = status.withheld.iter().map(|it| (Some(why(&it.reason, &it.message)), &it.address));
+    let mut found: BTreeMap<_, Vec<RangeInclusive<IpAddr>>> = BTreeMap::new();
+    for (why, address) in announced.chain(withheld) {
+        found
+            .entry((Protocol::Layer2, why))
+            .or_default()
+            .extend(address.parse().ok().map(|address: IpAddr| address..=address));
+    }
+    for group in &status.address_groups {
+        let why = group.reason.as_ref().map(|reason| why(reason, &group.message));
+        found.entry((group.protocol, why)).or_default().extend(group.ranges());
+    }
+    found.into_iter().map(|((protocol, withheld), mut ranges)| {
+        ranges.sort_by_key(|range| *range.start());
+        Group { node: node.to_owned(), protocol, withheld, ranges }
+    })
+}
+
+/// Whether a list is full and no address group continues it.
+fn is_incomplete(status: &SpeakerStatus) -> bool {
+    let is_cut = |count: Option<i64>, listed: usize| listed >= LIST_CAP && count > i64::try_from(listed).ok();
+    let is_continued = status.address_groups.iter().any(|group| group.protocol == Protocol::Layer2);
+    !is_continued
+        && (is_cut(status.announcing_count, status.announcing.len())
+            || is_cut(status.withheld_count, status.withheld.len()))
+}
+
+/// The content of the condition `lbstack.dev/Announced`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AnnouncedCondition {
+    /// Whether every address is announced.
+    pub announced: bool,
+    /// The condition's reason.
+    pub reason: String,
+    /// The condition's message.
+    pub message: String,
+    /// Several nodes answer for one address in layer 2, as they do for a moment during a handover.
+    pub is_handover: bool,
+}
+
+/// The condition of a Service with these addresses. Returns `None` if it has none, or if their state is unknown.
+#[must_use]
+pub fn announced_condition(announcements: &Announcements, addresses: &[IpAddr]) -> Option<AnnouncedCondition> {
+    let reported = addresses.iter().map(|address| Some((*address, announcements.outcomes(*address)?)));
+    let reported: Vec<_> = reported.collect::<Option<_>>()?;
+    let first_withheld = reported.iter().find_map(|(_, outcomes)| outcomes.failure());
+    let parts = reported.iter().flat_map(|(address, outcomes)| outcomes.describe(*address));
+    // Warnings come last, so that they do not change the beginning of the message.
+    let mut parts: Vec<_> = parts.chain(announcements.warnings_for(addresses).map(describe_warning)).collect();
+    parts.dedup();
+    let message = parts.join("; ");
+    let worst = announcements.warnings_for(addresses).find(|(_, warning)| warning.degrades());
+    let good = worst.map_or(AnnouncementReason::Announced.as_str(), |(_, warning)| &warning.reason);
+    (!reported.is_empty()).then(|| AnnouncedCondition {
+        announced: first_withheld.is_none(),
+        reason: first_withheld.unwrap_or(good).to_owned(),
+        message,
+        is_handover: reported.iter().any(|(_, outcomes)| outcomes.is_handover()),
+    })
+}
+
+/// Uses the reason's fixed message where it can: the speaker's may count addresses, and each change of it would cause a
+/// write to every Service.
+fn describe_warning((address, warning): (IpAddr, &Warning)) -> String {
+    let fixed = AnnouncementReason::parse(&warning.reason).filter(|it| *it != AnnouncementReason::AddressConflict);
+    let text = match (fixed, &warning.fix) {
+        (Some(reason), _) if warning.degrades() => reason.message().to_owned(),
+        (Some(reason), _) => reason.meaning().to_owned(),
+        (None, Some(fix)) => format!("{}: {fix}", warning.message),
+        (None, None) => warning.message.clone(),
+    };
+    format!("{} for {address}: {text}", warning.reason)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,118 @@
+//! Computes the ordered set of objects that a stack requires. The same input gives the same objects, byte for byte.
+//!
+//! Without a stack, the plan contains only the configuration, and only if there are direct objects. The CRDs are large
+//! and rarely change, so `custom_resources.rs` plans them separately.
+
+use crate::stack::children::api_server::ApiServers;
+use crate::stack::children::daemonset::{OwnPod, speakers};
+use crate::stack::children::{config_map, headless_service, materialised, membership_secret, passwords};
+use crate::stack::input::password::Passwords;
+use crate::stack::object::{Child, ObjectId, Ownership};
+use crds::configuration::Content;
+use crds::{Configuration, LoadBalancerStackSpec};
+use std::collections::BTreeSet;
+
+crds::string_enum! {
+    /// The steps of a reconciliation, in order.
+    StepName {
+        /// The CRDs exist and are served.
+        Definitions = "CustomResourceDefinitions",
+        /// The membership key exists.
+        Membership = "Membership",
+        /// The stack's inline entries exist as objects.
+        Objects = "ConfigurationObjects",
+        /// The accepted configuration is written.
+        Configuration = "Configuration",
+        /// The speakers are rolled out.
+        Speakers = "Speakers",
+        /// The speakers use this configuration, and every address that can be announced is announced.
+        Convergence = "Convergence",
+    }
+}
+
+impl StepName {
+    /// The position of the step, such as `2/6`.
+    #[must_use]
+    pub fn position(self) -> String {
+        format!("{}/{}", self as usize + 1, Self::ALL.len())
+    }
+}
+
+/// The input of [`plan`].
+#[derive(Clone, Copy, Debug)]
+pub struct PlanInput<'a> {
+    /// The namespace and owners of the children.
+    pub ownership: &'a Ownership,
+    /// The stack's merged spec, or `None` without a stack.
+    pub spec: Option<&'a LoadBalancerStackSpec>,
+    /// The configuration to activate, if any.
+    pub configuration: Option<&'a Configuration>,
+    /// The operator's own pod.
+    pub own: &'a OwnPod,
+}
+
+/// All desired objects except the CRDs, by step.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Plan {
+    /// One entry per step that has objects, in order.
+    pub steps: Vec<(StepName, Vec<Child>)>,
+}
+
+impl Plan {
+    /// The objects of a step.
+    #[must_use]
+    pub fn children(&self, step: StepName) -> &[Child] {
+        self.steps.iter().find(|(name, _)| *name == step).map_or(&[], |(_, children)| children)
+    }
+
+    /// Adds the Secret with the peers' passwords. It is written just before the configuration that needs it.
+    #[must_use]
+    pub fn with_passwords(mut self, ownership: &Ownership, content: &Content, passwords: &Passwords) -> Self {
+        let step = self.steps.iter_mut().find(|(name, _)| *name == StepName::Configuration);
+        if let Some(((_, children), secret)) = step.zip(passwords::secret(ownership, content, passwords)) {
+            children.insert(0, secret);
+        }
+        self
+    }
+
+    /// Adds the API server's Service and its endpoints. They are written after the configuration that has their pool.
+    #[must_use]
+    pub fn with_api_server(mut self, ownership: &Ownership, content: &Content, servers: &ApiServers) -> Self {
+        let Some(settings) = &content.api_server else { return self };
+        let children = servers.children(ownership, settings);
+        match self.steps.iter_mut().find(|(name, _)| *name == StepName::Speakers) {
+            Some((_, others)) => others.extend(children),
+            None => self.steps.push((StepName::Speakers, children)),
+        }
+        self
+    }
+
+    /// The identities of all objects in the plan.
+    #[must_use]
+    pub fn ids(&self) -> BTreeSet<ObjectId> {
+        self.steps.iter().flat_map(|(_, children)| children).map(|child| child.id.clone()).collect()
+    }
+}
+
+/// Computes the plan.
+#[must_use]
+pub fn plan(input: PlanInput<'_>) -> Plan {
+    let PlanInput { ownership, spec, configuration, own } = input;
+    let mut steps = Vec::new();
+    if let Some(spec) = spec {
+        steps.push((StepName::Membership, vec![membership_secret(ownership)]));
+        steps.push((StepName::Objects, materialised(ownership, spec)));
+    }
+    if let Some(configuration) = configuration {
+        steps.push((StepName::Configuration, vec![config_map(ownership, configuration)]));
+    }
+    if let Some(spec) = spec {
+        let settings = spec.speakers.clone().unwrap_or_default();
+        let children = vec![headless_service(ownership, &settings), speakers(ownership, &settings, own)];
+        steps.push((StepName::Speakers, children));
+    }
+    Plan { steps }
+}
+
+#[cfg(test)]
+mod tests;

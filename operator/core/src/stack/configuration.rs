@@ -1,0 +1,205 @@
+//! Turns what users wrote into the configuration that is to be active: merge, accept, then check the approval.
+
+pub mod accept;
+pub mod active;
+pub mod approval;
+
+use self::accept::{AcceptInput, DirectResult, StackPart, accept};
+use self::approval::Approval;
+use super::error::ValidationError;
+use super::input::manifests::{Manifests, Stack, direct_objects, documents};
+use super::input::password::Passwords;
+use super::input::values::merge;
+use super::object::Kind;
+use crate::address::Holdings;
+use crate::address::input::notation;
+use crds::LoadBalancerStackSpec;
+use crds::condition::Reason;
+use crds::configuration::{Configuration, Content, Origin};
+
+/// The namespace in the install manifests.
+const DEFAULT_NAMESPACE: &str = "lbstack-system";
+
+/// The settings of the operator that affect the result.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Settings<'a> {
+    /// The class that is served while there is no stack.
+    pub load_balancer_class: &'a str,
+    /// The operator runs outside a pod, so the stack must name the speakers' image.
+    pub needs_image: bool,
+    /// A change that `requireApproval` would hold back is let through, so that `lbstack plan` can show its effect.
+    pub assumes_approval: bool,
+}
+
+/// Whether there is a stack.
+#[derive(Clone, Copy, Debug)]
+pub enum StackPresence<'a> {
+    /// This stack is active.
+    Here(&'a Stack),
+    /// The stack was deleted a moment ago, or while it had `requireApproval`. Its part of the configuration stays.
+    Grace,
+    /// There is no stack.
+    Gone,
+}
+
+/// The result of [`evaluate`].
+#[derive(Clone, Debug, Default)]
+pub struct Evaluation {
+    /// The stack's merged spec, or `None` if the stack is invalid or missing.
+    pub spec: Option<LoadBalancerStackSpec>,
+    /// The configuration to activate, if there is to be one.
+    pub content: Option<Content>,
+    /// The errors of the stack.
+    pub errors: Vec<ValidationError>,
+    /// What the user should correct in the stack's values, although it is accepted.
+    pub warnings: Vec<String>,
+    /// The results of the direct objects.
+    pub direct: Vec<DirectResult>,
+    /// The passwords of the peers that were accepted as written.
+    pub passwords: Passwords,
+    /// The approval that the change needs, if it needs one.
+    pub approval: Option<Approval>,
+}
+
+impl Evaluation {
+    /// Keeps the whole active configuration, passwords included. A valid direct object gets no result, because its
+    /// latest version may be part of the change.
+    fn hold(&mut self, active: &Content, error: ValidationError) {
+        self.spec = None;
+        self.content = Some(active.clone());
+        self.errors.push(error);
+        self.direct.retain(|result| result.error.is_some());
+        self.passwords.clear();
+    }
+}
+
+/// Evaluates everything that users wrote. `holdings` are needed only once a configuration is active.
+pub fn evaluate(
+    manifests: &(impl Manifests + ?Sized),
+    settings: Settings<'_>,
+    presence: StackPresence<'_>,
+    active: Option<&Configuration>,
+    holdings: Option<&Holdings>,
+) -> Evaluation {
+    let no_holdings = Holdings::default();
+    let holdings = holdings.unwrap_or(&no_holdings);
+    let class = settings.load_balancer_class;
+    // Until a stack is accepted, the operator's default class applies.
+    let empty = Content { load_balancer_class: class.to_owned(), ..Content::default() };
+    let title = if let StackPresence::Here(stack) = presence { stack.title() } else { String::new() };
+    let mut warnings = Vec::new();
+    let (merged, mut errors) = match presence {
+        StackPresence::Here(stack) => match merged(manifests, settings, stack, &mut warnings) {
+            Ok(spec) => (Some(spec), Vec::new()),
+            Err(error) => (None, vec![*error]),
+        },
+        StackPresence::Grace | StackPresence::Gone => (None, Vec::new()),
+    };
+    let part = match (presence, &merged) {
+        (StackPresence::Here(_), Some(spec)) => StackPart::Wanted { object: &title, spec },
+        (StackPresence::Here(_), None) | (StackPresence::Grace, _) => StackPart::Kept,
+        (StackPresence::Gone, _) => StackPart::Gone { load_balancer_class: class },
+    };
+    let present = active.map_or(&empty, |configuration| &configuration.content);
+    let direct = direct_objects(manifests, |kind, name| is_of_stack(part, present, kind, name));
+    let accepted = accept(&AcceptInput {
+        stack: part,
+        namespace: namespace(presence, present),
+        direct: &direct,
+        present,
+        holders: &holdings.by_address,
+        forgotten: &holdings.forgotten,
+        node_addresses: &holdings.node_addresses,
+    });
+    errors.extend(accepted.errors);
+    let spec = merged.filter(|_| errors.is_empty());
+    let is_wanted = match presence {
+        StackPresence::Here(_) => spec.is_some() || active.is_some() || !direct.is_empty(),
+        StackPresence::Grace => active.is_some() || !direct.is_empty(),
+        StackPresence::Gone => !direct.is_empty(),
+    };
+    let approval =
+        Approval::needed(present, &accepted.content, spec.as_ref().and_then(|spec| spec.approved.as_deref()));
+    let refusal = approval.as_ref().filter(|_| !settings.assumes_approval).and_then(|needed| needed.refusal(&title));
+    let content = is_wanted.then_some(accepted.content);
+    let mut evaluation = Evaluation {
+        spec,
+        content,
+        errors,
+        warnings,
+        direct: accepted.direct,
+        passwords: accepted.passwords,
+        approval,
+    };
+    if let Some(error) = refusal {
+        evaluation.hold(present, error);
+    }
+    evaluation
+}
+
+/// The operator's namespace, which is the active stack's. A stack that is read from a file may not name it.
+fn namespace<'a>(presence: StackPresence<'a>, present: &'a Content) -> &'a str {
+    let named =
+        if let StackPresence::Here(stack) = presence { stack.object["metadata"]["namespace"].as_str() } else { None };
+    named.or(present.api_server.as_ref().map(|active| active.namespace.as_str())).unwrap_or(DEFAULT_NAMESPACE)
+}
+
+/// Whether the stack has an object of this kind and name.
+fn is_of_stack(part: StackPart<'_>, present: &Content, kind: Kind, name: &str) -> bool {
+    let is = |other: &String, origin: Origin| other == name && origin == Origin::Stack;
+    match (part, kind) {
+        (StackPart::Wanted { spec, .. }, Kind::IPAddressPool) => spec.pools.iter().any(|x| x.name == name),
+        (StackPart::Wanted { spec, .. }, Kind::L2Advertisement) => {
+            spec.l2_advertisements.iter().any(|x| x.name == name)
+        }
+        (StackPart::Wanted { spec, .. }, Kind::BGPAdvertisement) => {
+            spec.bgp_advertisements.iter().any(|x| x.name == name)
+        }
+        (StackPart::Wanted { spec, .. }, Kind::BGPPeer) => spec.bgp_peers.iter().any(|x| x.name == name),
+        (StackPart::Wanted { spec, .. }, Kind::BFDProfile) => spec.bfd_profiles.iter().any(|x| x.name == name),
+        (StackPart::Wanted { spec, .. }, Kind::Community) => !spec.communities.is_empty(),
+        (StackPart::Kept, Kind::IPAddressPool) => present.pools.iter().any(|x| is(&x.name, x.origin)),
+        (StackPart::Kept, Kind::L2Advertisement) => present.l2_advertisements.iter().any(|x| is(&x.name, x.origin)),
+        (StackPart::Kept, Kind::BGPAdvertisement) => present.bgp_advertisements.iter().any(|x| is(&x.name, x.origin)),
+        (StackPart::Kept, Kind::BGPPeer) => present.bgp_peers.iter().any(|x| is(&x.name, x.origin)),
+        (StackPart::Kept, Kind::BFDProfile) => present.bfd_profiles.iter().any(|x| is(&x.name, x.origin)),
+        (StackPart::Gone { .. }, _) => false,
+        (StackPart::Wanted { .. } | StackPart::Kept, _) => true,
+    }
+}
+
+fn merged(
+    manifests: &(impl Manifests + ?Sized),
+    settings: Settings<'_>,
+    stack: &Stack,
+    warnings: &mut Vec<String>,
+) -> Result<LoadBalancerStackSpec, Box<ValidationError>> {
+    stack.spec.as_ref().map_err(Clone::clone)?;
+    // Merge the raw spec: an empty list in it overrides the values, but the typed form would omit it.
+    let documents = documents(manifests, stack)?;
+    let mut spec = merge(&stack.title(), &stack.object["spec"], &documents)?;
+    // The API server refuses leading zeros in a stack, but 0.1.0 accepted them in values.
+    for pool in spec.pools.iter_mut().filter(|_| !documents.is_empty()) {
+        let found = notation::remove_leading_zeros(&mut pool.spec);
+        warnings.extend(found.into_iter().map(|warning| format!("pool {} in valuesFrom: {warning}", pool.name)));
+    }
+    let names_image = spec.speakers.as_ref().is_some_and(|speakers| speakers.image.is_some());
+    if settings.needs_image && !names_image { Err(Box::new(no_image(stack))) } else { Ok(spec) }
+}
+
+fn no_image(stack: &Stack) -> ValidationError {
+    let why = "the operator runs without a pod of its own (POD_NAME is not set), whose image the speakers would get; \
+               name lbstack's image here";
+    ValidationError::new(stack.title(), "spec.speakers.image", Reason::Incomplete, why)
+}
+
+/// The placeholder for a cluster without a configuration. It keeps the class and `onDeletion` of the `former`
+/// configuration, or uses `class` if there was none.
+pub fn empty_configuration(former: Option<&Configuration>, class: &str) -> Configuration {
+    let mut content = Content { load_balancer_class: class.to_owned(), ..Content::default() };
+    if let Some(former) = former {
+        content.load_balancer_class.clone_from(&former.content.load_balancer_class);
+        content.on_deletion = former.content.on_deletion;
+    }
+    Configuration { content, ..Configuration::default() }
+}

@@ -1,0 +1,132 @@
+//! Validates the direct pools and layer-2 advertisements, each on its own.
+//!
+//! If two pools overlap, the stack's wins, then the active one, then the older one, then the first by name. A pool with
+//! an invalid edit stays active in its last valid version. A reference to a missing pool is reported, and takes effect
+//! when the pool appears.
+
+use super::advertisements::covering;
+use super::pools::{self, Claim};
+use super::{AcceptInput, DirectResult, pool};
+use crate::address::input::notation::canonical;
+use crate::stack::error::{ErrorCollector, Scope, ValidationError};
+use crate::stack::input::manifests::{Direct, DirectObjects};
+use crds::IPAddressPoolSpec;
+use crds::condition::Reason;
+use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, Content, Origin};
+
+/// Adds the valid direct pools and all direct layer-2 advertisements to `content`, which holds the stack's part.
+pub(super) fn accept(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
+    let results = accept_pools(input, content);
+    let direct = input.direct;
+    let origin = Origin::Direct;
+    content.l2_advertisements.extend(direct.l2_advertisements.iter().map(|a| AcceptedL2Advertisement {
+        name: a.name.clone(),
+        origin,
+        spec: a.spec.clone(),
+        ..AcceptedL2Advertisement::default()
+    }));
+    results
+}
+
+fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
+    let mut claims: Vec<_> = content.pools.iter().flat_map(|pool| pools::claims(&pool.name, &pool.spec)).collect();
+    let active = |p: &Direct<IPAddressPoolSpec>| pool(input.present, &p.name).filter(|f| f.origin == Origin::Direct);
+    let mut order: Vec<_> = input.direct.pools.iter().collect();
+    order.sort_by_key(|p| (active(p).is_none(), p.created, &p.name));
+    let mut results = Vec::new();
+    for wanted in order {
+        let object = format!("IPAddressPool {}", wanted.name);
+        let mut errors = ErrorCollector::of(&object);
+        let mut spec = &wanted.spec;
+        let mut own = validate(&wanted.name, spec, &claims, &mut errors);
+        // After an invalid edit, the last valid version stays active.
+        if let Some(former) = active(wanted).filter(|_| !errors.found.is_empty()) {
+            spec = &former.spec;
+            let mut again = ErrorCollector::of(&object);
+            own = validate(&wanted.name, spec, &claims, &mut again);
+            // An earlier release may have had fewer rules, so only an overlap with another pool rejects it.
+            if again.found.iter().any(|error| error.scope == Scope::BetweenObjects) {
+                own.clear();
+            }
+        } else if !errors.found.is_empty() {
+            own.clear();
+        }
+        if !own.is_empty() {
+            claims.extend(own);
+            content.pools.push(AcceptedPool {
+                name: wanted.name.clone(),
+                origin: Origin::Direct,
+                labels: wanted.labels.clone(),
+                spec: canonical(spec),
+                ..AcceptedPool::default()
+            });
+        }
+        results.push(result("IPAddressPool", &wanted.name, errors.found.into_iter().next()));
+    }
+    results
+}
+
+/// Validates a pool, including overlaps with `others`, and returns its ranges.
+fn validate(name: &str, spec: &IPAddressPoolSpec, others: &[Claim], errors: &mut ErrorCollector<'_>) -> Vec<Claim> {
+    let own = pools::validate(name, spec, "spec", errors);
+    for (ours, other) in pools::overlaps(&own, others) {
+        let text = pools::overlap_text(ours, other);
+        if ours.pool == other.pool {
+            errors.within("spec.addresses", &ours.text, Reason::PoolsOverlap, text);
+        } else {
+            errors.between("spec.addresses", &ours.text, Reason::PoolsOverlap, text);
+        }
+    }
+    own
+}
+
+/// Reports direct advertisements that name a missing pool. A BGP advertisement keeps an error that it already has.
+pub(super) fn validate_references(direct: &DirectObjects, content: &Content, results: &mut Vec<DirectResult>) {
+    for adv in &direct.l2_advertisements {
+        results.push(reference("L2Advertisement", &adv.name, &adv.spec.ip_address_pools, content));
+    }
+    for adv in &direct.bgp_advertisements {
+        let is_valid = |v: &&mut DirectResult| v.kind == "BGPAdvertisement" && v.name == adv.name && v.error.is_none();
+        if let Some(result) = results.iter_mut().find(is_valid) {
+            *result = reference(result.kind, &adv.name, &adv.spec.ip_address_pools, content);
+        }
+    }
+}
+
+fn reference(kind: &'static str, name: &str, pools: &[String], content: &Content) -> DirectResult {
+    let missing = pools.iter().find(|name| pool(content, name).is_none());
+    let is_removed = |name: &&String| pool(content, name).is_some_and(|pool| pool.spec.addresses.is_empty());
+    let error = missing.map(|pool| {
+        let why = "names a pool that does not exist; it takes effect as soon as there is one of that name";
+        let error =
+            ValidationError::new(format!("{kind} {name}"), "spec.ipAddressPools", Reason::ReferenceNotFound, why);
+        error.with_value(pool).between_objects()
+    });
+    let warning = pools.iter().find(is_removed).map(|pool| {
+        let text = format!(
+            "pool {pool} was removed: its held addresses are announced as before, but not by this advertisement"
+        );
+        (Reason::HoldersRemain, text)
+    });
+    DirectResult { warning, ..result(kind, name, error) }
+}
+
+fn result(kind: &'static str, name: &str, error: Option<ValidationError>) -> DirectResult {
+    DirectResult { kind, name: name.to_owned(), error, warning: None }
+}
+
+/// Warns about direct pools that nothing announces, which is valid but usually a mistake.
+pub(super) fn warn_if_unadvertised(content: &Content, results: &mut [DirectResult]) {
+    for result in results.iter_mut().filter(|v| v.kind == "IPAddressPool" && v.error.is_none()) {
+        let name = &result.name;
+        let effect = match covering(content, name).map(Option::is_some).min() {
+            Some(false) => continue,
+            Some(true) => "only the addresses that Services already hold are announced",
+            None => "its addresses are allocated but not announced",
+        };
+        let text = format!(
+            "no advertisement selects pool {name}: {effect}; write an L2Advertisement, or a BGPAdvertisement and a BGPPeer, for it"
+        );
+        result.warning = Some((Reason::NotAdvertised, text));
+    }
+}

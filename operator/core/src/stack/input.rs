@@ -1,0 +1,7 @@
+//! What users wrote: the [`election`] picks the active stack, and [`manifests`] reads it and the separate objects, with
+//! the stack's [`values`] and each peer's [`password`].
+
+pub mod election;
+pub mod manifests;
+pub mod password;
+pub mod values;

@@ -1,0 +1,64 @@
+//! The condition `Degraded` of the stack and of pools: what stops or weakens traffic without affecting `Ready`.
+
+use crate::address::Holdings;
+use crate::address::status::warnings::Warning;
+use crate::stack::status::fleet::Fleet;
+use crate::stack::status::observed::ObservedState;
+use crate::stack::status::update::ConditionUpdate;
+use crate::text::listed_with;
+use crds::announcement::AnnouncementReason;
+use crds::condition::Reason;
+use crds::configuration::Content;
+use crds::resolve;
+use std::collections::BTreeSet;
+
+const SUMMARY_PREFIX: &str = "; Degraded: ";
+
+/// Everything that makes the stack `Degraded`. The condition, `Ready`'s message and the metric show this list.
+#[must_use]
+pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
+    let mut warnings = observed.holdings.map(Holdings::degrading).unwrap_or_default();
+    warnings.extend(stuck_rollout(observed.fleet));
+    warnings
+}
+
+/// New speaker pods do not start while the old ones still run. A node without any makes the stack not `Ready`.
+fn stuck_rollout(fleet: &Fleet) -> Option<Warning> {
+    let reason = AnnouncementReason::RolloutStuck;
+    (fleet.is_ready() && !fleet.is_rolled_out && !fleet.obstacles.is_empty())
+        .then(|| Warning::new(reason, format!("{}; {}", reason.meaning(), listed_with(&fleet.obstacles, "; "))))
+}
+
+/// The stack's condition. It stays unchanged while the speakers' reports are unknown.
+pub(super) fn of_stack(observed: &ObservedState<'_>) -> ConditionUpdate {
+    match message(warnings(observed).iter()) {
+        _ if observed.holdings.is_none() => ConditionUpdate::Unchanged,
+        Some(message) => ConditionUpdate::Is(true, Reason::TrafficAtRisk, message),
+        None => ConditionUpdate::Absent,
+    }
+}
+
+/// The message for one pool, or `None` if no warning names one of its addresses.
+pub(super) fn of_pool(content: &Content, holdings: &Holdings, name: &str) -> Option<String> {
+    let pool = content.pools.iter().find(|pool| pool.name == name)?;
+    let ranges = resolve::ranges(&pool.spec.addresses).chain(resolve::ranges(&pool.draining));
+    let ranges: Vec<_> = ranges.map(|range| range.first()..=range.last()).collect();
+    message(holdings.degrading().iter().filter(|warning| ranges.iter().any(|range| warning.names(range))))
+}
+
+/// The end of `Ready`'s message, which `kubectl get` shows; empty without warnings.
+#[must_use]
+pub fn summary(observed: &ObservedState<'_>) -> String {
+    let reasons: BTreeSet<_> = warnings(observed).into_iter().map(|it| it.reason).collect();
+    if reasons.is_empty() { String::new() } else { format!("{SUMMARY_PREFIX}{}", Vec::from_iter(reasons).join(", ")) }
+}
+
+/// An earlier message of `Ready` with the present [`summary`].
+pub(super) fn with_summary(message: &str, summary: &str) -> String {
+    format!("{}{summary}", message.split_once(SUMMARY_PREFIX).map_or(message, |(before, _)| before))
+}
+
+fn message<'a>(warnings: impl Iterator<Item = &'a Warning>) -> Option<String> {
+    let warnings: Vec<_> = warnings.map(Warning::to_string).collect();
+    (!warnings.is_empty()).then(|| listed_with(&warnings, ". "))
+}

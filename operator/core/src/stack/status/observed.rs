@@ -1,0 +1,66 @@
+//! The evidence for a status: the results of the writes, and the observed state of the cluster.
+
+use super::fleet::Fleet;
+use super::sessions::Sessions;
+use crate::address::Holdings;
+use crate::stack::children::api_server::ApiServers;
+use crate::stack::children::plan::StepName;
+use crate::stack::error::ValidationError;
+use crds::Configuration;
+use crds::stack::ReadyPolicy;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The result of the writes of one step.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Run {
+    /// All its objects match the plan.
+    pub is_done: bool,
+    /// The number of its objects.
+    pub objects: usize,
+    /// An error that will be retried.
+    pub failure: Option<String>,
+}
+
+/// The results of the writes of one reconciliation.
+#[derive(Clone, Debug, Default)]
+pub struct ApplyResults {
+    /// The result of each step that was reached.
+    pub runs: BTreeMap<StepName, Run>,
+    /// CRDs that are not served yet.
+    pub unestablished: Vec<String>,
+    /// The CRDs that another tool manages, each with its name, its owner and whether it is new enough.
+    pub left: Vec<(String, Option<String>, bool)>,
+    /// The errors that the user must fix.
+    pub errors: Vec<ValidationError>,
+    /// What the user should correct, although it is accepted.
+    pub warnings: Vec<String>,
+    /// A pruning error that will be retried.
+    pub prune_failure: Option<String>,
+}
+
+/// The observed state of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct ObservedState<'a> {
+    /// The active configuration.
+    pub configuration: Option<&'a Configuration>,
+    /// The speakers.
+    pub fleet: &'a Fleet,
+    /// Their BGP sessions.
+    pub sessions: &'a Sessions,
+    /// The number of the configuration that each Node's speaker uses.
+    pub acting: &'a BTreeMap<String, u64>,
+    /// The Nodes whose speakers cannot reach all other speakers.
+    pub partly_connected: &'a BTreeSet<String>,
+    /// The API servers, for `spec.apiServer`.
+    pub api_servers: &'a ApiServers,
+    /// The UDP port of the membership protocol.
+    pub gossip_port: u16,
+    /// The held addresses, or `None` while they are unknown.
+    pub holdings: Option<&'a Holdings>,
+    /// The stack's `readyPolicy`.
+    pub policy: ReadyPolicy,
+    /// A change that an earlier reconciliation started is still in progress.
+    pub is_working: bool,
+    /// That change is so recent that newly allocated addresses count as part of it.
+    pub awaits_new: bool,
+}
