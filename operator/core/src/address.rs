@@ -17,13 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use allocator::Allocator;
 pub use input::facts::{FamilyPolicy, Protocol, ServiceFacts, ServicePort, StatusFacts};
+pub use input::request::Refusal;
 pub use input::service_key::ServiceKey;
 pub use registry::blocked::Blocker;
 pub use registry::ledger::Ledger;
 pub use registry::pool::is_buggy;
 pub(crate) use registry::pool::{offered_addresses, offered_ranges};
 pub use resolved::{AddressRange, Family};
-pub use status::allocation::{Allocation, Held, Refusal, Yielded};
+pub use status::allocation::{Allocation, Held, Yielded};
 pub use status::announced::Announcements;
 pub use status::holdings::{Holdings, PoolCounters, Unannounced};
 

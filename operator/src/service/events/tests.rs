@@ -2,7 +2,8 @@ use super::*;
 use crate::service::status::DesiredStatus;
 use crate::service::testing::{grant, ip, keep};
 use k8s_openapi::jiff::Timestamp;
-use operator_core::address::status::allocation::{Assignment, Held, Kept, Refusal, Waiting};
+use operator_core::address::input::request::Refusal;
+use operator_core::address::status::allocation::{Assignment, Held, Kept, Waiting};
 use operator_core::address::status::announced::AnnouncedCondition;
 
 fn assign(address: &str) -> Allocation {

@@ -1,6 +1,7 @@
 use super::*;
 use crate::service::testing::{ip, keep};
-use operator_core::address::status::allocation::{Held, Kept, Refusal, Waiting};
+use operator_core::address::input::request::Refusal;
+use operator_core::address::status::allocation::{Held, Kept, Waiting};
 
 fn waiting(kept: Kept) -> Allocation {
     let refusal = Refusal::new(crds::condition::WaitingReason::NoFreeAddress, "none free");

@@ -7,64 +7,79 @@
 //! Only a change of the request moves a Service. Editing pools, labels or namespaces does not, except for removed
 //! addresses with `onRemoval: Renumber` or `Release`. The cost does not depend on the number of held addresses.
 
-use crate::address::ServiceKey;
-use crate::address::input::facts::{FamilyPolicy, ServiceFacts};
-use crate::address::input::request::Request;
+use super::settings::{Labels, Settings};
+use crate::address::input::request::{Refusal, Request};
+use crate::address::registry::Registry;
 use crate::address::registry::blocked::{Blocked, Blocker};
-use crate::address::registry::ledger::Ledger;
-use crate::address::registry::named::Named;
 use crate::address::registry::pool::Pool;
 use crate::address::registry::pool_index::{Place, PoolIndex};
-use crate::address::registry::sharing::{Clash, Sharing};
-use crate::address::status::allocation::{Held, Refusal, Retiring};
+use crate::address::registry::records::Record;
+use crate::address::registry::sharing::Clash;
+use crate::address::{FamilyPolicy, Held, ServiceFacts, ServiceKey};
 use crds::condition::WaitingReason;
 use crds::stack::OnRemoval;
 use resolved::Family;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 mod node_addresses;
 mod pools;
 
 /// A read-only view of the allocator, for choosing the addresses of one Service.
-pub(crate) struct Chooser<'a> {
-    pub(crate) pool_index: &'a PoolIndex,
-    pub(crate) on_removal: OnRemoval,
-    pub(crate) blocked: &'a Blocked,
-    pub(crate) holders: &'a BTreeMap<IpAddr, Vec<ServiceKey>>,
-    /// Choose as if the requested addresses had no other holders.
-    pub(crate) ignores_holders: bool,
-    pub(crate) named: &'a Named,
-    pub(crate) ledger: &'a Ledger,
-    pub(crate) sharing: &'a Sharing,
-    /// Checks whether the Service may share an address with another Service.
-    pub(crate) may_share: &'a dyn Fn(&ServiceKey, IpAddr) -> Result<(), Clash>,
-    pub(crate) namespace_labels: &'a BTreeMap<String, String>,
-    pub(crate) facts: &'a ServiceFacts,
-    /// The Service's current addresses.
-    pub(crate) held: &'a [Held],
-    /// Its old addresses after renumbering.
-    pub(crate) retiring: &'a [Retiring],
-    /// The addresses that it released but that were still in its status when it was last observed.
-    pub(crate) leaving: &'a [IpAddr],
+pub(super) struct Chooser<'a> {
+    registry: &'a Registry,
+    pool_index: &'a PoolIndex,
+    blocked: &'a Blocked,
+    on_removal: OnRemoval,
+    namespace_labels: &'a Labels,
+    record: &'a Record,
+    facts: &'a ServiceFacts,
+    ignores_holders: bool,
     /// The addresses chosen so far.
-    pub(crate) chosen: Vec<IpAddr>,
-    /// Whether an address is assigned to another Service in the same namespace.
-    pub(crate) namespace_also_holds: &'a dyn Fn(IpAddr) -> bool,
+    chosen: Vec<IpAddr>,
 }
 
 /// The addresses that a Service should hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Choice {
+pub(super) enum Choice {
     /// Hold exactly these addresses. `unmet` explains each address that it would prefer but cannot have.
     Hold { held: Vec<Held>, unmet: Vec<String> },
     /// Keep these of the current addresses, and wait.
     Wait { kept: Vec<Held>, refusal: Refusal },
 }
 
-impl Chooser<'_> {
+/// Parses a Service's request. The notations of other products count only while it has no address.
+pub(super) fn request(registry: &Registry, record: &Record, has_address: bool) -> Result<Request, Refusal> {
+    let request = Request::of(&record.facts)?;
+    if has_address {
+        Ok(request)
+    } else {
+        request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))
+    }
+}
+
+impl<'a> Chooser<'a> {
+    /// `None` while no configuration is active.
+    pub(super) fn new(registry: &'a Registry, settings: &'a Settings, record: &'a Record) -> Option<Self> {
+        Some(Self {
+            registry,
+            pool_index: registry.addresses.pool_index.as_ref()?,
+            blocked: &registry.addresses.blocked,
+            on_removal: settings.on_removal,
+            namespace_labels: settings.labels(record.facts.key.namespace()),
+            record,
+            facts: &record.facts,
+            ignores_holders: false,
+            chosen: Vec::new(),
+        })
+    }
+
+    /// Chooses as if the requested addresses had no other holders.
+    pub(super) fn ignoring_holders(self) -> Self {
+        Self { ignores_holders: true, ..self }
+    }
+
     /// Returns the choice, and the families for which the request is not met.
-    pub(crate) fn choose(mut self, request: &Request) -> (Choice, Vec<Family>) {
+    pub(super) fn choose(mut self, request: &Request) -> (Choice, Vec<Family>) {
         let keepable = self.keepable();
         let mut found = Vec::new();
         let mut unmet = Vec::new();
@@ -110,10 +125,10 @@ impl Chooser<'_> {
 
     /// The current addresses that `onRemoval: Release` does not revoke. A family that is left without one keeps its
     /// latest retiring address, which must not expire before there is a replacement.
-    pub(crate) fn keepable(&self) -> Vec<Held> {
+    pub(super) fn keepable(&self) -> Vec<Held> {
         let is_left = |held: &&Held| !self.is_taken_back(held.address);
-        let mut kept: Vec<Held> = self.held.iter().filter(is_left).cloned().collect();
-        for old in self.retiring.iter().rev().map(|old| &old.held).filter(is_left) {
+        let mut kept: Vec<Held> = self.record.held.iter().filter(is_left).cloned().collect();
+        for old in self.record.retiring.iter().rev().map(|old| &old.held).filter(is_left) {
             let family = Family::of(old.address);
             let has_none = kept.iter().all(|held| Family::of(held.address) != family);
             if has_none && self.facts.families.contains(&family) {
@@ -141,7 +156,7 @@ impl Chooser<'_> {
     fn target(&self, request: &Request, family: Family, present: Option<&Held>) -> Result<Held, Refusal> {
         if let Some(address) = request.explicit(family) {
             self.agrees_with_named_pool(request, address)?;
-            let own = present.into_iter().chain(self.retiring.iter().map(|old| &old.held));
+            let own = present.into_iter().chain(self.record.retiring.iter().map(|old| &old.held));
             return match own.into_iter().find(|held| held.address == address) {
                 Some(held) => Ok(held.clone()),
                 None => self.explicit(address),
@@ -160,14 +175,14 @@ impl Chooser<'_> {
 
     /// A leaving address that the Service could get again. Without this, reverting an edit would change its address.
     fn not_yet_gone(&self, pool: Option<&str>, family: Family) -> Option<Held> {
-        let own = self.leaving.iter().copied().filter(|address| Family::of(*address) == family);
+        let own = self.record.leaving.iter().copied().filter(|address| Family::of(*address) == family);
         let fits = |of: &Pool| pool.map_or(of.auto_assign, |name| of.name == name);
         own.filter(|address| self.pool_index.offering(*address).is_some_and(fits)).find_map(|a| self.explicit(a).ok())
     }
 
     /// A retiring address that a pool offers again, because its removal was reverted.
     fn reoffered(&self, pool: Option<&str>, family: Family) -> Option<Held> {
-        let old = self.retiring.iter().map(|old| &old.held).filter(|held| Family::of(held.address) == family);
+        let old = self.record.retiring.iter().map(|old| &old.held).filter(|held| Family::of(held.address) == family);
         let fits = |now: &Pool| pool.is_none_or(|name| now.name == name);
         old.rev().find(|held| self.pool_index.offering(held.address).is_some_and(fits)).cloned()
     }
@@ -230,14 +245,15 @@ impl Chooser<'_> {
 
     /// The first holder of `address` that this Service may not share it with.
     fn clash(&self, address: IpAddr) -> Option<(&ServiceKey, Clash)> {
-        let mut others = self.holders.get(&address)?.iter().filter(|holder| **holder != self.facts.key);
-        others.find_map(|other| Some((other, (self.may_share)(other, address).err()?)))
+        self.registry.clashes(&self.facts.key, address, self.registry.addresses.holders_of(address)).next()
     }
 
     /// Whether `source` blocks a requested address for this Service. Services that may share do not block each other.
     fn is_kept_out_by(&self, source: &Blocker, address: IpAddr) -> bool {
         let of_node = self.node_address(address);
-        let conflicts = |other: &ServiceKey| *other != self.facts.key && (self.may_share)(other, address).is_err();
+        let conflicts = |other: &ServiceKey| {
+            *other != self.facts.key && self.registry.may_share(&self.facts.key, other, address).is_err()
+        };
         match source {
             Blocker::Node(_) | Blocker::Interface { .. } => of_node.is_none_or(|found| !found.is_bound),
             // The ServiceLB of k3s leaves a node's address in the status of all its Services.

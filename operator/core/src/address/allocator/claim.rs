@@ -8,82 +8,107 @@
 //! address is draining for another Service. Node addresses that another controller wrote, as the ServiceLB of k3s does,
 //! are not claims and are replaced.
 
-use super::{
-    Allocator, Blocker, Held, OnRemoval, Place, PoolIndex, Record, Retiring, ServiceKey, UNKNOWN_POOL, Yielded, request,
-};
-use crate::address::status::allocation::{assigned, granted_pool, granted_terms, granted_until};
+use super::settings::Settings;
+use crate::address::input::facts::Turn;
+use crate::address::registry::Registry;
+use crate::address::registry::ledger::UNKNOWN_POOL;
+use crate::address::registry::pool_index::{Place, PoolIndex};
+use crate::address::registry::records::Record;
+use crate::address::status::allocation::{Retiring, assigned, granted_pool, granted_terms, granted_until};
+use crate::address::{Blocker, Family, Held, ServiceKey, Yielded};
+use crds::stack::OnRemoval;
 use k8s_openapi::jiff::Timestamp;
-use resolved::Family;
 use std::net::IpAddr;
 
-impl Allocator {
-    /// Adopts the addresses in a Service's status, if it holds none yet and they are available to it.
-    pub(super) fn claim(&mut self, key: &ServiceKey) {
-        let (Some(pool_index), Some(record)) = (&self.pool_index, self.records.get(key)) else { return };
-        let fresh = record.holds_nothing() && !record.facts.status.addresses.is_empty();
-        if !fresh || !request::is_ours(&record.facts, &self.class) || is_foreign(record, pool_index) {
-            return;
+/// Adopts the unheld addresses in the statuses of these Services. Returns the holders that are no longer served,
+/// and all other Services.
+pub(super) fn adopt_all(registry: &mut Registry, settings: &Settings, turns: Vec<Turn>) -> (Vec<Turn>, Vec<Turn>) {
+    let (mut ending, mut remaining, mut edited) = (Vec::new(), Vec::with_capacity(turns.len()), Vec::new());
+    for turn in turns {
+        // A recreated Service has a new turn.
+        if registry.records.get(&turn.1).is_none_or(|record| record.facts.created != turn.0) {
+            continue;
         }
-        if self.has_leftover_status(record) {
-            return;
+        // A Service that was edited while no operator was leading claims last, so that unchanged partners win.
+        if !registry.sharing.is_unused() && has_other_terms(registry, &turn.1) {
+            edited.push(turn.1.clone());
+        } else {
+            claim(registry, settings, &turn.1);
         }
-        let mut claimed = Claimed::default();
-        for address in &record.facts.status.addresses {
-            if claimed.has_family_of(*address) && retires(record, *address).is_none() {
-                continue;
-            }
-            match self.older_holder(key, *address) {
-                Some(older_holder) => claimed.lost = Some(older_holder),
-                None if self.on_removal == OnRemoval::Release && pool_index.locate(*address).pool().is_none() => {}
-                None => claimed.add(held(record, pool_index, *address), retires(record, *address)),
-            }
+        let ends = |record: &Record| !record.holds_nothing() && !settings.serves(&record.facts);
+        let turns = if registry.records.get(&turn.1).is_some_and(ends) { &mut ending } else { &mut remaining };
+        turns.push(turn);
+    }
+    edited.into_iter().for_each(|key| claim(registry, settings, &key));
+    (ending, remaining)
+}
+
+/// Adopts the addresses in a Service's status, if it holds none yet and they are available to it.
+pub(super) fn claim(registry: &mut Registry, settings: &Settings, key: &ServiceKey) {
+    let (Some(pool_index), Some(record)) = (&registry.addresses.pool_index, registry.records.get(key)) else { return };
+    let fresh = record.holds_nothing() && !record.facts.status.addresses.is_empty();
+    if !fresh || !settings.serves(&record.facts) || is_foreign(record, pool_index) {
+        return;
+    }
+    if has_leftover_status(registry, record) {
+        return;
+    }
+    let mut claimed = Claimed::default();
+    for address in &record.facts.status.addresses {
+        if claimed.has_family_of(*address) && retires(record, *address).is_none() {
+            continue;
         }
-        self.adopt(key, claimed);
-        self.block_foreign_status(key);
-    }
-
-    /// Whether another controller left nothing but Node addresses in the status. An address that lbstack adopted before, or that the
-    /// Service names and a pool offers, is not left over.
-    ///
-    /// Addresses on interfaces do not count as Node addresses here: kube-vip binds the addresses of its Services to an interface.
-    pub(super) fn has_leftover_status(&self, record: &Record) -> bool {
-        let (Some(pool_index), status) = (&self.pool_index, &record.facts.status) else { return false };
-        let is_left_over = |address: &IpAddr| {
-            let is_wanted = record.named.contains(address) && matches!(pool_index.locate(*address), Place::Offered(_));
-            let is_of_node = self.blocked.blockers(*address).any(|source| matches!(source, Blocker::Node(_)));
-            is_of_node && !is_wanted && !is_named(record, *address)
-        };
-        let is_of_another = record.holds_nothing() && !status.written_by_us() && !status.hostnames;
-        is_of_another && !status.addresses.is_empty() && status.addresses.iter().all(is_left_over)
-    }
-
-    fn adopt(&mut self, key: &ServiceKey, claimed: Claimed) {
-        let addresses = assigned(&claimed.held, &claimed.retiring).map(|held| held.address).collect::<Vec<_>>();
-        self.deadlines.extend(claimed.retiring.iter().map(|old| (old.until, key.clone())));
-        if let Some(record) = self.records.get_mut(key) {
-            record.held = claimed.held;
-            record.retiring = claimed.retiring;
-            record.yielded = claimed.lost;
+        match older_holder(registry, key, *address) {
+            Some(older_holder) => claimed.lost = Some(older_holder),
+            None if settings.on_removal == OnRemoval::Release && pool_index.locate(*address).pool().is_none() => {}
+            None => claimed.add(held(record, pool_index, *address), retires(record, *address)),
         }
-        addresses.into_iter().for_each(|address| self.assign(key, address));
     }
+    adopt(registry, key, claimed);
+    registry.block_foreign_status(key);
+}
 
-    /// Finds a holder of `address` that `key` may not share it with.
-    fn older_holder(&self, key: &ServiceKey, address: IpAddr) -> Option<Yielded> {
-        let (older_holder, clash) = self.clashes(key, address, self.holders.get(&address)?).next()?;
-        let why =
-            if self.has_other_terms(key) { clash.to_string() } else { format!("that Service is older, and {clash}") };
-        Some(Yielded { address, to: older_holder.clone(), why })
-    }
+/// Whether another controller left nothing but Node addresses in the status. An address that lbstack adopted before, or that the
+/// Service names and a pool offers, is not left over.
+///
+/// Addresses on interfaces do not count as Node addresses here: kube-vip binds the addresses of its Services to an interface.
+pub(super) fn has_leftover_status(registry: &Registry, record: &Record) -> bool {
+    let (Some(pool_index), status) = (&registry.addresses.pool_index, &record.facts.status) else { return false };
+    let is_left_over = |address: &IpAddr| {
+        let is_wanted = record.named.contains(address) && matches!(pool_index.locate(*address), Place::Offered(_));
+        let is_of_node = registry.addresses.blocked.blockers(*address).any(|source| matches!(source, Blocker::Node(_)));
+        is_of_node && !is_wanted && !is_named(record, *address)
+    };
+    let is_of_another = record.holds_nothing() && !status.written_by_us() && !status.hostnames;
+    is_of_another && !status.addresses.is_empty() && status.addresses.iter().all(is_left_over)
+}
 
-    /// Whether the sharing terms of a Service without addresses differ from the digest in its status. That means that
-    /// it was edited while no operator was leading.
-    pub(super) fn has_other_terms(&self, key: &ServiceKey) -> bool {
-        let Some(record) = self.records.get(key).filter(|record| record.holds_nothing()) else { return false };
-        let message = record.facts.status.allocated_message.as_deref();
-        let terms = message.and_then(granted_terms);
-        terms.is_some() && terms != self.sharing.digest(key).as_deref()
+fn adopt(registry: &mut Registry, key: &ServiceKey, claimed: Claimed) {
+    let addresses = assigned(&claimed.held, &claimed.retiring).map(|held| held.address).collect::<Vec<_>>();
+    claimed.retiring.iter().for_each(|old| registry.schedule.add_deadline(old.until, key));
+    if let Some(record) = registry.records.get_mut(key) {
+        record.held = claimed.held;
+        record.retiring = claimed.retiring;
+        record.yielded = claimed.lost;
     }
+    addresses.into_iter().for_each(|address| registry.assign(key, address));
+}
+
+/// Finds a holder of `address` that `key` may not share it with.
+fn older_holder(registry: &Registry, key: &ServiceKey, address: IpAddr) -> Option<Yielded> {
+    let (older_holder, clash) = registry.clashes(key, address, registry.addresses.holders_of(address)).next()?;
+    let why =
+        if has_other_terms(registry, key) { clash.to_string() } else { format!("that Service is older, and {clash}") };
+    Some(Yielded { address, to: older_holder.clone(), why })
+}
+
+/// Whether the sharing terms of a Service without addresses differ from the digest in its status. That means that
+/// it was edited while no operator was leading.
+fn has_other_terms(registry: &Registry, key: &ServiceKey) -> bool {
+    let Some(record) = registry.records.get(key).filter(|record| record.holds_nothing()) else { return false };
+    let message = record.facts.status.allocated_message.as_deref();
+    let terms = message.and_then(granted_terms);
+    terms.is_some() && terms != registry.sharing.digest(key).as_deref()
 }
 
 /// The result of one Service's claim.

@@ -1,35 +1,58 @@
-//! Turns the choice for a Service (`choice.rs`) into an [`Allocation`] with its messages.
+//! Decides for one Service: applies its [`Choice`] to the registry, and returns the [`Allocation`].
+//!
+//! If the Service changed its request, it releases the old address at once. If the address was removed from the pools
+//! and the Service is renumbered, it keeps the old address for `drainFor` (make before break).
 
-use super::choice::{Choice, Chooser};
-use super::claim::is_foreign;
-use super::holders::NAMED_PARTNERS;
-use super::queue::{Lack, anything};
-use super::{
-    Allocation, Allocator, Blocker, Held, OnRemoval, Place, PoolIndex, Record, Refusal, Request, Retiring, ServiceKey,
-    Turn, mem, request, take_out,
-};
-use crate::address::input::facts::ServiceFacts;
-use crate::address::status::allocation::{Assignment, Grant, Kept, Waiting, granted_terms};
+use super::choice::{self, Choice, Chooser};
+use super::claim::{claim, has_leftover_status, is_foreign};
+use super::eviction::Evictions;
+use super::remarks;
+use super::settings::Settings;
+use crate::address::input::facts::Turn;
+use crate::address::input::request;
+use crate::address::registry::Registry;
+use crate::address::registry::pool_index::Place;
+use crate::address::registry::records::Record;
+use crate::address::registry::schedule::queue::{Lack, anything};
+use crate::address::status::allocation::{Assignment, Grant, Kept, Retiring, Waiting, granted_terms};
+use crate::address::{Allocation, Family, Held, Refusal, ServiceFacts, ServiceKey, Yielded};
 use crds::condition::WaitingReason;
-use k8s_openapi::jiff::Timestamp;
-use resolved::Family;
-use std::collections::BTreeMap;
+use crds::stack::OnRemoval;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use std::mem;
 use std::net::IpAddr;
+use std::time::Duration;
 
-impl Allocator {
+/// The parts of the allocator that a decision needs.
+pub(super) struct Decider<'a> {
+    pub(super) registry: &'a mut Registry,
+    pub(super) settings: &'a Settings,
+    pub(super) evictions: &'a Evictions,
+}
+
+/// How the addresses of a Service changed.
+#[derive(Debug, Default)]
+struct Change {
+    released: Vec<IpAddr>,
+    is_new: bool,
+    /// An address that it gave up to another Service earlier, and that has not been reported yet.
+    yielded: Option<Yielded>,
+}
+
+impl Decider<'_> {
     /// Decides for one Service. Returns `None` if it was deleted, or recreated with a new turn.
-    pub(super) fn conclude(&mut self, turn: &Turn, now: Timestamp) -> Option<Allocation> {
-        let record = self.records.get_mut(&turn.1).filter(|record| record.facts.created == turn.0)?;
+    pub(super) fn decide_for(&mut self, turn: &Turn, now: Timestamp) -> Option<Allocation> {
+        let record = self.registry.records.get_mut(&turn.1).filter(|record| record.facts.created == turn.0)?;
         record.is_observed = false;
         record.lacks = None;
         let allocation = if !record.facts.load_balancer {
             self.end(&turn.1)
-        } else if !request::is_ours(&record.facts, &self.class) {
+        } else if !self.settings.serves(&record.facts) {
             self.disown(&turn.1)
         } else if record.facts.deleting {
             self.leave_unseen(&turn.1)
         } else {
-            self.evaluate(&turn.1, now)
+            self.serve(&turn.1, now)
         };
         let missing = match &allocation {
             Allocation::Waiting(_) => true,
@@ -38,73 +61,66 @@ impl Allocator {
             Allocation::Disown | Allocation::Release(_) => false,
         };
         if missing {
-            let lacks = self.records.get_mut(&turn.1).and_then(|record| record.lacks.take());
-            self.queue.set(turn, lacks.unwrap_or_else(anything));
+            let lacks = self.registry.records.get_mut(&turn.1).and_then(|record| record.lacks.take());
+            self.registry.schedule.queue.set(turn, lacks.unwrap_or_else(anything));
         } else {
-            self.queue.remove(turn);
+            self.registry.schedule.queue.remove(turn);
         }
         self.await_addresses(turn, missing);
-        self.exchanges.note(&turn.1, allocation.waits_for() == Some(WaitingReason::AddressHeld));
         Some(allocation)
     }
 
     /// Records the specific addresses that a Service waits for, because their state affects its condition.
     fn await_addresses(&mut self, turn: &Turn, missing: bool) {
-        if !missing && self.awaited.is_empty() {
+        if !missing && !self.registry.schedule.has_awaited() {
             return;
         }
-        let record = self.records.get(&turn.1).filter(|_| missing);
-        let request = record.and_then(|record| self.request(record, !record.held.is_empty()).ok());
+        let record = self.registry.records.get(&turn.1).filter(|_| missing);
+        let request = record.and_then(|record| choice::request(self.registry, record, !record.held.is_empty()).ok());
         let awaited = request.map(|request| request.addresses).unwrap_or_default();
-        let Some(record) = self.records.get_mut(&turn.1) else { return };
-        if record.awaited == awaited {
-            return;
+        let Some(record) = self.registry.records.get_mut(&turn.1) else { return };
+        if record.awaited != awaited {
+            self.registry.schedule.set_awaited(turn, &record.awaited, &awaited);
+            record.awaited = awaited;
         }
-        for address in mem::replace(&mut record.awaited, awaited.clone()) {
-            take_out(&mut self.awaited, &address, turn);
-        }
-        awaited.into_iter().for_each(|address| _ = self.awaited.entry(address).or_default().insert(turn.clone()));
     }
 
     /// Whether a terminating Service has addresses in its status that another Service has not released yet.
     fn is_kept_from_its_own(&self, key: &ServiceKey) -> bool {
         let shows = |record: &Record| record.facts.deleting && !record.facts.status.addresses.is_empty();
-        self.is_served(key) && self.records.get(key).is_some_and(|record| record.holds_nothing() && shows(record))
+        let record = self.registry.records.get(key).filter(|record| self.settings.serves(&record.facts));
+        record.is_some_and(|record| record.holds_nothing() && shows(record))
     }
 
     /// A terminating Service keeps the addresses in its status and releases those that were never written there.
     fn leave_unseen(&mut self, key: &ServiceKey) -> Allocation {
         // Another Service may have released the address since the claims were adopted, and this status is final.
-        self.claim(key);
-        let Some(record) = self.records.get_mut(key) else { return Allocation::LeaveAlone };
+        claim(self.registry, self.settings, key);
+        let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let shown = &record.facts.status.addresses;
         let unseen: Vec<IpAddr> = record.assigned().filter(|address| !shown.contains(address)).collect();
-        record.held.retain(|held| !unseen.contains(&held.address));
-        record.retiring.retain(|old| !unseen.contains(&old.held.address));
-        self.leave(key, &unseen);
+        self.registry.release(key, &unseen);
         Allocation::LeaveAlone
     }
 
     /// Releases the addresses of a Service that is no longer of type `LoadBalancer`.
     fn end(&mut self, key: &ServiceKey) -> Allocation {
-        let Some(record) = self.records.get_mut(key) else { return Allocation::LeaveAlone };
+        let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let status = &record.facts.status;
         let marked = status.allocated_message.is_some() || (status.written_by_us() && !status.addresses.is_empty());
         if record.holds_nothing() && !marked {
             return Allocation::LeaveAlone;
         }
         let released: Vec<IpAddr> = record.assigned().collect();
-        record.held.clear();
-        record.retiring.clear();
-        self.leave(key, &released);
+        self.registry.release(key, &released);
         Allocation::Release(released)
     }
 
     /// Handles a Service of another class. Its status must not be touched, so its addresses become blocked instead of
     /// held. lbstack's conditions are removed once a configuration defines the served classes.
     fn disown(&mut self, key: &ServiceKey) -> Allocation {
-        let Some(record) = self.records.get_mut(key) else { return Allocation::LeaveAlone };
-        let is_marked = record.facts.status.allocated_message.is_some() && self.pool_index.is_some();
+        let Some(record) = self.registry.records.get_mut(key) else { return Allocation::LeaveAlone };
+        let is_marked = record.facts.status.allocated_message.is_some() && self.registry.addresses.pool_index.is_some();
         let assigned: Vec<IpAddr> = record.assigned().collect();
         record.held.clear();
         record.retiring.clear();
@@ -113,22 +129,22 @@ impl Allocator {
         // A write of an address may still be in flight, so it stays unavailable until the Service is settled.
         let (shown, unseen): (Vec<_>, Vec<_>) = leaving.partition(|address| status.contains(address));
         record.leaving = unseen;
-        self.count_out(key, &assigned);
+        self.registry.count_out(key, &assigned);
         if !shown.is_empty() {
-            self.block_foreign_status(key);
+            self.registry.block_foreign_status(key);
         }
         for address in shown {
-            self.drop_holder(address, key);
+            self.registry.drop_holder(address, key);
         }
         if is_marked { Allocation::Disown } else { Allocation::LeaveAlone }
     }
 
-    fn evaluate(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
-        let Some(record) = self.records.get(key) else { return Allocation::LeaveAlone };
+    fn serve(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
+        let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let facts = &record.facts;
-        let Some(pool_index) = &self.pool_index else {
+        let Some(pool_index) = &self.registry.addresses.pool_index else {
             let empty = facts.status.addresses.is_empty() && !facts.status.hostnames;
-            let cleared = self.clear && (empty || facts.status.written_by_us());
+            let cleared = self.settings.clear && (empty || facts.status.written_by_us());
             return match (cleared, empty && record.holds_nothing()) {
                 (true, _) => self.clear(key),
                 (false, true) => self.wait(key, Vec::new(), no_configuration()),
@@ -143,16 +159,16 @@ impl Allocator {
                 ),
             ));
         }
-        let has_leftover_status = self.has_leftover_status(record);
+        let has_leftover_status = has_leftover_status(self.registry, record);
         if !has_leftover_status && is_foreign(record, pool_index) {
             return untouched(foreign(facts));
         }
-        if self.on_removal == OnRemoval::Release && !record.retiring.is_empty() {
+        if self.settings.on_removal == OnRemoval::Release && !record.retiring.is_empty() {
             self.release_retired(key);
         }
         self.release_captured(key);
         self.name_pools(key);
-        let mut allocation = self.decide(key, now);
+        let mut allocation = self.choose_and_apply(key, now);
         // Clients may still reach the Service through the Nodes' addresses, so they stay until there is a replacement.
         if has_leftover_status && let Allocation::Waiting(waiting) = &mut allocation {
             (waiting.kept, waiting.terms) = (Kept::Untouched, None);
@@ -165,7 +181,11 @@ impl Allocator {
     /// This runs only as part of a decision, which writes the pool to the status. Otherwise the state in memory could
     /// differ from the state after a restart.
     fn name_pools(&mut self, key: &ServiceKey) {
-        let (Some(pool_index), Some(record)) = (&self.pool_index, self.records.get_mut(key)) else { return };
+        let (Some(pool_index), Some(record)) =
+            (&self.registry.addresses.pool_index, self.registry.records.get_mut(key))
+        else {
+            return;
+        };
         let names_pool = request::names_pool(&record.facts.annotations);
         let retiring = record.retiring.iter_mut().map(|old| &mut old.held);
         for held in record.held.iter_mut().chain(retiring) {
@@ -179,25 +199,41 @@ impl Allocator {
 
     /// With `onRemoval: Release`, removed addresses are released at once, even those that were retiring.
     fn release_retired(&mut self, key: &ServiceKey) {
-        let (Some(pool_index), Some(record)) = (&self.pool_index, self.records.get_mut(key)) else { return };
+        let (Some(pool_index), Some(record)) =
+            (&self.registry.addresses.pool_index, self.registry.records.get_mut(key))
+        else {
+            return;
+        };
         let is_offered = |old: &mut Retiring| pool_index.offering(old.held.address).is_some();
         let gone = record.retiring.extract_if(.., |old| !is_offered(old)).map(|old| old.held.address);
         let gone: Vec<IpAddr> = gone.collect();
-        self.leave(key, &gone);
+        self.registry.leave(key, &gone);
     }
 
-    fn decide(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
-        let (Some(pool_index), Some(record)) = (&self.pool_index, self.records.get(key)) else {
+    /// Releases the node addresses on which a Service has a protected port. It gets no time to drain, because
+    /// kube-proxy captures the port for as long as the status shows the address.
+    fn release_captured(&mut self, key: &ServiceKey) {
+        let Some(record) = self.registry.records.get(key) else { return };
+        let found = |address: &IpAddr| self.registry.addresses.node_address(*address);
+        let captures = |address: &IpAddr| found(address).is_some_and(|found| found.check_ports(&record.facts).is_err());
+        let captured: Vec<IpAddr> = record.assigned().filter(captures).collect();
+        self.registry.release(key, &captured);
+    }
+
+    fn choose_and_apply(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
+        let (Some(pool_index), Some(record)) = (&self.registry.addresses.pool_index, self.registry.records.get(key))
+        else {
             return Allocation::LeaveAlone;
         };
-        let is_new =
-            record.holds_nothing() && (record.facts.status.addresses.is_empty() || self.has_leftover_status(record));
-        if is_new && !self.namespaces.contains_key(key.namespace()) && pool_index.selects_namespaces() {
+        let is_new = record.holds_nothing()
+            && (record.facts.status.addresses.is_empty() || has_leftover_status(self.registry, record));
+        if is_new && !self.settings.namespaces.contains_key(key.namespace()) && pool_index.selects_namespaces() {
             // The namespace's labels are unknown, so the Service might get and keep an address of the wrong pool.
             return Allocation::LeaveAlone;
         }
-        let (choice, lacks) = self.with_chooser(pool_index, record, |chooser| self.choose(record, chooser));
-        if let Some(record) = self.records.get_mut(key) {
+        let Some(chooser) = Chooser::new(self.registry, self.settings, record) else { return Allocation::LeaveAlone };
+        let (choice, lacks) = self.choose(record, chooser);
+        if let Some(record) = self.registry.records.get_mut(key) {
             record.lacks = lacks;
         }
         match choice {
@@ -206,44 +242,16 @@ impl Allocator {
         }
     }
 
-    /// Calls `decide` with a read-only view of the allocator for `record`.
-    pub(super) fn with_chooser<T>(
-        &self,
-        pool_index: &PoolIndex,
-        record: &Record,
-        decide: impl FnOnce(Chooser<'_>) -> T,
-    ) -> T {
-        let (key, none) = (&record.facts.key, BTreeMap::new());
-        decide(Chooser {
-            pool_index,
-            on_removal: self.on_removal,
-            blocked: &self.blocked,
-            holders: &self.holders,
-            ignores_holders: false,
-            named: &self.named,
-            ledger: &self.ledger,
-            held: &record.held,
-            retiring: &record.retiring,
-            leaving: &record.leaving,
-            chosen: Vec::new(),
-            namespace_labels: self.namespaces.get(key.namespace()).unwrap_or(&none),
-            sharing: &self.sharing,
-            may_share: &|other, address| self.may_share(key, other, address),
-            facts: &record.facts,
-            namespace_also_holds: &|address| self.namespace_also_holds(key, address),
-        })
-    }
-
     /// Chooses the addresses of a Service, and returns what it still lacks if that is known.
     fn choose(&self, record: &Record, chooser: Chooser<'_>) -> (Choice, Option<Vec<Lack>>) {
         let kept = chooser.keepable();
-        let request = match self.request(record, !kept.is_empty()) {
+        let request = match choice::request(self.registry, record, !kept.is_empty()) {
             Ok(request) => request,
             Err(refusal) => return (Choice::Wait { kept, refusal }, None),
         };
         let (mut choice, lacking) = chooser.choose(&request);
         let is_new = |held: &Held| record.assigned().all(|address| address != held.address);
-        if self.waits_for_speakers && matches!(&choice, Choice::Hold { held, .. } if held.iter().any(is_new)) {
+        if self.settings.waits_for_speakers && matches!(&choice, Choice::Hold { held, .. } if held.iter().any(is_new)) {
             return (Choice::Wait { kept, refusal: waiting_for_speakers() }, None);
         }
         if let (Choice::Wait { refusal, .. }, Some(source)) = (&mut choice, request.fallback) {
@@ -252,40 +260,11 @@ impl Allocator {
         (choice, Some(lacking.into_iter().map(|family| (family, request.pool.clone())).collect()))
     }
 
-    /// Parses a Service's request. The notations of other products count only while it has no address.
-    fn request(&self, record: &Record, has_address: bool) -> Result<Request, Refusal> {
-        let request = Request::of(&record.facts)?;
-        if has_address {
-            Ok(request)
-        } else {
-            request.or_fallback(&record.facts, |address| self.pool_offering(address))
-        }
-    }
-
-    /// The pool that offers `address`, unless a node or a gateway uses it.
-    fn pool_offering(&self, address: IpAddr) -> Option<&str> {
-        let pool = self.pool_index.as_ref()?.offering(address)?;
-        (!self.blocked.blockers(address).any(Blocker::is_host)).then_some(pool.name.as_str())
-    }
-
-    /// The annotations and fields of a Service that ask for something and have no effect.
-    fn ignored(&self, record: &Record) -> Vec<String> {
-        let facts = &record.facts;
-        if self.pool_index.is_none() || (facts.annotations.is_empty() && facts.external_ips.is_empty()) {
-            return Vec::new();
-        }
-        let mut ignored = request::unknown_annotations(&facts.annotations);
-        if let Ok(request) = self.request(record, !record.held.is_empty()) {
-            let holds = |address| record.assigned().any(|held| held == address);
-            ignored.extend(request::unread_addresses(facts, &request, holds, |a| self.pool_offering(a).is_some()));
-        }
-        ignored
-    }
-
     /// Releases all addresses of a Service because the stack was deleted with `onDeletion: Clear`.
     fn clear(&mut self, key: &ServiceKey) -> Allocation {
-        let retiring = self.records.get_mut(key).map(|record| mem::take(&mut record.retiring)).unwrap_or_default();
-        self.leave(key, &retiring.iter().map(|old| old.held.address).collect::<Vec<_>>());
+        let retiring =
+            self.registry.records.get_mut(key).map(|record| mem::take(&mut record.retiring)).unwrap_or_default();
+        self.registry.leave(key, &retiring.iter().map(|old| old.held.address).collect::<Vec<_>>());
         self.wait(key, Vec::new(), no_configuration())
     }
 
@@ -308,60 +287,66 @@ impl Allocator {
         Allocation::Waiting(Waiting { refusal, kept, retiring, disagreements, ignored, yielded, terms })
     }
 
-    /// The digest of the sharing terms to store. While an eviction is pending, this is the previous digest.
-    fn agreed(&self, key: &ServiceKey) -> Option<String> {
-        let facts = if self.edited.is_empty() { None } else { self.records.get(key).map(|record| &record.facts) };
-        match facts.filter(|facts| self.edited.contains_key(&facts.turn())) {
-            Some(facts) => facts.status.allocated_message.as_deref().and_then(granted_terms).map(str::to_owned),
-            None => self.sharing.digest(key),
+    /// Makes `wanted` the current addresses of a Service.
+    fn change(&mut self, key: &ServiceKey, wanted: &[Held], now: Timestamp) -> Change {
+        let Some(record) = self.registry.records.get_mut(key) else { return Change::default() };
+        let new: Vec<IpAddr> = wanted.iter().map(|w| w.address).filter(|a| !has(&record.held, *a)).collect();
+        let gone: Vec<Held> = record.held.iter().filter(|held| !has(wanted, held.address)).cloned().collect();
+        record.held = wanted.to_vec();
+        let yielded = record.yielded.take();
+        // The Service may take back one of its leaving or retiring addresses.
+        record.leaving.retain(|address| !new.contains(address));
+        let back = record.retiring.extract_if(.., |old| new.contains(&old.held.address)).map(|old| old.held.address);
+        let back: Vec<IpAddr> = back.collect();
+        let (old, released): (Vec<_>, Vec<_>) = gone.into_iter().partition(|held| self.retires(held, wanted));
+        let released: Vec<IpAddr> = released.into_iter().map(|held| held.address).collect();
+        self.retire(key, old, now);
+        self.registry.leave(key, &released);
+        // A retiring address was never unassigned.
+        new.iter().filter(|address| !back.contains(address)).for_each(|address| self.registry.assign(key, *address));
+        Change { released, is_new: !new.is_empty(), yielded }
+    }
+
+    /// Whether a replaced address stays in the status for `drainFor`.
+    fn retires(&self, held: &Held, wanted: &[Held]) -> bool {
+        let family = Family::of(held.address);
+        let pool_index = self.registry.addresses.pool_index.as_ref();
+        let is_offered = pool_index.is_some_and(|index| index.offering(held.address).is_some());
+        let has_another = wanted.iter().any(|new| Family::of(new.address) == family);
+        self.settings.on_removal == OnRemoval::Renumber && !is_offered && has_another
+    }
+
+    fn retire(&mut self, key: &ServiceKey, old: Vec<Held>, now: Timestamp) {
+        if old.is_empty() {
+            return;
+        }
+        let until = later(now, self.settings.drain_for);
+        if let Some(record) = self.registry.records.get_mut(key) {
+            record.retiring.extend(old.into_iter().map(|held| Retiring { held, until }));
+            self.registry.schedule.add_deadline(until, key);
         }
     }
 
     fn grant(&self, key: &ServiceKey, held: Vec<Held>) -> Grant {
-        let mut grant = Grant { terms: self.agreed(key), ..Grant::default() };
-        if let Some(record) = self.records.get(key) {
-            grant.retiring.clone_from(&record.retiring);
-            grant.disagreements = request::disagreements(&record.facts.annotations);
-            grant.ignored = self.ignored(record);
-            for held in &held {
-                grant.draining |= self.remark_place(record, held.address, &mut grant.remarks);
-                grant.remarks.extend(self.node_address(held.address).map(|found| found.remark()));
-                grant.remarks.extend(self.partners(key, held.address));
-            }
-        }
-        Grant { held, ..grant }
-    }
-
-    /// Adds remarks about the pool of `address`. Returns true if no pool offers the address any more.
-    fn remark_place(&self, record: &Record, address: IpAddr, remarks: &mut Vec<String>) -> bool {
-        let Some(pool_index) = &self.pool_index else { return false };
-        let namespace = record.facts.key.namespace();
-        let none = BTreeMap::new();
-        let labels = self.namespaces.get(namespace).unwrap_or(&none);
-        let Some(pool) = pool_index.offering(address) else {
-            remarks.push(format!("no pool offers {address} any more; it stays until the Service releases it"));
-            return true;
+        let Some(record) = self.registry.records.get(key) else { return Grant { held, ..Grant::default() } };
+        // While an eviction is pending, the status keeps the previous digest of the sharing terms.
+        let terms = match self.evictions.is_pending(&record.facts) {
+            true => record.facts.status.allocated_message.as_deref().and_then(granted_terms).map(str::to_owned),
+            false => self.registry.sharing.digest(key),
         };
-        let name = &pool.name;
-        if !pool.serves(&record.facts, labels) {
-            remarks.push(format!("pool {name} would not serve this Service any more; {address} stays"));
-        }
-        if let Some(quota) = pool.quota.filter(|quota| pool.used.get(namespace) > Some(quota)) {
-            remarks.push(format!(
-                "namespace {namespace} holds more than its quota of {quota} in pool {name}; {address} stays"
-            ));
-        }
-        false
+        Grant { terms, ..remarks::grant(self.registry, self.settings, record, held) }
     }
+}
 
-    /// A remark that names the other Services on a shared address.
-    fn partners(&self, key: &ServiceKey, address: IpAddr) -> Option<String> {
-        let others = self.holders.get(&address)?.iter().filter(|holder| *holder != key);
-        let others: Vec<_> = others.filter(|holder| self.is_assigned(holder, address)).collect();
-        let named: Vec<_> = others.iter().take(NAMED_PARTNERS).map(ToString::to_string).collect();
-        let more = if others.len() > named.len() { " and others" } else { "" };
-        (!named.is_empty()).then(|| format!("{address} is shared with {}{more}", named.join(", ")))
-    }
+fn has(all: &[Held], address: IpAddr) -> bool {
+    all.iter().any(|held| held.address == address)
+}
+
+/// Adds `duration` and truncates to whole seconds, so that the time is readable in a message.
+fn later(now: Timestamp, duration: Duration) -> Timestamp {
+    let seconds = SignedDuration::from_secs(i64::try_from(duration.as_secs()).unwrap_or(i64::MAX));
+    let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
+    now.checked_add(seconds).unwrap_or(Timestamp::MAX)
 }
 
 fn no_configuration() -> Refusal {

@@ -1,53 +1,47 @@
 //! Takes a snapshot of the holders and of the pools' counters.
 
-use super::{Allocator, Place, ServiceKey, UNKNOWN_POOL, assigned};
-use crate::address::status::holdings::{Holdings, PoolCounters};
+use crate::address::registry::Registry;
+use crate::address::registry::ledger::UNKNOWN_POOL;
+use crate::address::registry::pool_index::Place;
+use crate::address::status::allocation::assigned;
+use crate::address::{Holdings, PoolCounters, ServiceKey};
 use std::net::IpAddr;
 
-impl Allocator {
-    /// Increases whenever [`Allocator::holdings`] changes, so that the caller can skip an unchanged snapshot.
-    #[must_use]
-    pub const fn changes(&self) -> u64 {
-        self.changes
-    }
-
-    /// Takes a snapshot of all held addresses. [`crate::address::Announcements::fill`] adds the announcements.
-    #[must_use]
-    pub fn holdings(&self) -> Holdings {
-        let mut holdings = Holdings { by_address: self.holders.clone(), ..Holdings::default() };
-        let Some(pool_index) = &self.pool_index else { return holdings };
-        let pools = pool_index.in_order().map(|pool| (pool.name.clone(), pool.counters()));
-        holdings.pools = pools.collect();
-        for (address, holders) in &self.holders {
-            let place = pool_index.locate(*address);
-            match place.pool().and_then(|pool| holdings.pools.get_mut(&pool.name)) {
-                Some(counters) => count(counters, *address, matches!(place, Place::Offered(_))),
-                None => _ = holdings.forgotten.insert(*address, self.granted_from(*address, holders)),
-            }
+pub(super) fn holdings(registry: &Registry) -> Holdings {
+    let addresses = &registry.addresses;
+    let mut holdings = Holdings { by_address: addresses.holders.clone(), ..Holdings::default() };
+    let Some(pool_index) = &addresses.pool_index else { return holdings };
+    let pools = pool_index.in_order().map(|pool| (pool.name.clone(), pool.counters()));
+    holdings.pools = pools.collect();
+    for (address, holders) in &addresses.holders {
+        let place = pool_index.locate(*address);
+        match place.pool().and_then(|pool| holdings.pools.get_mut(&pool.name)) {
+            Some(counters) => count(counters, *address, matches!(place, Place::Offered(_))),
+            None => _ = holdings.forgotten.insert(*address, granted_from(registry, *address, holders)),
         }
-        for address in self.blocked.addresses() {
-            let is_held = self.holders.contains_key(&address);
-            holdings.node_addresses.extend(self.node_address(address).filter(|_| is_held).map(|_| address));
-            let Some(pool) = pool_index.offering(address) else { continue };
-            let Some(counters) = holdings.pools.get_mut(&pool.name) else { continue };
-            if !self.is_open_node_address(address) {
-                counters.blocked += i64::from(!is_held);
-            } else if !pool.reserved.contains_key(&address) {
-                // A node's address has room for more Services, so it never exhausts its pool.
-                let available = if address.is_ipv4() { &mut counters.available_v4 } else { &mut counters.available_v6 };
-                *available = available.saturating_add(1);
-            }
+    }
+    for address in addresses.blocked.addresses() {
+        let is_held = addresses.holders.contains_key(&address);
+        holdings.node_addresses.extend(addresses.node_address(address).filter(|_| is_held).map(|_| address));
+        let Some(pool) = pool_index.offering(address) else { continue };
+        let Some(counters) = holdings.pools.get_mut(&pool.name) else { continue };
+        if !addresses.is_open_node_address(address) {
+            counters.blocked += i64::from(!is_held);
+        } else if !pool.reserved.contains_key(&address) {
+            // A node's address has room for more Services, so it never exhausts its pool.
+            let available = if address.is_ipv4() { &mut counters.available_v4 } else { &mut counters.available_v6 };
+            *available = available.saturating_add(1);
         }
-        holdings
     }
+    holdings
+}
 
-    /// The pool that an address was allocated from, if any of its holders knows it.
-    fn granted_from(&self, address: IpAddr, holders: &[ServiceKey]) -> String {
-        let records = holders.iter().filter_map(|key| self.records.get(key));
-        let held = records.flat_map(|record| assigned(&record.held, &record.retiring));
-        let pool = held.filter(|held| held.address == address).find_map(|held| held.pool.clone());
-        pool.unwrap_or_else(|| UNKNOWN_POOL.to_owned())
-    }
+/// The pool that an address was allocated from, if any of its holders knows it.
+fn granted_from(registry: &Registry, address: IpAddr, holders: &[ServiceKey]) -> String {
+    let records = holders.iter().filter_map(|key| registry.records.get(key));
+    let held = records.flat_map(|record| assigned(&record.held, &record.retiring));
+    let pool = held.filter(|held| held.address == address).find_map(|held| held.pool.clone());
+    pool.unwrap_or_else(|| UNKNOWN_POOL.to_owned())
 }
 
 fn count(counters: &mut PoolCounters, address: IpAddr, offered: bool) {

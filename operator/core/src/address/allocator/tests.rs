@@ -31,6 +31,7 @@ use crds::condition::WaitingReason;
 use crds::configuration::{AcceptedPool, Content};
 use crds::ip_address_pool::IPAddressPoolSpec;
 use crds::names::field_manager::OPERATOR_STATUS;
+use crds::stack::{OnDeletion, OnRemoval};
 use resolved::Family;
 use std::time::Duration;
 

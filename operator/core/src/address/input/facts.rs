@@ -42,6 +42,15 @@ pub struct ServiceFacts {
     pub status: StatusFacts,
 }
 
+/// A Service's position in the allocation order: oldest first, then by name.
+pub(crate) type Turn = (i64, ServiceKey);
+
+impl ServiceFacts {
+    pub(crate) fn turn(&self) -> Turn {
+        (self.created, self.key.clone())
+    }
+}
+
 /// A port of a Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServicePort {

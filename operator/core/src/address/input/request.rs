@@ -5,7 +5,6 @@
 //! spaces.
 
 use super::facts::{FamilyPolicy, ServiceFacts};
-use crate::address::status::allocation::Refusal;
 use crds::condition::WaitingReason;
 use crds::names::{LOAD_BALANCER_CLASS, annotation};
 use resolved::Family;
@@ -31,6 +30,22 @@ pub struct Request {
     pub addresses: Vec<IpAddr>,
     /// Where `addresses` come from if that is another product's annotation or `spec.externalIPs`.
     pub fallback: Option<&'static str>,
+}
+
+/// Why a Service does not get what it requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The reason of the condition.
+    pub reason: WaitingReason,
+    /// The cause and the fix, for users.
+    pub message: String,
+}
+
+impl Refusal {
+    /// Creates a refusal.
+    pub fn new(reason: WaitingReason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
+    }
 }
 
 /// Whether lbstack serves this Service: it is a `LoadBalancer` with lbstack's class or the stack's. A Service without a

@@ -7,7 +7,7 @@
 use super::blocked::{Blocked, Blocker};
 use super::pool_index::PoolIndex;
 use crate::address::input::facts::{Protocol, ServiceFacts};
-use crate::address::status::allocation::Refusal;
+use crate::address::input::request::Refusal;
 use crds::condition::WaitingReason;
 use std::net::IpAddr;
 

@@ -8,6 +8,7 @@
 //! read the format of earlier ones.
 
 use crate::address::ServiceKey;
+use crate::address::input::request::Refusal;
 use crds::condition::{AllocatedReason, WaitingReason};
 use k8s_openapi::jiff::Timestamp;
 use std::net::IpAddr;
@@ -44,22 +45,6 @@ pub struct Yielded {
     pub to: ServiceKey,
     /// The explanation, as a clause that follows "because".
     pub why: String,
-}
-
-/// Why a Service does not get what it requests.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
-    /// The reason of the condition.
-    pub reason: WaitingReason,
-    /// The cause and the fix, for users.
-    pub message: String,
-}
-
-impl Refusal {
-    /// Creates a refusal.
-    pub fn new(reason: WaitingReason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into() }
-    }
 }
 
 /// The addresses that a Service holds, with the remarks for its condition.

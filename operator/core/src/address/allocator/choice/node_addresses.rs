@@ -1,16 +1,16 @@
 //! Chooses among the addresses that nodes have, and explains why a Service gets none of them.
 
 use super::Chooser;
+use crate::address::input::request::Refusal;
 use crate::address::registry::blocked::Blocker;
 use crate::address::registry::node_address::NodeAddress;
 use crate::address::registry::pool::Pool;
-use crate::address::status::allocation::Refusal;
 use resolved::Family;
 use std::net::IpAddr;
 
 impl Chooser<'_> {
     pub(super) fn node_address(&self, address: IpAddr) -> Option<NodeAddress<'_>> {
-        NodeAddress::find(self.pool_index, self.blocked, address)
+        self.registry.addresses.node_address(address)
     }
 
     /// Whether `address` is a node's own and this Service can have it.
@@ -21,7 +21,7 @@ impl Chooser<'_> {
     /// The best node address of `pool` for this Service: the one that it held last, or else the first.
     pub(super) fn offer_node_address(&self, pool: &Pool, family: Family) -> Option<IpAddr> {
         let fitting = self.hosts_if_allowed(pool, family).filter(|address| self.fits_node_address(*address));
-        fitting.min_by_key(|address| self.ledger.of(&self.facts.key).all(|last| last != *address))
+        fitting.min_by_key(|address| self.registry.addresses.ledger.of(&self.facts.key).all(|last| last != *address))
     }
 
     /// The refusal for a Service that a protected port keeps from the node addresses of `pool`.

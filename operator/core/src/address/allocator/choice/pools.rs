@@ -7,8 +7,9 @@
 //! requests is allocated last.
 
 use super::{Chooser, grant};
+use crate::address::Refusal;
 use crate::address::registry::pool::Pool;
-use crate::address::status::allocation::{Held, Refusal, assigned};
+use crate::address::status::allocation::Held;
 use crds::condition::WaitingReason;
 use crds::configuration::ApiServerSettings;
 use resolved::Family;
@@ -53,15 +54,16 @@ impl Chooser<'_> {
             let of = Family::of(address);
             let is_replaced = self.chosen.iter().any(|chosen| Family::of(*chosen) == of && *chosen != address);
             let goes = of == family || is_replaced || !self.facts.families.contains(&of);
-            goes && is_counted(address) && !(self.namespace_also_holds)(address)
+            goes && is_counted(address) && !self.registry.namespace_also_holds(&self.facts.key, address)
         };
         let more = || self.chosen.iter().filter(is_new).count();
-        let less = || self.held.iter().filter(|held| is_released(held.address)).count();
+        let less = || self.record.held.iter().filter(|held| is_released(held.address)).count();
         pool.is_used_up(self.facts.key.namespace(), more, less)
     }
 
     fn is_held_by_namespace(&self, address: IpAddr) -> bool {
-        assigned(self.held, self.retiring).any(|held| held.address == address) || (self.namespace_also_holds)(address)
+        self.record.assigned().any(|held| held == address)
+            || self.registry.namespace_also_holds(&self.facts.key, address)
     }
 
     pub(super) fn over_quota(&self, pool: &Pool) -> Refusal {
@@ -118,7 +120,7 @@ impl Chooser<'_> {
 
     /// Whether a Service requests `address` and no Service holds it.
     fn is_named_and_free(&self, address: IpAddr) -> bool {
-        self.named.contains(address) && !self.holders.contains_key(&address)
+        self.registry.named.contains(address) && !self.registry.addresses.holders.contains_key(&address)
     }
 
     /// The best address of `pool` for this Service.
@@ -144,9 +146,10 @@ impl Chooser<'_> {
 
     /// The available addresses that are retained for this Service, most recently released first.
     fn retained(&self, family: Family) -> impl Iterator<Item = (IpAddr, &Pool)> {
-        let own = self.ledger.of(&self.facts.key).filter(move |address| Family::of(*address) == family);
+        let own =
+            self.registry.addresses.ledger.of(&self.facts.key).filter(move |address| Family::of(*address) == family);
         own.filter_map(|address| {
-            let (pool, since) = (self.pool_index.offering(address)?, self.ledger.since(address)?);
+            let (pool, since) = (self.pool_index.offering(address)?, self.registry.addresses.ledger.since(address)?);
             self.pool_index.is_retained(address, since).then_some((address, pool))
         })
     }
@@ -155,7 +158,7 @@ impl Chooser<'_> {
     fn joinable<'a>(&'a self, pool: &'a Pool, family: Family) -> impl Iterator<Item = IpAddr> + 'a {
         let found = pool
             .offered(family)
-            .flat_map(move |span| self.sharing.joinable(&self.facts.key, span.first(), span.last()));
+            .flat_map(move |span| self.registry.sharing.joinable(&self.facts.key, span.first(), span.last()));
         found.filter(move |found| {
             !pool.reserved.contains_key(found) && self.blocked.against(*found, &self.facts.key).is_none()
         })
@@ -170,7 +173,7 @@ impl Chooser<'_> {
             pool.reserved.iter().filter(|(address, of)| **of == self.facts.key && Family::of(**address) == family);
         own.map(|(address, _)| *address).find(|address| {
             self.pool_index.offering(*address).is_some_and(|at| at.name == pool.name)
-                && self.holders.get(address).is_none_or(|all| all.iter().all(|holder| *holder == self.facts.key))
+                && self.registry.addresses.holders_of(*address).iter().all(|holder| *holder == self.facts.key)
                 && (self.blocked.against(*address, &self.facts.key).is_none() || self.fits_node_address(*address))
         })
     }

@@ -1,0 +1,108 @@
+//! Moves an edited Service off the addresses that it may no longer share.
+
+use crate::address::input::facts::Turn;
+use crate::address::registry::Registry;
+use crate::address::{ServiceFacts, ServiceKey, Yielded};
+use k8s_openapi::jiff::Timestamp;
+use std::collections::BTreeMap;
+use std::mem;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The time that Flux may need to apply all objects of one commit.
+const COMMIT_APPLY_TIME: Duration = Duration::from_secs(2);
+
+/// The Services that may have to leave a shared address.
+#[derive(Debug, Default)]
+pub(super) struct Evictions {
+    /// The Services whose sharing terms changed. A time means that the new terms conflict with a partner's, and that
+    /// the Service may keep the address until then.
+    edited: BTreeMap<Turn, Option<Timestamp>>,
+}
+
+impl Evictions {
+    /// Records that the sharing terms of a Service changed.
+    pub(super) fn note(&mut self, turn: Turn) {
+        self.edited.entry(turn).or_default();
+    }
+
+    /// Removes a deleted Service. If it was recreated, the `successor` inherits its eviction.
+    pub(super) fn remove(&mut self, turn: &Turn, successor: Option<&Turn>) {
+        let waits_until = self.edited.remove(turn);
+        self.edited.extend(successor.cloned().zip(waits_until));
+    }
+
+    /// Whether a Service is waiting to be evicted.
+    pub(super) fn is_pending(&self, facts: &ServiceFacts) -> bool {
+        !self.edited.is_empty() && self.edited.contains_key(&facts.turn())
+    }
+
+    /// Carries out the evictions that are due. If several partners were edited at once, the youngest moves.
+    pub(super) fn run(&mut self, registry: &mut Registry, now: Timestamp) {
+        for (turn, waits_until) in mem::take(&mut self.edited).into_iter().rev() {
+            self.evict(registry, turn, waits_until, now);
+        }
+    }
+
+    /// On a node's address, the ports are the sharing terms: new ones may evict the Service, or make room for another.
+    pub(super) fn handle_new_ports(&mut self, registry: &mut Registry, key: &ServiceKey) {
+        let Some(record) = registry.records.get(key) else { return };
+        let facts = &record.facts;
+        let used = record.assigned().chain(facts.status.addresses.iter().chain(&facts.external_ips).copied());
+        let of_nodes: Vec<IpAddr> =
+            used.filter(|address| registry.addresses.node_address(*address).is_some()).collect();
+        if !of_nodes.is_empty() {
+            self.note(facts.turn());
+        }
+        of_nodes.into_iter().for_each(|address| registry.addresses.offer(address, &mut registry.schedule));
+    }
+
+    /// Removes an edited Service from the addresses that it may no longer share.
+    ///
+    /// A port conflict evicts it at once, because one Service would receive the other's traffic. Other conflicts wait
+    /// for [`COMMIT_APPLY_TIME`], because the same commit may edit the partners too. An older Service also waits for a
+    /// younger partner's deadline, so that the younger one moves. `waits_until` is the deadline from an earlier call.
+    fn evict(&mut self, registry: &mut Registry, turn: Turn, waits_until: Option<Timestamp>, now: Timestamp) {
+        let key = &turn.1;
+        let deadline = waits_until.unwrap_or_else(|| now.checked_add(COMMIT_APPLY_TIME).unwrap_or(now));
+        let Some(record) = registry.records.get(key) else { return };
+        let assigned: Vec<IpAddr> = record.assigned().collect();
+        let ports = record.facts.ports.clone();
+        let mut waits = None;
+        for address in assigned {
+            let holders = registry.addresses.holders_of(address);
+            // A holder that is releasing the address causes no conflict.
+            let remaining: Vec<ServiceKey> =
+                holders.iter().filter(|holder| registry.records.is_assigned(holder, address)).cloned().collect();
+            let clashes: Vec<_> = registry.clashes(key, address, &remaining).collect();
+            let younger = clashes.iter().filter_map(|(partner, _)| self.younger_waits_until(registry, partner, &turn));
+            let until = younger.fold(deadline, Timestamp::max);
+            let lasts = clashes.iter().find(|(partner, _)| {
+                let others = registry.records.get(partner).map(|record| &record.facts.ports);
+                now >= until || others.is_some_and(|others| !ports.is_disjoint(others))
+            });
+            let Some((partner, clash)) = lasts else {
+                waits = waits.max((!clashes.is_empty()).then_some(until));
+                continue;
+            };
+            let yielded = Yielded { address, to: (*partner).clone(), why: clash.to_string() };
+            if let Some(record) = registry.records.get_mut(key) {
+                record.yielded = Some(yielded);
+            }
+            registry.release(key, &[address]);
+        }
+        if let Some(until) = waits {
+            registry.schedule.add_deadline(until, key);
+            self.edited.insert(turn, Some(until));
+        } else if waits_until.is_some() {
+            // The conflict is over, so the status can now store the new sharing terms.
+            registry.schedule.add(turn);
+        }
+    }
+
+    /// The eviction deadline of `partner`, if it is younger than the Service of `turn`.
+    fn younger_waits_until(&self, registry: &Registry, partner: &ServiceKey, turn: &Turn) -> Option<Timestamp> {
+        let partner = registry.records.get(partner)?.facts.turn();
+        if partner > *turn { *self.edited.get(&partner)? } else { None }
+    }
+}
