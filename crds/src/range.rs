@@ -3,20 +3,23 @@
 //! The operator, the speakers and the command line all use it. The syntax is a superset of MetalLB's, so the host bits
 //! of a CIDR are masked off. Text with two possible meanings is rejected.
 
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::RangeInclusive;
 
 /// Why a text is not a range. Every variant contains the text.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     /// The text is not a CIDR, a range or an address.
+    #[error("{0:?} is neither a CIDR (192.0.2.0/26), nor a range (192.0.2.10-192.0.2.20), nor an address")]
     Malformed(String),
     /// An IPv4 address has a leading zero.
+    #[error("{0:?} has a leading zero, which some programs read as octal; remove the zero")]
     LeadingZero(String),
     /// The text has both a hyphen and a prefix length.
+    #[error("{0:?} is a range with a prefix length; write either the range or a CIDR")]
     RangeWithPrefix(String),
     /// The ends are in the wrong order.
+    #[error("in {text:?} the first address is after the last; write {last}-{first}")]
     FirstAfterLast {
         /// The text.
         text: String,
@@ -26,36 +29,9 @@ pub enum ParseError {
         last: IpAddr,
     },
     /// One end is IPv4 and the other is IPv6.
+    #[error("{0:?} begins with one family and ends with the other; write one range for IPv4 and one for IPv6")]
     MixedFamilies(String),
 }
-
-impl fmt::Display for ParseError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Malformed(text) => {
-                write!(
-                    f,
-                    "{text:?} is neither a CIDR (192.0.2.0/26), nor a range (192.0.2.10-192.0.2.20), nor an address"
-                )
-            }
-            Self::LeadingZero(text) => {
-                write!(f, "{text:?} has a leading zero, which some programs read as octal; remove the zero")
-            }
-            Self::RangeWithPrefix(text) => {
-                write!(f, "{text:?} is a range with a prefix length; write either the range or a CIDR")
-            }
-            Self::FirstAfterLast { text, first, last } => {
-                write!(f, "in {text:?} the first address is after the last; write {last}-{first}")
-            }
-            Self::MixedFamilies(text) => write!(
-                f,
-                "{text:?} begins with one family and ends with the other; write one range for IPv4 and one for IPv6"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for ParseError {}
 
 /// Parses one range. Both ends of the result have the same family, and the range is not empty.
 ///

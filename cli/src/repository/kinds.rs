@@ -1,6 +1,7 @@
 //! Selects the objects of a repository that concern lbstack.
 
 use operator_core::address::input::request::is_request_annotation;
+pub(crate) use operator_core::json::items;
 use serde_json::Value;
 
 use super::appliers::is_applier;
@@ -13,11 +14,6 @@ pub(crate) const CHART: &str = "lbstack";
 pub(crate) const RELEASE: &str = "Helm release";
 /// Groups whose objects describe Services without making any.
 const POLICY_GROUPS: [&str; 3] = ["apiextensions.k8s.io", "kyverno.io", "admissionregistration.k8s.io"];
-
-/// The items of a list; none for any other value.
-pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
 
 /// Whether an object is meant for lbstack's API, even with a mistake in its `apiVersion` or `kind`.
 pub(crate) fn is_lbstack(document: &Document) -> bool {

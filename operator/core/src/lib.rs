@@ -8,6 +8,7 @@
 pub mod address;
 pub mod dead_pods;
 pub mod digest;
+pub mod json;
 pub mod simulation;
 pub mod stack;
 #[cfg(test)]

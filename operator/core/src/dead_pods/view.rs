@@ -1,6 +1,7 @@
 //! The facts that the rules need, read from API objects. A missing or malformed field never makes a pod eligible.
 
 use super::REASON;
+use crate::json::items;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use serde_json::Value;
@@ -231,10 +232,6 @@ impl Pod {
             containers: items(&pod["status"]["containerStatuses"]).map(|status| text(&status["containerID"])).collect(),
         }
     }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }
 
 fn text(value: &Value) -> String {

@@ -4,6 +4,7 @@
 //! `externalTrafficPolicy: Local` needs, and in one address family only. The operator copies them with both added.
 
 use crate::address::{Family, FamilyPolicy, Holdings, ServiceFacts, ServiceKey};
+use crate::json::items;
 use crate::stack::object::{Child, Kind, Ownership};
 use crate::text::listed;
 use crds::announcement::AnnouncementReason;
@@ -178,10 +179,6 @@ fn name(object: &Value) -> &str {
 
 fn address(text: &Value) -> Option<IpAddr> {
     text.as_str()?.parse().ok()
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }
 
 #[cfg(test)]

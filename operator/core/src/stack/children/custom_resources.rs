@@ -5,6 +5,7 @@
 //! CRDs are not pruned with a stack, because that would delete the users' direct objects; they are deleted with the
 //! stack's CRD, which owns them.
 
+use crate::json::items;
 use crate::stack::object::{Child, Kind, Ownership, flux_owner, is_leaving, is_ours};
 use crds::names::{annotation, field_manager, label};
 use crds::schema;
@@ -95,7 +96,7 @@ pub fn number(observed: &Value) -> Option<u64> {
 pub fn giving_up(observed: &Value) -> Value {
     let metadata = &observed["metadata"];
     let others = |list: &Value, is_ours: &dyn Fn(&Value) -> bool| -> Vec<Value> {
-        list.as_array().into_iter().flatten().filter(|item| !is_ours(item)).cloned().collect()
+        items(list).filter(|item| !is_ours(item)).cloned().collect()
     };
     let stack = schema::stack_crd_name();
     let mut claims = others(&metadata["managedFields"], &|entry| entry["manager"] == field_manager::OPERATOR);

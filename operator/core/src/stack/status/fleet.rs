@@ -6,6 +6,7 @@
 //!
 //! Scheduling follows the DaemonSet controller: `nodeSelector`, required node affinity, taints and default tolerations.
 
+use crate::json::items;
 use crds::names::{annotation, label};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -51,7 +52,7 @@ impl Node {
         let (metadata, spec) = (&object["metadata"], &object["spec"]);
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let labels = metadata["labels"].as_object().into_iter().flatten();
-        let taints = spec["taints"].as_array().into_iter().flatten();
+        let taints = items(&spec["taints"]);
         let conditions = object["status"]["conditions"].as_array();
         let ready = conditions.and_then(|all| all.iter().find(|c| c["type"] == "Ready"));
         let is_drained = |marks: &Value| marks[annotation::DRAIN].as_str().is_some_and(|value| value != "false");
@@ -232,7 +233,7 @@ fn fits_term(node: &Node, term: &Value) -> bool {
 }
 
 fn fits_expression(value: Option<&str>, expression: &Value) -> bool {
-    let listed = || expression["values"].as_array().into_iter().flatten().any(|v| v.as_str() == value);
+    let listed = || items(&expression["values"]).any(|v| v.as_str() == value);
     let number = |text: Option<&str>| text.and_then(|t| t.parse::<i64>().ok());
     let bound = || number(expression["values"][0].as_str());
     match expression["operator"].as_str().unwrap_or_default() {
@@ -252,7 +253,7 @@ pub fn ready_nodes<'a>(slices: impl IntoIterator<Item = &'a Value>) -> BTreeSet<
     let ours = slices
         .into_iter()
         .filter(|s| s["metadata"]["labels"][label::SERVICE_NAME] == crds::names::object::SPEAKERS_SERVICE);
-    let endpoints = ours.flat_map(|slice| slice["endpoints"].as_array().into_iter().flatten());
+    let endpoints = ours.flat_map(|slice| items(&slice["endpoints"]));
     endpoints
         .filter(|endpoint| endpoint["conditions"]["ready"] != false)
         .filter_map(|endpoint| endpoint["nodeName"].as_str().map(str::to_owned))

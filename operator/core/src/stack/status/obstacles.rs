@@ -1,5 +1,6 @@
 //! Explains why speaker pods do not start, from their status and from the events of their DaemonSet.
 
+use crate::json::items;
 use crate::text::listed;
 use crds::names::object::SPEAKER;
 use serde_json::Value;
@@ -62,7 +63,7 @@ fn obstacle_of(pod: &Value) -> Option<String> {
     if status["phase"] == "Failed" && status["message"].is_string() {
         return Some(format!("the pod failed: {}", message(status)));
     }
-    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    let mut conditions = items(&status["conditions"]);
     if let Some(refused) = conditions.find(|c| c["type"] == "PodScheduled" && c["status"] == "False") {
         return Some(format!("the pod cannot be scheduled: {}", message(refused)));
     }
