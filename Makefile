@@ -31,7 +31,7 @@ BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
 INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests/*.rs */core/tests/*.rs))))
 LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
 # The lab test binaries in two lanes that run side by side.
-LANES := "platform changes install lab upgrade" "wire services bgp api_server single_node"
+LANES := "stack reconfiguration install lab upgrade" "layer2 allocation bgp api_server single_node"
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
 # that is configured by its link-local address.
 CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
@@ -218,9 +218,9 @@ soak: setup tools image ## Search for rare failures with fuzzing, random sequenc
 	@.ci/fuzz $$((30 * $(ROUNDS)))
 	@LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
 	@$(MAKE) sim MINUTES=10
-	@$(CARGO) test $(LOCKED) --workspace --test wire --no-run
+	@$(CARGO) test $(LOCKED) --workspace --test layer2 --no-run
 	@for round in $$(seq $(ROUNDS)); do \
 	  echo "=== round $$round of $(ROUNDS)"; \
 	  LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar LBSTACK_ROUNDS=$$round \
-	    $(CARGO) test $(LOCKED) --workspace --test wire -- --skip telemetry:: --skip withheld::; \
+	    $(CARGO) test $(LOCKED) --workspace --test layer2 -- --skip telemetry:: --skip withheld::; \
 	done

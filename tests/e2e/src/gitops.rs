@@ -2,14 +2,17 @@
 //!
 //! Both start once per lab and are not reset between tests, so each test uses its own directory and Kustomization.
 
+pub mod flux;
+pub mod git;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 
-use crate::flux::{Delivery, Flux};
-use crate::git::GitServer;
-use crate::site::Site;
+use crate::system::site::Site;
+use flux::{Delivery, Flux};
+use git::GitServer;
 
 /// The address of the git server, in the lab's own network namespace.
 const GIT_ADDRESS: &str = "127.0.0.1:18090";

@@ -14,10 +14,10 @@ use std::time::Instant;
 use anyhow::{Error, Result, anyhow};
 use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::enclosure;
 use crate::lab::{Lab, LabOptions};
 use crate::observers::Mark;
-use crate::tools::repository;
+use crate::system::sandbox;
+use crate::system::tools::repository;
 
 /// A test that shares the lab.
 pub type Test = fn(&Lab) -> Result<()>;
@@ -27,7 +27,7 @@ pub type Area = (&'static str, &'static [(&'static str, Test)]);
 
 /// Runs the tests of all areas in one lab and exits.
 pub fn main(areas: &[Area], options: &LabOptions) -> ! {
-    enclosure::be_node_if_asked();
+    sandbox::run_as_node_if_requested();
     let (mut arguments, filters) = parse(std::env::args());
     // Tests share one cluster and power its nodes off, so they cannot run in parallel.
     arguments.test_threads = Some(1);
@@ -37,7 +37,7 @@ pub fn main(areas: &[Area], options: &LabOptions) -> ! {
     if arguments.list || trials.is_empty() {
         libtest_mimic::run(&arguments, trials).exit();
     }
-    match enclosure::enter(options.tool_sets).and_then(|enclosure| Lab::start(enclosure, options)) {
+    match sandbox::enter(options.tool_sets).and_then(|sandbox| Lab::start(sandbox, options)) {
         Ok(lab) => LAB.set(lab).unwrap_or_else(|_| unreachable!("main runs once")),
         Err(error) => {
             eprintln!("lab: {error:#}");
@@ -85,7 +85,7 @@ fn run(name: &str, test: Test) -> Result<(), Failed> {
     let mark = lab.observers().begin().map_err(|error| format!("{error:#}"))?;
     let outcome = catch_unwind(AssertUnwindSafe(|| test(lab)))
         .unwrap_or_else(|panic| Err(anyhow!("panicked: {}", panic_message(&*panic))));
-    let outcome = outcome.and_then(|()| lab.verdict(mark));
+    let outcome = outcome.and_then(|()| lab.verify(mark));
     eprint!("({:.1} s) ", began.elapsed().as_secs_f64());
     outcome.map_err(|error| failure(lab, name, mark, &error))
 }
@@ -93,7 +93,7 @@ fn run(name: &str, test: Test) -> Result<(), Failed> {
 /// Writes the dump, then restores the lab for the following tests.
 fn failure(lab: &Lab, name: &str, mark: Mark, error: &Error) -> Failed {
     // Log the error now, because the summary only appears after the last test.
-    lab.say(format_args!("{error:#}"));
+    lab.log(format_args!("{error:#}"));
     let directory = dump_directory(name);
     let dumped = lab.dump(&directory, mark);
     let dumped = dumped.map_or_else(|error| format!("{error:#}"), |()| directory.display().to_string());

@@ -3,6 +3,7 @@
 //! All of a lab's resources live inside its sandbox, so the order in which they are dropped does not matter.
 
 mod api_servers;
+pub mod console;
 mod dump;
 mod objects;
 mod options;
@@ -23,19 +24,19 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use tokio::runtime::Runtime;
 
-use crate::client::Client;
-use crate::control_plane::ControlPlane;
-use crate::enclosure::Enclosure;
+use crate::cluster::control_plane::ControlPlane;
+use crate::cluster::image::Images;
+use crate::cluster::kubectl::Kubectl;
+use crate::cluster::node::{Node, NodeOptions};
 use crate::gitops::GitOps;
-use crate::image::Images;
-use crate::kubectl::Kubectl;
+use crate::network::client::Client;
 use crate::network::{Host, Plug};
-use crate::node::{Node, NodeOptions};
 use crate::observers::{Mark, Observers};
-use crate::process::Process;
-use crate::site::Site;
-use crate::tools::repository;
-use crate::wait::GENEROUS;
+use crate::system::process::Process;
+use crate::system::sandbox::Sandbox;
+use crate::system::site::Site;
+use crate::system::tools::repository;
+use crate::wait::DEFAULT_TIMEOUT;
 
 pub use options::LabOptions;
 pub use pods::PodProcess;
@@ -66,9 +67,9 @@ impl Lab {
     ///
     /// # Errors
     /// A component does not start. The error names the program and its log.
-    pub fn start(enclosure: Enclosure, options: &LabOptions) -> Result<Self> {
+    pub fn start(sandbox: Sandbox, options: &LabOptions) -> Result<Self> {
         let started = Instant::now();
-        let site = Arc::new(Site::new(enclosure, options.proxy_pause)?);
+        let site = Arc::new(Site::new(sandbox, options.proxy_sync_period)?);
         // The lab's directory disappears with the lab, so copy the logs of a failed start elsewhere.
         start::build(started, &site, options).map_err(|error| {
             let directory = repository().join("target/lab/start");
@@ -113,10 +114,10 @@ impl Lab {
         let number = self.last_number.fetch_add(1, Ordering::Relaxed) + 1;
         let node = Arc::new(Node::new(&self.site, &options.name, number)?);
         self.block_on(registration::create(&self.kube(), node.host(), options))?;
-        node.power_on_alone(&self.images)?;
+        node.boot_without_joining(&self.images)?;
         node.join()?;
         self.nodes().insert(options.name.clone(), Arc::clone(&node));
-        self.wait_node(&options.name, true, GENEROUS)?;
+        self.wait_node(&options.name, true, DEFAULT_TIMEOUT)?;
         Ok(node)
     }
 
@@ -253,7 +254,7 @@ impl Lab {
     pub fn gitops(&self) -> Result<&GitOps> {
         if self.gitops.get().is_none() {
             let started = GitOps::start(&self.site)?;
-            self.say("git server and Flux ready");
+            self.log("git server and Flux ready");
             return Ok(self.gitops.get_or_init(|| started));
         }
         self.gitops.get().context("Flux is not running")
@@ -278,15 +279,15 @@ impl Lab {
     ///
     /// # Errors
     /// There are violations; the error lists them.
-    pub fn verdict(&self, since: Mark) -> Result<()> {
+    pub fn verify(&self, since: Mark) -> Result<()> {
         let now = Timestamp::now();
         let partitions = self.all_nodes().into_iter().flat_map(|node| node.partitions().spans(now));
         let api_outages = self.control_plane.api_server().outages().spans(now);
         self.observers.declare(|declared| {
             declared.partitions.extend(partitions);
-            declared.deaf.extend(api_outages);
+            declared.api_outages.extend(api_outages);
         });
-        self.observers.verdict(since)
+        self.observers.verify(since)
     }
 
     /// Starts a long-running program that logs to `log/NAME.log`.
@@ -323,23 +324,23 @@ impl Lab {
     pub fn dump(&self, directory: &Path, since: Mark) -> Result<()> {
         // The test may have failed during an API server outage, and the dump needs the API server.
         if let Err(error) = self.control_plane.api_server().recover(&self.site) {
-            self.say(format_args!("dump without the API server: {error:#}"));
+            self.log(format_args!("dump without the API server: {error:#}"));
         }
         dump::write(self, directory)?;
         self.observers.dump(directory, since)
     }
 
     /// Logs a line of progress to stderr, with the time since the lab started.
-    pub fn say(&self, message: impl Display) {
-        say(self.started, message);
+    pub fn log(&self, message: impl Display) {
+        log(self.started, message);
     }
 
     fn wait_ready(&self) -> Result<()> {
         for node in self.all_nodes() {
-            self.wait_node(node.name(), true, GENEROUS)?;
+            self.wait_node(node.name(), true, DEFAULT_TIMEOUT)?;
         }
         self.restore_api_servers()?;
-        self.block_on(registration::wait_service_account(&self.kube(), GENEROUS))
+        self.block_on(registration::wait_service_account(&self.kube(), DEFAULT_TIMEOUT))
     }
 
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Node>>> {
@@ -347,6 +348,6 @@ impl Lab {
     }
 }
 
-fn say(started: Instant, message: impl Display) {
+fn log(started: Instant, message: impl Display) {
     eprintln!("lab: {message} ({:.1} s)", started.elapsed().as_secs_f64());
 }

@@ -12,7 +12,10 @@
 //! A host's addresses and MAC derive from its number, so they survive a reboot. Duplicate address detection is off, so
 //! a host answers as soon as it is connected.
 
+pub mod client;
+pub mod netns;
 mod plan;
+pub mod router;
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -21,8 +24,8 @@ use anyhow::{Context, Result, ensure};
 
 pub use plan::{API_PORT, Host, MAX_NODES, PodRange, ROUTER_NUMBERS, api_address, api_address_v6, api_names, api_url};
 
-use crate::command;
-use crate::netns::{Netns, set_here};
+use crate::system::command;
+use netns::{Netns, set_here};
 
 /// The name of the bridge in the lab's root network namespace, where the recorder listens.
 pub const BRIDGE: &str = "segment";

@@ -1,7 +1,14 @@
 //! Records frames, address allocations and API requests during each test, and checks them afterwards.
 //!
 //! A test's observation starts with a mark and ends with a check of everything recorded since. The test declares
-//! intended exceptions while it runs. [`crate::checker`] has the rules.
+//! intended exceptions while it runs. [`crate::observers::checker`] has the rules.
+
+pub mod allocations;
+pub mod audit;
+pub mod checker;
+pub mod collector;
+pub mod probe;
+pub mod recorder;
 
 #[cfg(test)]
 mod tests;
@@ -16,13 +23,13 @@ use anyhow::{Context, Result, bail};
 use ipnet::IpNet;
 use jiff::Timestamp;
 
-use crate::audit::{self, AuditLog};
-use crate::checker::{self, Declared, Evidence, Span, Violation};
-use crate::holdings::Holdings;
 use crate::network::{self, Host, MAX_NODES, ROUTER_NUMBERS};
-use crate::recorder::Recorder;
-use crate::recorder::asking::Asking;
-use crate::site::Site;
+use crate::system::site::Site;
+use allocations::AllocationWatch;
+use audit::AuditLog;
+use checker::{Declared, Evidence, Span, Violation};
+use recorder::Recorder;
+use recorder::solicitor::Solicitor;
 
 /// How many client hosts a lab may have.
 const MAX_CLIENTS: u8 = 4;
@@ -30,9 +37,9 @@ const MAX_CLIENTS: u8 = 4;
 /// The observers of one lab.
 pub struct Observers {
     recorder: Recorder,
-    holdings: Holdings,
+    allocations: AllocationWatch,
     // Keeps soliciting the allocated addresses.
-    _asking: Asking,
+    _solicitor: Solicitor,
     paused: Arc<AtomicBool>,
     audit: AuditLog,
     hosts: Vec<IpNet>,
@@ -57,15 +64,15 @@ impl Observers {
     /// The bridge or the API server is unavailable.
     pub fn start(site: &Site) -> Result<Self> {
         let recorder = Recorder::start(network::BRIDGE)?;
-        let holdings = Holdings::start(&site.admin_kubeconfig()).context("watching Services")?;
+        let allocations = AllocationWatch::start(&site.admin_kubeconfig()).context("watching Services")?;
         let paused = Arc::new(AtomicBool::new(false));
-        let (held, is_paused) = (holdings.held_now(), Arc::clone(&paused));
+        let (held, is_paused) = (allocations.held_now(), Arc::clone(&paused));
         let targets = move || if is_paused.load(Ordering::Relaxed) { BTreeSet::new() } else { held() };
-        let asking = Asking::start(network::BRIDGE, targets)?;
+        let solicitor = Solicitor::start(network::BRIDGE, targets)?;
         Ok(Observers {
             recorder,
-            holdings,
-            _asking: asking,
+            allocations,
+            _solicitor: solicitor,
             paused,
             audit: AuditLog::new(site.audit_log()),
             hosts: own_addresses()?,
@@ -76,7 +83,7 @@ impl Observers {
 
     /// Runs `work` while the lab sends no ARP requests or neighbor solicitations, so that speakers are idle. Duplicate
     /// owners go undetected during that time.
-    pub fn without_questions<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub fn without_solicitations<T>(&self, work: impl FnOnce() -> T) -> T {
         self.paused.store(true, Ordering::Relaxed);
         let done = work();
         self.paused.store(false, Ordering::Relaxed);
@@ -91,8 +98,8 @@ impl Observers {
 
     /// The allocation history.
     #[must_use]
-    pub fn holdings(&self) -> &Holdings {
-        &self.holdings
+    pub fn allocations(&self) -> &AllocationWatch {
+        &self.allocations
     }
 
     /// The API server's audit log.
@@ -120,10 +127,10 @@ impl Observers {
     #[must_use]
     pub fn violations(&self, since: Mark) -> Vec<Violation> {
         let span = Span { from: since.at, to: Timestamp::now() };
-        let sightings = self.recorder.sightings(span.from, span.to);
-        let history = self.holdings.history();
+        let captures = self.recorder.captures(span.from, span.to);
+        let history = self.allocations.history();
         let lost = self.recorder.lost().saturating_sub(*lock(&self.lost_before));
-        let evidence = Evidence { span, sightings: &sightings, history: &history, hosts: &self.hosts, lost };
+        let evidence = Evidence { span, captures: &captures, history: &history, hosts: &self.hosts, lost };
         checker::check(&evidence, &lock(&self.declared))
     }
 
@@ -131,7 +138,7 @@ impl Observers {
     ///
     /// # Errors
     /// There are violations; the error lists them all.
-    pub fn verdict(&self, since: Mark) -> Result<()> {
+    pub fn verify(&self, since: Mark) -> Result<()> {
         let violations = self.violations(since);
         if violations.is_empty() {
             return Ok(());
@@ -140,14 +147,15 @@ impl Observers {
         bail!("the test violated the lab's invariants:{}", lines.concat());
     }
 
-    /// Writes the frames since a mark to `segment.pcap`, and the allocation history to `holdings.txt`.
+    /// Writes the frames since a mark to `segment.pcap`, and the allocation history to `allocations.txt`.
     ///
     /// # Errors
     /// The files cannot be written.
     pub fn dump(&self, directory: &Path, since: Mark) -> Result<()> {
         self.recorder.write_pcap(&directory.join("segment.pcap"), since.at, Timestamp::now())?;
-        let changes: String = self.holdings.history().changes().iter().map(|change| format!("{change:?}\n")).collect();
-        crate::site::write(&directory.join("holdings.txt"), changes)
+        let changes: String =
+            self.allocations.history().changes().iter().map(|change| format!("{change:?}\n")).collect();
+        crate::system::site::write(&directory.join("allocations.txt"), changes)
     }
 }
 

@@ -3,15 +3,15 @@
 //! The operator and the speakers run with the service accounts from the shipped manifests.
 
 pub mod api_server;
-pub mod bystander;
+pub mod canary;
 pub mod dead_pods;
 pub mod definitions;
 pub mod first_commit;
+pub mod idle;
 pub mod installed;
+pub mod invariants;
 pub mod leader;
-pub mod model;
 pub mod plain;
-pub mod rest;
 pub mod served;
 pub mod service;
 pub mod spec;
@@ -30,17 +30,17 @@ use kube::Api;
 use kube::api::{DeleteParams, PostParams, WatchEvent, WatchParams};
 use serde_json::Value;
 
-use crate::flux::Delivery;
+use crate::cluster::image;
+use crate::gitops::flux::Delivery;
 use crate::gitops::{GitOps, Push};
-use crate::image;
 use crate::lab::Lab;
-use crate::tools::repository;
+use crate::system::tools::repository;
 use crate::wait::until;
 
-pub use crate::wait::GENEROUS;
+pub use crate::wait::DEFAULT_TIMEOUT;
 
 /// The longest outage that an overloaded machine can cause by itself. A withdrawn address is unreachable for longer.
-pub const TOLERATED: Duration = Duration::from_secs(3);
+pub const TOLERATED_OUTAGE: Duration = Duration::from_secs(3);
 /// The namespace of operator, speakers and stack.
 pub const NAMESPACE: &str = "lbstack-system";
 /// The Kustomization that delivers lbstack and its stack.
@@ -115,7 +115,7 @@ impl<'lab> Platform<'lab> {
         let (kustomization, file) = (format!("{DIRECTORY}/kustomization.yaml"), format!("{DIRECTORY}/stack.yaml"));
         let files = [(kustomization.as_str(), Some(KUSTOMIZATION_FILE)), (file.as_str(), Some(stack))];
         let path = format!("./{DIRECTORY}");
-        self.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), GENEROUS)
+        self.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), DEFAULT_TIMEOUT)
     }
 
     /// Commits a new stack and returns the commit once Flux has fetched it.
@@ -124,7 +124,7 @@ impl<'lab> Platform<'lab> {
     /// The push is refused, or Flux does not fetch it.
     pub fn commit_stack(&self, message: &str, stack: &str) -> Result<String> {
         let commit = self.gitops.git().commit(message, &[(&format!("{DIRECTORY}/stack.yaml"), Some(stack))])?;
-        self.gitops.flux().reconcile_source(&commit, GENEROUS)?;
+        self.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
         Ok(commit)
     }
 
@@ -135,12 +135,12 @@ impl<'lab> Platform<'lab> {
     pub fn change_stack(&self, message: &str, stack: &str) -> Result<()> {
         let committed: Value = serde_yaml::from_str(stack).context("reading the stack")?;
         self.commit_stack(message, stack)?;
-        until("the commit to be applied", GENEROUS, || {
+        until("the commit to be applied", DEFAULT_TIMEOUT, || {
             let applied = self.stack()?["spec"].take();
             ensure!(applied == committed["spec"], "the spec is {applied}");
             Ok(())
         })?;
-        self.wait_settled(GENEROUS).map(drop)
+        self.wait_settled(DEFAULT_TIMEOUT).map(drop)
     }
 
     /// Reads the stack.
@@ -199,7 +199,7 @@ impl<'lab> Platform<'lab> {
     /// There is not exactly one reply, or the MAC belongs to no node.
     pub fn owner(&self, address: &str) -> Result<String> {
         let address: IpAddr = address.parse().context("an address")?;
-        let macs = self.lab.client().answerers(address)?;
+        let macs = self.lab.client().responders(address)?;
         let [mac] = macs.as_slice() else { bail!("{} MACs answer for {address}: {macs:?}", macs.len()) };
         let nodes = self.lab.all_nodes();
         let owner = nodes.iter().find(|node| node.host().mac().eq_ignore_ascii_case(mac));
@@ -217,9 +217,9 @@ impl<'lab> Platform<'lab> {
     /// Waits until exactly one node other than `than` answers for an address, and returns its name.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_other_owner(&self, address: &str, than: &str) -> Result<String> {
-        until(&format!("a node other than {than} to answer for {address}"), GENEROUS, || {
+        until(&format!("a node other than {than} to answer for {address}"), DEFAULT_TIMEOUT, || {
             let owner = self.owner(address)?;
             ensure!(owner != than, "{owner} still does");
             Ok(owner)
@@ -229,13 +229,13 @@ impl<'lab> Platform<'lab> {
     /// Creates a Service and watches it. Returns the time until its status had an address, and that address.
     ///
     /// # Errors
-    /// The Service cannot be created, or has no address within [`GENEROUS`].
+    /// The Service cannot be created, or has no address within [`DEFAULT_TIMEOUT`].
     pub fn service_to_address(&self, service: &Service) -> Result<(Duration, String)> {
         let namespace = service.metadata.namespace.clone().unwrap_or_else(|| "default".to_owned());
         let api: Api<Service> = Api::namespaced(self.lab.kube(), &namespace);
         self.lab.block_on(async {
             let made = create_and_watch(&api, service);
-            tokio::time::timeout(GENEROUS, made).await.context("the Service has no address")?
+            tokio::time::timeout(DEFAULT_TIMEOUT, made).await.context("the Service has no address")?
         })
     }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 
 /// The default timeout. It is ten times what any step needs on an idle machine, so that a busy one also passes.
-pub const GENEROUS: Duration = Duration::from_secs(300);
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The polling interval.
 pub const POLL: Duration = Duration::from_millis(50);

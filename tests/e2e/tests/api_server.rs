@@ -11,5 +11,8 @@ mod servers;
 
 fn main() {
     let areas = [("servers", servers::TESTS), ("layer2", layer2::TESTS), ("bgp", bgp::TESTS)];
-    e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::with_api_servers() });
+    e2e::harness::main(
+        &areas,
+        &LabOptions { tool_sets: e2e::network::router::TOOLS, ..LabOptions::with_api_servers() },
+    );
 }

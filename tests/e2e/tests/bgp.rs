@@ -1,7 +1,7 @@
 //! BGP and BFD against real routers, verified in the routers' own tables.
 //!
-//! An area is a file in `tests/bgp/` with a table of its tests. Each test starts its own routers and replaces the stack's
-//! spec; [`cluster::Cluster::prepare`] removes what the test before it left.
+//! An area is a file in `tests/bgp/` with a table of its tests. Each test starts its own routers and replaces the
+//! stack's spec; [`cluster::Cluster::prepare`] removes what the test before it left.
 
 use e2e::lab::LabOptions;
 
@@ -57,5 +57,5 @@ fn main() {
         ("ui", ui::TESTS),
         ("busy", busy::TESTS),
     ];
-    e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::router::TOOLS, ..LabOptions::default() });
+    e2e::harness::main(&areas, &LabOptions { tool_sets: e2e::network::router::TOOLS, ..LabOptions::default() });
 }

@@ -1,12 +1,12 @@
 //! A cluster of one node, whose Services share that node's own address (`examples/single-node.yaml`).
 
 use anyhow::{Result, ensure};
+use e2e::cluster::node::NodeOptions;
 use e2e::harness::Test;
 use e2e::lab::{Lab, LabOptions};
-use e2e::node::NodeOptions;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
-use e2e::platform::{GENEROUS, Platform, workload};
-use e2e::tools::repository;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
+use e2e::system::tools::repository;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ fn two_services_are_served(platform: &Platform<'_>) -> Result<()> {
     for (name, port) in [("web", 80), ("api", 8080)] {
         expect_served(platform, name, port)?;
     }
-    platform.wait_condition(("Ready", "True", ""), GENEROUS)?;
+    platform.wait_condition(("Ready", "True", ""), DEFAULT_TIMEOUT)?;
     expect_output(platform, &["status"], &["Ready:     True", "NodeAddress for 192.168.33.21 on node a", "0 waiting"])?;
     expect_output(platform, &["why", "default/api"], &["a: has the address itself", "cannot fail over"])?;
     let status = platform.lab.get_json(&["speaker", "a", "-n", e2e::platform::NAMESPACE])?["status"].take();
@@ -65,14 +65,14 @@ fn ssh_is_refused(platform: &Platform<'_>) -> Result<()> {
 
 fn turning_it_off_drains(platform: &Platform<'_>) -> Result<()> {
     platform.replace_spec_and_wait(&json!({"pools": [{"name": "node", "addresses": [OWN]}]}))?;
-    platform.wait_condition(("Draining", "True", ""), GENEROUS)?;
+    platform.wait_condition(("Draining", "True", ""), DEFAULT_TIMEOUT)?;
     platform.restart_operator()?;
     for (name, port) in [("web", 80), ("api", 8080)] {
         platform.wait_reason((NAMESPACE, name), ALLOCATED, "Draining")?;
         expect_served(platform, name, port)?;
     }
     // By now the speaker's preflight checks have seen the address on its interface.
-    let stack = platform.wait_settled(GENEROUS)?;
+    let stack = platform.wait_settled(DEFAULT_TIMEOUT)?;
     ensure!(e2e::platform::condition(&stack, "Degraded").0 != "True", "the stack is degraded: {}", stack["status"]);
     Ok(())
 }
@@ -88,8 +88,8 @@ fn address_of_a_dead_node_is_not_ready(platform: &Platform<'_>) -> Result<()> {
     node.power_off()?;
     let (status, message) = platform.wait_reason((NAMESPACE, "second"), ANNOUNCED, "AddressOfOtherNode")?;
     ensure!(status == "False" && message.contains("of node b and cannot fail over"), "{status}: {message}");
-    platform.wait_condition(("Announced", "False", "NotAnnounced"), GENEROUS)?;
-    platform.wait_condition(("Ready", "False", ""), GENEROUS).map(drop)
+    platform.wait_condition(("Announced", "False", "NotAnnounced"), DEFAULT_TIMEOUT)?;
+    platform.wait_condition(("Ready", "False", ""), DEFAULT_TIMEOUT).map(drop)
 }
 
 /// A Service for the pods of `web`, without annotations.
@@ -101,7 +101,7 @@ fn service(name: &str, port: u16) -> Value {
 }
 
 fn expect_served(platform: &Platform<'_>, name: &str, port: u16) -> Result<()> {
-    until(&format!("{name} to be served on {OWN}"), GENEROUS, || {
+    until(&format!("{name} to be served on {OWN}"), DEFAULT_TIMEOUT, || {
         let (status, reason, message) = platform.service_condition(NAMESPACE, name, ANNOUNCED)?;
         let is_complete = message.contains(&format!("{OWN} on node a")) && message.contains("cannot fail over");
         ensure!(status == "True" && reason == "Announced" && is_complete, "{status} {reason}: {message}");
@@ -110,11 +110,11 @@ fn expect_served(platform: &Platform<'_>, name: &str, port: u16) -> Result<()> {
 }
 
 fn expect_output(platform: &Platform<'_>, arguments: &[&str], parts: &[&str]) -> Result<()> {
-    let text = until(&format!("`lbstack {}` to describe the address", arguments[0]), GENEROUS, || {
+    let text = until(&format!("`lbstack {}` to describe the address", arguments[0]), DEFAULT_TIMEOUT, || {
         let text = String::from_utf8(platform.lab.command("lbstack").args(arguments).output()?.stdout)?;
         ensure!(parts.iter().all(|part| text.contains(part)), "not all of {parts:?} are in:\n{text}");
         Ok(text)
     })?;
-    platform.lab.say(text);
+    platform.lab.log(text);
     Ok(())
 }

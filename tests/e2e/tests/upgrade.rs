@@ -1,22 +1,24 @@
 //! An install of an earlier release upgrades to this version by one commit, while clients probe.
 //!
-//! This is a binary of its own, so that only `make test-all` builds the earlier releases.
-//! `LBSTACK_WRITE_FIXTURES=1` also makes the test of 0.1.0 rewrite `tests/fixtures/previous-release`, which unit tests read.
+//! This is a binary of its own, so that only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
+//! also makes the test of 0.1.0 rewrite `tests/fixtures/previous-release`, which unit tests read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::flux::{self, Delivery};
+use e2e::gitops::flux::{self, Delivery};
+use e2e::harness;
 use e2e::lab::{Lab, LabOptions};
+use e2e::network::router::{Frr, Router};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{
-    DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, definitions, spec, workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, definitions, spec,
+    workload,
 };
-use e2e::router::{Frr, Router};
-use e2e::tools::repository;
+use e2e::system::site;
+use e2e::system::tools::repository;
 use e2e::wait::until;
-use e2e::{harness, site};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -71,9 +73,9 @@ fn from_0_2(lab: &Lab) -> Result<()> {
         }],
     });
     install(&platform, RELEASE_0_2, &spec)?;
-    let address = platform.wait_address(SHOP, "web", GENEROUS)?;
+    let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
     router.wait_route(&address, &["a", "b", "c"])?;
-    until("BFD to be up", GENEROUS, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
+    until("BFD to be up", DEFAULT_TIMEOUT, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
     let since = Timestamp::now();
 
     upgrade(&platform)?;
@@ -90,9 +92,9 @@ fn cidr_with_leading_zero_is_served(platform: &Platform<'_>) -> Result<()> {
     let values = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
     let service = service("padded", 85, &json!({"lbstack.dev/address-pool": "padded"}));
     platform.lab.apply(&workload::manifest(&[values, service]))?;
-    let address = platform.wait_address(SHOP, "padded", GENEROUS)?;
+    let address = platform.wait_address(SHOP, "padded", DEFAULT_TIMEOUT)?;
     ensure!(address == "192.168.33.248", "the Service got {address}");
-    until("the warning about the leading zero", GENEROUS, || {
+    until("the warning about the leading zero", DEFAULT_TIMEOUT, || {
         let ready = platform.condition("Ready")?;
         ensure!(ready.0 == "True" && ready.2.contains("write 192.168.33.248/30"), "{ready:?}");
         Ok(())
@@ -116,33 +118,33 @@ fn upgrade(platform: &Platform<'_>) -> Result<()> {
     let mut probes = Vec::new();
     for (name, port) in SERVICES {
         let url = format!("http://{}:{port}/", before[name]);
-        until("a page", GENEROUS, || lab.client().pod_behind(&url))?;
+        until("a page", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url))?;
         probes.push((name, lab.client().probe(&url, Duration::from_millis(100))?));
     }
 
     let commit = lab.commit("Upgrade", &[(&format!("{DIRECTORY}/kustomization.yaml"), Some(KUSTOMIZATION_FILE))])?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, GENEROUS)?;
-    until("every pod to run this version", GENEROUS, || {
+    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    until("every pod to run this version", DEFAULT_TIMEOUT, || {
         let images =
             lab.kubectl(&["get", "pods", "-n", NAMESPACE, "-o", "jsonpath={.items[*].spec.containers[0].image}"])?;
         let this = concat!("lbstack:", env!("CARGO_PKG_VERSION"));
         ensure!(images.split(' ').eq([this; 5]), "{images}");
         Ok(())
     })?;
-    platform.wait_settled(GENEROUS)?;
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
 
     let after = addresses(platform)?;
     ensure!(after == before, "{before:?} became {after:?}");
     platform.wait_reason((SHOP, "draining"), ALLOCATED, "Draining")?;
     for (name, probe) in probes {
         let report = probe.stop()?;
-        lab.say(format_args!("{name}: {} connections", report.attempts().len()));
+        lab.log(format_args!("{name}: {} connections", report.attempts().len()));
         ensure!(report.attempts().len() > 10 && report.failed() == 0, "{name}: {:?}", report.outages());
     }
     // The old ledger still counts: the deleted Service gets its address back, and a new one does not take it.
     for (name, address) in [("new", "192.168.33.203"), ("deleted", "192.168.33.200")] {
         lab.apply(&service(name, 84, &json!({})).to_string())?;
-        let found = platform.wait_address(SHOP, name, GENEROUS)?;
+        let found = platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?;
         ensure!(found == address, "{name} got {found}");
     }
     Ok(())
@@ -163,7 +165,7 @@ fn install(platform: &Platform<'_>, release: &str, spec: &Value) -> Result<()> {
     let with_old = stack(&with_old)?;
     let [list, file] = ["kustomization.yaml", "stack.yaml"].map(|name| format!("{DIRECTORY}/{name}"));
     let files = [(list.as_str(), Some(kustomization.as_str())), (&file, Some(&with_old))];
-    platform.gitops.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), GENEROUS)?;
+    platform.gitops.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), DEFAULT_TIMEOUT)?;
 
     create_services(platform)?;
     platform.change_stack("Remove the old pool", &stack(spec)?)?;
@@ -199,7 +201,7 @@ fn create_services(platform: &Platform<'_>) -> Result<()> {
             _ => json!({}),
         };
         lab.apply(&service(name, port, &annotations).to_string())?;
-        platform.wait_address(SHOP, name, GENEROUS)?;
+        platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?;
     }
     platform.delete_service(SHOP, "deleted")?;
     lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"]).map(drop)
@@ -218,7 +220,7 @@ fn addresses(platform: &Platform<'_>) -> Result<BTreeMap<&'static str, String>> 
 
 fn write_fixtures(platform: &Platform<'_>) -> Result<()> {
     let (lab, directory) = (platform.lab, repository().join("tests/fixtures/previous-release"));
-    platform.rest(Duration::from_secs(3))?;
+    platform.wait_idle(Duration::from_secs(3))?;
     std::fs::create_dir_all(&directory)?;
     for (file, arguments) in [
         ("configuration", &["configmap", "lbstack-configuration", "-n", NAMESPACE][..]),

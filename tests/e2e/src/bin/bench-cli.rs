@@ -10,8 +10,8 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use e2e::command;
-use e2e::tools::repository;
+use e2e::system::command;
+use e2e::system::tools::repository;
 use report::Report;
 
 #[expect(dead_code, reason = "every bench includes this file and uses a part of it")]

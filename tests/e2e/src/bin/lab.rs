@@ -10,10 +10,12 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result};
-use e2e::flux::Delivery;
+use e2e::gitops::flux::Delivery;
+use e2e::lab::console;
 use e2e::lab::{Lab, LabOptions};
-use e2e::platform::{GENEROUS, Platform, STACK, workload};
-use e2e::{console, enclosure, router, system};
+use e2e::network::router;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, STACK, workload};
+use e2e::system::{sandbox, syscalls};
 
 fn main() -> ExitCode {
     match run() {
@@ -26,7 +28,7 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<ExitCode> {
-    enclosure::be_node_if_asked();
+    sandbox::run_as_node_if_requested();
     if let Some(socket) = std::env::var_os(console::SOCKET) {
         let words: Vec<String> = std::env::args().skip(1).collect();
         println!("{}", console::run(Path::new(&socket), &words.iter().map(String::as_str).collect::<Vec<_>>())?);
@@ -37,7 +39,7 @@ fn run() -> Result<ExitCode> {
     if Path::new("/usr/bin/apt-get").exists() {
         options.tool_sets = router::TOOLS;
     }
-    let lab = Lab::start(enclosure::enter(options.tool_sets)?, &options)?;
+    let lab = Lab::start(sandbox::enter(options.tool_sets)?, &options)?;
     let shell = std::env::var("SHELL").unwrap_or_else(|_| "/bin/bash".to_owned());
     let mut command = match words.split_first() {
         Some((program, arguments)) => {
@@ -70,7 +72,7 @@ fn arguments() -> Result<(LabOptions, Vec<String>)> {
 fn run_interactive(command: &mut Command) -> std::io::Result<std::process::ExitStatus> {
     let terminal = std::io::stdin();
     if terminal.is_terminal() {
-        system::own_terminal(command, terminal.as_raw_fd());
+        syscalls::own_terminal(command, terminal.as_raw_fd());
     }
     command.env("PS1", "lab# ").stdin(Stdio::inherit()).status()
 }
@@ -84,10 +86,10 @@ fn install_sample(lab: &Lab) -> Result<()> {
         workload::service("shop", "web"),
     ]);
     let delivery = Delivery { wait: false, ..Delivery::new("shop", "./apps/shop") };
-    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&shop))], &delivery, GENEROUS)?;
+    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&shop))], &delivery, DEFAULT_TIMEOUT)?;
     platform.install(STACK)?;
-    let address = platform.wait_address("shop", "web", GENEROUS)?;
-    lab.say(format_args!("lbstack Ready; Service shop/web has {address}"));
+    let address = platform.wait_address("shop", "web", DEFAULT_TIMEOUT)?;
+    lab.log(format_args!("lbstack Ready; Service shop/web has {address}"));
     Ok(())
 }
 

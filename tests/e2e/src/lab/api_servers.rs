@@ -6,9 +6,9 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 
 use super::Lab;
+use crate::cluster::node::Node;
 use crate::network::API_PORT;
-use crate::node::Node;
-use crate::wait::{GENEROUS, until};
+use crate::wait::{DEFAULT_TIMEOUT, until};
 
 impl Lab {
     /// The nodes that have an API server, running or not.
@@ -29,7 +29,7 @@ impl Lab {
         }
         nodes.iter().try_for_each(|node| node.start_api_server())?;
         let addresses: BTreeSet<_> = nodes.iter().map(|node| node.host().ipv4().to_string()).collect();
-        until("the nodes to be the endpoints of default/kubernetes", GENEROUS, || {
+        until("the nodes to be the endpoints of default/kubernetes", DEFAULT_TIMEOUT, || {
             let slice = self.get_json(&["endpointslice", "-n", "default", "kubernetes"])?;
             let endpoints = slice["endpoints"].as_array().into_iter().flatten();
             let listed: BTreeSet<_> = endpoints.filter_map(|it| it["addresses"][0].as_str().map(Into::into)).collect();
@@ -40,7 +40,7 @@ impl Lab {
         addresses.iter().try_for_each(|address| {
             let server = format!("--server=https://{address}:{API_PORT}");
             let ready = || self.kubectl(&[&server, "get", "--raw=/readyz", "--request-timeout=2s"]).map(drop);
-            until(&format!("the API server at {address} to be ready"), GENEROUS, ready)
+            until(&format!("the API server at {address} to be ready"), DEFAULT_TIMEOUT, ready)
         })
     }
 }

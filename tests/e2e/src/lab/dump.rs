@@ -9,8 +9,8 @@ use std::path::Path;
 use anyhow::{Context, Result};
 
 use super::Lab;
-use crate::site::Site;
-use crate::{command, site};
+use crate::system::site::Site;
+use crate::system::{command, site};
 
 /// The kinds that the object dump skips, because they are secret or appear in another file.
 const LEFT_OUT: &[&str] = &["secrets", "events", "events.events.k8s.io", "componentstatuses"];
@@ -41,7 +41,7 @@ fn objects(kubectl: &impl Fn(&[&str]) -> Result<String>) -> Result<String> {
     kubectl(&["get", &kinds.join(","), "--all-namespaces", "--output=yaml", "--ignore-not-found"])
 }
 
-/// Addresses, routes and neighbours of the lab's own namespace and of each host.
+/// Addresses, routes and neighbors of the lab's own namespace and of each host.
 fn network(lab: &Lab) -> Result<String> {
     let names = lab.all_nodes().into_iter().filter_map(|node| Some(node.netns().ok()?.name().to_owned()));
     let names: Vec<String> = names.chain([lab.client().netns().name().to_owned()]).collect();

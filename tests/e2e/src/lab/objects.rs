@@ -16,8 +16,8 @@ use kube::api::{DeleteParams, ListParams};
 use kube::{Api, ResourceExt};
 use serde_json::Value;
 
-use crate::kubectl::FIELD_MANAGER;
-use crate::wait::{GENEROUS, POLL};
+use crate::cluster::kubectl::FIELD_MANAGER;
+use crate::wait::{DEFAULT_TIMEOUT, POLL};
 
 /// A discovery cache that maps every name of a kind to its API resource. An unknown name refreshes it.
 #[derive(Debug, Default)]
@@ -161,7 +161,7 @@ async fn wait_until_free(client: &kube::Client, name: &str) -> Result<()> {
         |namespace: Option<Namespace>| namespace.is_some_and(|it| it.metadata.deletion_timestamp.is_some());
     let began = Instant::now();
     while is_terminating(namespaces.get_opt(name).await?) {
-        ensure!(began.elapsed() < GENEROUS, "the previous namespace {name} is still terminating");
+        ensure!(began.elapsed() < DEFAULT_TIMEOUT, "the previous namespace {name} is still terminating");
         tokio::time::sleep(POLL).await;
     }
     Ok(())

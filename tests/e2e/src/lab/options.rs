@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crds::names::label;
 
-use crate::control_plane::Grace;
-use crate::node::NodeOptions;
+use crate::cluster::control_plane::Grace;
+use crate::cluster::node::NodeOptions;
 
 /// The configuration of a lab.
 #[derive(Debug, Clone)]
@@ -16,7 +16,7 @@ pub struct LabOptions {
     pub grace: Grace,
     /// kube-proxy's `minSyncPeriod`. The default of one second would dominate most measurements, but with thousands of
     /// Services a shorter period starves the other processes.
-    pub proxy_pause: Duration,
+    pub proxy_sync_period: Duration,
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
     pub tool_sets: &'static [&'static str],
 }
@@ -25,7 +25,7 @@ impl Default for LabOptions {
     /// Three workers, `a`, `b` and `c`.
     fn default() -> Self {
         let nodes = ["a", "b", "c"].map(NodeOptions::worker).to_vec();
-        Self { nodes, grace: Grace::default(), proxy_pause: Duration::from_millis(100), tool_sets: &[] }
+        Self { nodes, grace: Grace::default(), proxy_sync_period: Duration::from_millis(100), tool_sets: &[] }
     }
 }
 
@@ -37,7 +37,8 @@ impl LabOptions {
         Self { nodes: names.map(|name| NodeOptions::worker(&name)).collect(), ..Self::default() }
     }
 
-    /// The control-plane nodes `a`, `b` and `c`, which run an API server and have the exclude label, and the worker `d`.
+    /// The control-plane nodes `a`, `b` and `c`, which run an API server and have the exclude label, and the worker
+    /// `d`.
     #[must_use]
     pub fn with_api_servers() -> Self {
         let server = |name| NodeOptions {

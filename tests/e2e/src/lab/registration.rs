@@ -12,8 +12,8 @@ use kube::Api;
 use kube::api::PostParams;
 use serde_json::json;
 
+use crate::cluster::node::NodeOptions;
 use crate::network::Host;
-use crate::node::NodeOptions;
 
 const INTERVAL: Duration = Duration::from_millis(50);
 

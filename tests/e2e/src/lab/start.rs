@@ -12,17 +12,17 @@ use anyhow::{Context, Result, anyhow};
 use tokio::runtime::Runtime;
 
 use super::objects::Catalogue;
-use super::{Lab, LabOptions, registration, say};
-use crate::control_plane::ControlPlane;
-use crate::image::Images;
-use crate::kubectl::{self, Kubectl};
+use super::{Lab, LabOptions, log, registration};
+use crate::cluster::control_plane::ControlPlane;
+use crate::cluster::image::Images;
+use crate::cluster::kubectl::{self, Kubectl};
+use crate::cluster::node::Node;
 use crate::network::{self, Host, Plug};
-use crate::node::Node;
 use crate::observers::Observers;
-use crate::site::Site;
+use crate::system::site::Site;
 
 pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) -> Result<Lab> {
-    say(started, format_args!("lab {} in {}", site.id, site.directory.display()));
+    log(started, format_args!("lab {} in {}", site.id, site.directory.display()));
     network::create_segment()?;
     let client = Plug::insert(Host::client("client", 0))?;
     // The nodes boot and load their images while the API server starts.
@@ -34,14 +34,14 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
     let mut servers = nodes.iter().zip(&options.nodes).filter(|(_, options)| options.runs_api_server).peekable();
     let control_plane = ControlPlane::start(site, options.grace, servers.peek().is_some())?;
     servers.try_for_each(|(node, _)| node.install_api_server())?;
-    say(started, "API server ready");
+    log(started, "API server ready");
     let runtime = Runtime::new().context("start the asynchronous runtime")?;
     let kube = runtime.block_on(kubectl::client(&site.admin_kubeconfig()))?;
     for (node, options) in nodes.iter().zip(&options.nodes) {
         runtime.block_on(registration::create(&kube, node.host(), options))?;
     }
     let images = booting.join().map_err(|_| anyhow!("the thread that boots the nodes panicked"))??;
-    say(started, format_args!("{} nodes booted, {} images loaded", nodes.len(), images.files.len()));
+    log(started, format_args!("{} nodes booted, {} images loaded", nodes.len(), images.files.len()));
     nodes.iter().try_for_each(|node| node.join())?;
     let nodes = nodes.into_iter().map(|node| (node.name().to_owned(), node)).collect();
     let kubectl = Kubectl::new(site.tools.path("kubectl"), site.admin_kubeconfig());
@@ -63,7 +63,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         failed: AtomicBool::new(false),
     };
     lab.wait_ready()?;
-    lab.say(format_args!("{} nodes Ready", options.nodes.len()));
+    lab.log(format_args!("{} nodes Ready", options.nodes.len()));
     Ok(lab)
 }
 
@@ -72,7 +72,7 @@ fn boot(site: Arc<Site>, nodes: Vec<Arc<Node>>) -> Result<thread::JoinHandle<Res
     let work = move || {
         let images = Images::of_lab(&site)?;
         thread::scope(|scope| {
-            let booting: Vec<_> = nodes.iter().map(|node| scope.spawn(|| node.power_on_alone(&images))).collect();
+            let booting: Vec<_> = nodes.iter().map(|node| scope.spawn(|| node.boot_without_joining(&images))).collect();
             booting.into_iter().try_for_each(|node| node.join().map_err(|_| anyhow!("a node's boot panicked"))?)
         })?;
         Ok(images)

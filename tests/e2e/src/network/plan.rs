@@ -213,7 +213,8 @@ pub(super) fn pod_routes(own: Option<PodRange>) -> Vec<String> {
         .collect()
 }
 
-/// `fd00:33::21` for 21: the decimal digits of `last`, read as hexadecimal, so that both families' addresses look alike.
+/// `fd00:33::21` for 21: the decimal digits of `last`, read as hexadecimal, so that both families' addresses look
+/// alike.
 fn ipv6_on_segment(last: u8) -> Ipv6Addr {
     let last = u16::from(last);
     let digits = (last / 100) << 8 | (last / 10 % 10) << 4 | (last % 10);

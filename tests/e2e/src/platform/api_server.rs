@@ -6,11 +6,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::{GENEROUS, Platform, spec};
-use crate::client::Client;
-use crate::command;
+use super::{DEFAULT_TIMEOUT, Platform, spec};
 use crate::network::API_PORT;
-use crate::probe::Probe;
+use crate::network::client::Client;
+use crate::observers::probe::Probe;
+use crate::system::command;
 use crate::wait::until;
 
 /// A spec that announces this address of the API server by layer 2.
@@ -36,9 +36,9 @@ impl Platform<'_> {
     /// Waits until [`Platform::kubectl_through`] succeeds.
     ///
     /// # Errors
-    /// It does not within [`GENEROUS`].
+    /// It does not within [`DEFAULT_TIMEOUT`].
     pub fn wait_kubectl_through(&self, client: &Client, address: Ipv4Addr) -> Result<()> {
-        until(&format!("kubectl to work through {address}"), GENEROUS, || self.kubectl_through(client, address))
+        until(&format!("kubectl to work through {address}"), DEFAULT_TIMEOUT, || self.kubectl_through(client, address))
     }
 
     /// Starts to request `/readyz` through `address` from the client on the segment, on a new connection each time.
@@ -61,10 +61,10 @@ impl Platform<'_> {
             node.power_on()?;
         }
         self.lab.restore_api_servers()?;
-        self.lab.wait_node(name, true, GENEROUS)?;
+        self.lab.wait_node(name, true, DEFAULT_TIMEOUT)?;
         self.wait_operators()?;
         self.wait_speakers()?;
         self.end_hold_downs()?;
-        self.wait_settled(GENEROUS).map(drop)
+        self.wait_settled(DEFAULT_TIMEOUT).map(drop)
     }
 }

@@ -3,10 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::{GENEROUS, NAMESPACE, Platform, condition};
-use crate::audit::{Entry, Mark};
-use crate::client::Client;
-use crate::tools::repository;
+use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition};
+use crate::network::client::Client;
+use crate::observers::audit::{Entry, Mark};
+use crate::system::tools::repository;
 use crate::wait::until;
 
 /// The stack's condition that says why pods could not be marked.
@@ -28,12 +28,12 @@ impl Platform<'_> {
     /// Waits until the stack is Ready and able to mark pods, and every speaker sees all others as alive.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_marking_possible(&self) -> Result<()> {
         let nodes = self.lab.all_nodes();
         let others = f64::from(u32::try_from(nodes.len())? - 1);
-        until("fast failover to be available", GENEROUS, || {
-            let (status, _, message) = condition(&self.wait_settled(GENEROUS)?, UNAVAILABLE);
+        until("fast failover to be available", DEFAULT_TIMEOUT, || {
+            let (status, _, message) = condition(&self.wait_settled(DEFAULT_TIMEOUT)?, UNAVAILABLE);
             ensure!(status.is_empty(), "{message}");
             nodes.iter().try_for_each(|node| {
                 let alive = self.speaker_metric(node.name(), "lbstack_membership_members{liveness=\"Alive\"}")?;
@@ -70,9 +70,9 @@ impl Platform<'_> {
     /// Waits until a pod's condition `Ready` is True or is not; returns its reason.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_pod_ready(&self, namespace: &str, pod: &str, is_ready: bool) -> Result<String> {
-        until(&format!("Ready={is_ready} on pod {pod}"), GENEROUS, || {
+        until(&format!("Ready={is_ready} on pod {pod}"), DEFAULT_TIMEOUT, || {
             let (status, reason, _) = condition(&self.lab.get_json(&["pod", "-n", namespace, pod])?, "Ready");
             ensure!((status == "True") == is_ready, "it is {status}");
             Ok(reason)

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::GENEROUS;
+use super::DEFAULT_TIMEOUT;
 use crate::lab::Lab;
 use crate::wait::until;
 
@@ -54,7 +54,7 @@ pub fn wait_ours_gone(lab: &Lab) -> Result<()> {
 
 fn wait_gone(lab: &Lab, what: &str, which: impl Fn(&Value) -> bool) -> Result<()> {
     let mut last_retry = Instant::now();
-    until(what, GENEROUS, || {
+    until(what, DEFAULT_TIMEOUT, || {
         let definitions = lab.get_json(&["crd"])?;
         let all = definitions["items"].as_array().into_iter().flatten();
         let left: Vec<_> = all.filter(|definition| which(definition)).collect();
@@ -91,7 +91,7 @@ fn is_deletion_stuck(definition: &Value) -> bool {
 
 fn trigger_retry(lab: &Lab, definition: &Value) -> Result<()> {
     let Some(name) = name(definition) else { return Ok(()) };
-    lab.say(format_args!("the API server gave up deleting {name}; triggering a retry"));
+    lab.log(format_args!("the API server gave up deleting {name}; triggering a retry"));
     let version = definition["metadata"]["resourceVersion"].as_str().unwrap_or_default();
     let again = format!("look-again={version}");
     // This fails if the CRD has just been deleted, and the next poll then succeeds.

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, Platform, STACK};
-use crate::flux::Delivery;
+use super::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, Platform, STACK};
 use crate::gitops::Push;
+use crate::gitops::flux::Delivery;
 use crate::lab::Lab;
 
 /// Slightly less than the time for which the operator suppresses the normal warnings of a first installation.
@@ -38,7 +38,7 @@ impl Platform<'_> {
             ["all.yaml", "kustomization.yaml", "stack.yaml"].map(|name| format!("{DIRECTORY}/{name}"));
         let path = format!("./{DIRECTORY}");
         let (file, delivery) = (self.one_file_stack_first()?, Delivery::new(KUSTOMIZATION, &path));
-        let push = self.gitops.deliver("All in one file", &[(&one, Some(&file))], &delivery, GENEROUS)?;
+        let push = self.gitops.deliver("All in one file", &[(&one, Some(&file))], &delivery, DEFAULT_TIMEOUT)?;
         let usual = [(one.as_str(), None), (&list, Some(KUSTOMIZATION_FILE)), (&stack, Some(STACK))];
         self.gitops.git().commit("Two files", &usual)?;
         Ok(push)
@@ -48,7 +48,7 @@ impl Platform<'_> {
     ///
     /// # Errors
     /// It took more reconciles, or there is a Warning.
-    pub fn was_quiet(&self, push: &Push) -> Result<()> {
+    pub fn ensure_clean_install(&self, push: &Push) -> Result<()> {
         let flux = self.gitops.flux();
         let kustomization = serde_json::to_value(flux.get("Kustomization", KUSTOMIZATION)?)?;
         let history = &kustomization["status"]["history"];

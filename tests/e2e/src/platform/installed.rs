@@ -3,8 +3,8 @@
 use anyhow::{Context, Result};
 use crds::names::{annotation, label};
 
-use super::{GENEROUS, NAMESPACE, Platform, STACK, definitions, served, spec};
-use crate::flux;
+use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, STACK, definitions, served, spec};
+use crate::gitops::flux;
 use crate::lab::Lab;
 use crate::wait::until;
 
@@ -38,7 +38,7 @@ pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
         Ok(stack) if stack["spec"] != spec::usual() => platform.restore()?,
         Ok(_) => {}
     }
-    platform.wait_condition(("Ready", "True", ""), GENEROUS)?;
+    platform.wait_condition(("Ready", "True", ""), DEFAULT_TIMEOUT)?;
     platform.end_hold_downs()?;
     Ok(platform)
 }
@@ -63,12 +63,12 @@ fn clean(platform: &Platform<'_>) -> Result<()> {
     if platform.stack().is_err() {
         // The test may have deleted a stack that git still has.
         if delivered.lines().any(|name| name.ends_with(&format!("/{}", super::KUSTOMIZATION))) {
-            platform.gitops.flux().reconcile(super::KUSTOMIZATION, GENEROUS)?;
+            platform.gitops.flux().reconcile(super::KUSTOMIZATION, DEFAULT_TIMEOUT)?;
         }
         return Ok(());
     }
     // The test may have deleted a CRD, which the operator recreates.
-    until("our kinds to be served", GENEROUS, || lab.kubectl(&["get", &OUR_KINDS.join(","), "-n", NAMESPACE]))?;
+    until("our kinds to be served", DEFAULT_TIMEOUT, || lab.kubectl(&["get", &OUR_KINDS.join(","), "-n", NAMESPACE]))?;
     // Delete the objects that a test created directly. Those that the stack generates have its label.
     let direct = "ipaddresspools,l2advertisements,bgpadvertisements,bgppeers,bfdprofiles,communities";
     let (selector, system) = (format!("!{}", label::STACK), ["-n", NAMESPACE]);

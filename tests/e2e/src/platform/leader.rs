@@ -7,8 +7,8 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
-use super::{GENEROUS, NAMESPACE, Platform};
-use crate::audit::{Entry, Mark};
+use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
+use crate::observers::audit::{Entry, Mark};
 use crate::wait::until;
 
 /// The operator's service account.
@@ -50,9 +50,9 @@ impl Platform<'_> {
     /// Waits until the holder of the Lease is a pod that exists.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_leader(&self) -> Result<Leader> {
-        until("a leader", GENEROUS, || {
+        until("a leader", DEFAULT_TIMEOUT, || {
             let leader = self.leader()?;
             self.lab.get_json(&["pod", "-n", NAMESPACE, &leader.pod])?;
             Ok(leader)
@@ -62,9 +62,9 @@ impl Platform<'_> {
     /// Waits until the Lease has a different holder.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_successor(&self, of: &Leader) -> Result<Leader> {
-        until("another leader", GENEROUS, || {
+        until("another leader", DEFAULT_TIMEOUT, || {
             let now = self.leader()?;
             ensure!(now.identity != of.identity, "still {}", of.identity);
             Ok(now)

@@ -2,7 +2,6 @@
 //!
 //! Tests share this Service, and each must leave it as it found it.
 
-pub mod fault;
 pub mod frames;
 pub mod probes;
 
@@ -13,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::{Value, json};
 
-use super::{GENEROUS, Platform, workload};
+use super::{DEFAULT_TIMEOUT, Platform, workload};
 use crate::wait::until;
 use probes::{Probes, url};
 
@@ -58,7 +57,7 @@ impl<'p> Served<'p> {
     ///
     /// # Errors
     /// As [`Served::shared`].
-    pub fn of_both_families(platform: &'p Platform<'p>) -> Result<Self> {
+    pub fn dual_stack(platform: &'p Platform<'p>) -> Result<Self> {
         let (mut pods, mut service) = (workload::deployment(NAMESPACE, "web", 2), workload::service(NAMESPACE, "web"));
         let elsewhere = json!([{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [OWNER]}]);
         let required = json!({"nodeSelectorTerms": [{"matchExpressions": elsewhere}]});
@@ -70,14 +69,14 @@ impl<'p> Served<'p> {
         let [pool, advertisement] = own_pool();
         let served = Self::deploy(platform, &[pool, advertisement, pods, service], ADDRESSES.len())?;
         // If that node has just recovered, the addresses are still moving back to it.
-        served.wait_owner_is(OWNER, GENEROUS)?;
+        served.wait_owner_is(OWNER, DEFAULT_TIMEOUT)?;
         Ok(served)
     }
 
     fn deploy(platform: &'p Platform<'p>, objects: &[Value], families: usize) -> Result<Self> {
         let lab = platform.lab;
         lab.apply(&workload::manifest(&[&[workload::namespace(NAMESPACE)], objects].concat()))?;
-        let addresses = until("an address of each family", GENEROUS, || {
+        let addresses = until("an address of each family", DEFAULT_TIMEOUT, || {
             let addresses = platform.addresses(NAMESPACE, "web")?;
             ensure!(addresses.len() == families, "it has {addresses:?}");
             Ok(addresses)
@@ -85,7 +84,7 @@ impl<'p> Served<'p> {
         let first = addresses.first().cloned().context("no address")?;
         let addresses = addresses.iter().map(|address| address.parse().context("an address")).collect::<Result<_>>()?;
         let served = Self { platform, addresses, first };
-        until("the served pods to be Ready", GENEROUS, || {
+        until("the served pods to be Ready", DEFAULT_TIMEOUT, || {
             let status = lab.get_json(&["deployment", "-n", NAMESPACE, "web"])?;
             let (status, wanted) = (&status["status"], &status["spec"]["replicas"]);
             ensure!(status["readyReplicas"] == *wanted && status["updatedReplicas"] == *wanted, "{status}");
@@ -115,7 +114,7 @@ impl<'p> Served<'p> {
     /// As [`Probes::start`], or the flush fails.
     pub fn probe(&self) -> Result<Probes> {
         for node in self.platform.lab.all_nodes().iter().filter(|node| node.is_on()) {
-            self.addresses.iter().try_for_each(|address| probes::forget_connections(node, *address))?;
+            self.addresses.iter().try_for_each(|address| probes::flush_conntrack(node, *address))?;
         }
         Probes::start(&self.platform.lab.client(), &self.addresses)
     }
@@ -123,11 +122,11 @@ impl<'p> Served<'p> {
     /// Waits until the client has fetched a page from each address.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn answers(&self) -> Result<()> {
         let client = self.platform.lab.client();
         self.addresses.iter().try_for_each(|address| {
-            until(&format!("a page from {address}"), GENEROUS, || client.pod_behind(&url(*address))).map(drop)
+            until(&format!("a page from {address}"), DEFAULT_TIMEOUT, || client.pod_behind(&url(*address))).map(drop)
         })
     }
 
@@ -152,9 +151,9 @@ impl<'p> Served<'p> {
     /// Waits until exactly one node answers for all addresses; returns its name.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_owner(&self) -> Result<String> {
-        until(&format!("a node that answers for {:?}", self.addresses), GENEROUS, || self.owner())
+        until(&format!("a node that answers for {:?}", self.addresses), DEFAULT_TIMEOUT, || self.owner())
     }
 
     /// Waits until exactly this node answers.
@@ -172,9 +171,9 @@ impl<'p> Served<'p> {
     /// Waits until exactly one node other than `than` answers, and returns its name.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_other_owner(&self, than: &str) -> Result<String> {
-        until(&format!("a node other than {than} to answer for {:?}", self.addresses), GENEROUS, || {
+        until(&format!("a node other than {than} to answer for {:?}", self.addresses), DEFAULT_TIMEOUT, || {
             let owner = self.owner()?;
             ensure!(owner != than, "{owner} still does");
             Ok(owner)
@@ -185,7 +184,7 @@ impl<'p> Served<'p> {
     ///
     /// # Errors
     /// Its addresses have changed.
-    pub fn kept_its_address(&self) -> Result<()> {
+    pub fn ensure_addresses_unchanged(&self) -> Result<()> {
         let now = self.platform.addresses(NAMESPACE, "web")?;
         let had: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
         ensure!(now == had, "it had {had:?} and has {now:?}");
@@ -243,20 +242,20 @@ impl Platform<'_> {
     pub fn end_hold_downs(&self) -> Result<()> {
         let mut held_down = Vec::new();
         for node in self.lab.all_nodes() {
-            let hold_down = until(&format!("the hold-down metric of {}", node.name()), GENEROUS, || {
+            let hold_down = until(&format!("the hold-down metric of {}", node.name()), DEFAULT_TIMEOUT, || {
                 self.speaker_metric(node.name(), HOLD_DOWN_METRIC)?.context("the metric is missing")
             })?;
             if hold_down > 0.0 {
                 // The speaker is running, but its pod's status lags behind.
                 let what = format!("the speaker of {} to be Ready", node.name());
-                held_down.push(until(&what, GENEROUS, || self.speaker_pod(node.name()))?);
+                held_down.push(until(&what, DEFAULT_TIMEOUT, || self.speaker_pod(node.name()))?);
             }
         }
         if !held_down.is_empty() {
             self.delete_speakers(&held_down)?;
         }
         self.lab.all_nodes().iter().try_for_each(|node| {
-            until(&format!("{} to have its addresses back", node.name()), GENEROUS, || {
+            until(&format!("{} to have its addresses back", node.name()), DEFAULT_TIMEOUT, || {
                 let hold_down =
                     self.speaker_metric(node.name(), HOLD_DOWN_METRIC)?.context("the hold-down metric is missing")?;
                 let waiting = self.speaker_metric(node.name(), WITHHELD_METRIC)?;
@@ -293,11 +292,11 @@ impl Platform<'_> {
     /// Restarts the speakers' DaemonSet and waits until the last old pod is gone.
     ///
     /// # Errors
-    /// The rollout does not finish within [`GENEROUS`].
+    /// The rollout does not finish within [`DEFAULT_TIMEOUT`].
     pub fn roll_out_speakers(&self) -> Result<()> {
         self.lab.kubectl(&["rollout", "restart", "-n", super::NAMESPACE, "daemonset/lbstack-speaker"])?;
         self.wait_speakers()?;
-        until("the old speakers to be gone", GENEROUS, || {
+        until("the old speakers to be gone", DEFAULT_TIMEOUT, || {
             let pods = self.lab.get_json(&["pods", "-n", super::NAMESPACE, "-l", "lbstack.dev/component=speaker"])?;
             let count = pods["items"].as_array().map_or(0, Vec::len);
             ensure!(count == self.lab.all_nodes().len(), "there are {count} pods");
@@ -308,9 +307,9 @@ impl Platform<'_> {
     /// Waits until every node's speaker is Ready and rolled out.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_speakers(&self) -> Result<()> {
-        until("the speakers to be rolled out", GENEROUS, || {
+        until("the speakers to be rolled out", DEFAULT_TIMEOUT, || {
             let speakers = self.lab.get_json(&["daemonset", "-n", super::NAMESPACE, "lbstack-speaker"])?;
             let (status, generation) = (&speakers["status"], &speakers["metadata"]["generation"]);
             let count = |field: &str| status[field].as_u64().unwrap_or_default();

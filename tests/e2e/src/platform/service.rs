@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::{Event, Service};
 use kube::Api;
 use kube::api::ListParams;
 
-use super::{GENEROUS, Platform, condition};
-use crate::probe::report::Report;
+use super::{DEFAULT_TIMEOUT, Platform, condition};
+use crate::observers::probe::report::Report;
 use crate::wait::until;
 
 /// The condition that names a Service's addresses, or why it has none.
@@ -42,9 +42,9 @@ impl Platform<'_> {
     /// Waits until a Service's condition has that reason; returns its status and message.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_reason(&self, (namespace, name): (&str, &str), type_: &str, reason: &str) -> Result<(String, String)> {
-        until(&format!("{type_} of {namespace}/{name} to have the reason {reason}"), GENEROUS, || {
+        until(&format!("{type_} of {namespace}/{name} to have the reason {reason}"), DEFAULT_TIMEOUT, || {
             let (status, now, message) = self.service_condition(namespace, name, type_)?;
             ensure!(now == reason, "it is {status} {now}: {message}");
             Ok((status, message))
@@ -66,9 +66,9 @@ impl Platform<'_> {
     /// Waits for a Warning event with that reason about a Service; returns its message.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
+    /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_warning(&self, namespace: &str, name: &str, reason: &str) -> Result<String> {
-        until(&format!("a Warning {reason} about {namespace}/{name}"), GENEROUS, || {
+        until(&format!("a Warning {reason} about {namespace}/{name}"), DEFAULT_TIMEOUT, || {
             let warnings = self.service_warnings(namespace, name)?;
             let found = warnings.iter().find(|(found, _)| found == reason);
             found.map(|(_, message)| message.clone()).with_context(|| format!("its warnings are {warnings:?}"))
@@ -79,13 +79,13 @@ impl Platform<'_> {
     /// client opens a new connection every 10 ms.
     ///
     /// # Errors
-    /// The address or the page does not arrive within [`GENEROUS`].
+    /// The address or the page does not arrive within [`DEFAULT_TIMEOUT`].
     pub fn first_answer(&self, service: &Service) -> Result<FirstAnswer> {
         let (to_address, address) = self.service_to_address(service)?;
         let created = Timestamp::now() - to_address;
         let host = if address.contains(':') { format!("[{address}]") } else { address.clone() };
         let probe = self.lab.client().probe(&format!("http://{host}/"), PROBE_INTERVAL)?;
-        until(&format!("an answer from {address}"), GENEROUS, || {
+        until(&format!("an answer from {address}"), DEFAULT_TIMEOUT, || {
             ensure!(probe.answered() > 0, "no attempt was answered");
             Ok(())
         })?;

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{GENEROUS, NAMESPACE, Platform, condition};
+use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition};
 use crate::wait::until;
 
 /// The active configuration, as stored in its ConfigMap.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InForce {
+pub struct ActiveConfiguration {
     /// The configuration's number, which only increases.
     pub number: u64,
     /// The digest of the content.
@@ -50,7 +50,7 @@ impl Platform<'_> {
     /// As [`Platform::replace_spec`], or it does not become Ready.
     pub fn replace_spec_and_wait(&self, spec: &Value) -> Result<Value> {
         self.replace_spec(spec)?;
-        self.wait_settled(GENEROUS)
+        self.wait_settled(DEFAULT_TIMEOUT)
     }
 
     /// Restores the usual spec and waits until it is active.
@@ -97,11 +97,11 @@ impl Platform<'_> {
     ///
     /// # Errors
     /// There is no ConfigMap, or it holds no configuration.
-    pub fn in_force(&self) -> Result<InForce> {
+    pub fn active_configuration(&self) -> Result<ActiveConfiguration> {
         let map = self.lab.get_json(&["configmap", "-n", NAMESPACE, "lbstack-configuration"])?;
         let text = map["data"]["configuration.json"].as_str().context("no configuration.json")?;
         let configuration: Value = serde_json::from_str(text).context("parsing the active configuration")?;
-        Ok(InForce {
+        Ok(ActiveConfiguration {
             number: configuration["number"].as_u64().context("its number")?,
             digest: configuration["digest"].as_str().context("its digest")?.to_owned(),
             version: map["metadata"]["resourceVersion"].as_str().context("its version")?.to_owned(),

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::image::PODINFO;
+use crate::cluster::image::PODINFO;
 
 /// Builds a podinfo Deployment that spreads its pods over the nodes and has a termination grace period of one second.
 #[must_use]
@@ -53,7 +53,8 @@ pub fn service(namespace: &str, name: &str) -> Value {
     })
 }
 
-/// The EndpointSlice of a Service without a selector: one ready endpoint for each entry of `nodes`. No pod is behind them.
+/// The EndpointSlice of a Service without a selector: one ready endpoint for each entry of `nodes`. No pod is behind
+/// them.
 #[must_use]
 pub fn endpoints(namespace: &str, service: &str, nodes: &[&str]) -> Value {
     let endpoint = |(node, number): (&&str, u8)| json!({"addresses": [format!("10.244.99.{number}")], "nodeName": node, "conditions": {"ready": true}});

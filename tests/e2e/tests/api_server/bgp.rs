@@ -3,13 +3,13 @@
 use std::thread::sleep;
 
 use anyhow::Result;
-use e2e::client::Client;
-use e2e::control_plane::on_nodes::ROUTED_ADDRESS as ADDRESS;
+use e2e::cluster::control_plane::on_nodes::ROUTED_ADDRESS as ADDRESS;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::client::Client;
+use e2e::network::router::{Frr, Router};
 use e2e::platform::Platform;
 use e2e::platform::installed::installed;
-use e2e::router::{Frr, Router};
 use serde_json::json;
 
 use crate::layer2::{NOTICED, without_operator};

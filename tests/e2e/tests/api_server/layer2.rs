@@ -4,13 +4,13 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
+use e2e::cluster::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router;
 use e2e::platform::api_server::layer2_spec;
 use e2e::platform::installed::installed;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, TOLERATED};
-use e2e::router;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -29,7 +29,7 @@ pub(crate) const NOTICED: Duration = Duration::from_secs(10);
 fn serve(platform: &Platform<'_>, spec: &Value) -> Result<String> {
     platform.replace_spec_and_wait(spec)?;
     platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
-    platform.wait_owner(&ADDRESS.to_string(), GENEROUS)
+    platform.wait_owner(&ADDRESS.to_string(), DEFAULT_TIMEOUT)
 }
 
 fn power_cut(lab: &Lab) -> Result<()> {
@@ -49,7 +49,7 @@ fn killed_server(lab: &Lab) -> Result<()> {
         lab.node(&owner)?.kill_api_server()?;
         platform.wait_other_owner(&ADDRESS.to_string(), &owner)?;
         platform.kubectl_through(&lab.client(), ADDRESS)?;
-        until("the former owner to report why it withdrew", GENEROUS, || {
+        until("the former owner to report why it withdrew", DEFAULT_TIMEOUT, || {
             let status = lab.get_json(&["speaker", "-n", NAMESPACE, &owner])?["status"].take();
             let has_reason = |list: &str| {
                 let mut entries = status[list].as_array().into_iter().flatten();
@@ -71,7 +71,7 @@ pub(crate) fn without_operator(platform: &Platform<'_>, work: impl FnOnce() -> R
         lab.kubectl(&["scale", "-n", NAMESPACE, "deployment/lbstack-operator", &format!("--replicas={replicas}")])
     };
     scale(&json!(0))?;
-    let stopped = until("the operator's pods to be gone", GENEROUS, || {
+    let stopped = until("the operator's pods to be gone", DEFAULT_TIMEOUT, || {
         let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
         ensure!(pods["items"][0].is_null(), "{} still exists", pods["items"][0]["metadata"]["name"]);
         Ok(())
@@ -89,16 +89,16 @@ fn all_servers_down(lab: &Lab) -> Result<()> {
     lab.api_server_nodes().iter().try_for_each(|node| node.kill_api_server())?;
     // The address may move while the checks fail one after another.
     let killed = Instant::now();
-    let mut owner = platform.wait_owner(&address, TOLERATED)?;
+    let mut owner = platform.wait_owner(&address, TOLERATED_OUTAGE)?;
     while killed.elapsed() < NOTICED {
-        owner = platform.wait_owner(&address, TOLERATED)?;
+        owner = platform.wait_owner(&address, TOLERATED_OUTAGE)?;
     }
 
     let nodes = lab.api_server_nodes();
     let first_back = nodes.iter().find(|node| node.name() != owner).context("the lab has one node")?;
     first_back.start_api_server()?;
     platform.wait_kubectl_through(&lab.client(), ADDRESS)?;
-    let now = platform.wait_owner(&address, GENEROUS)?;
+    let now = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     ensure!(now == first_back.name(), "{now} answers, but only {} has an API server", first_back.name());
     lab.control_plane().api_server().start_again(lab.site())?;
     nodes.iter().try_for_each(|node| platform.restore_control_plane_node(node.name()))
@@ -112,9 +112,9 @@ fn extra_port(lab: &Lab) -> Result<()> {
     let local = SocketAddr::from((owner.host().ipv4(), PORT));
     let listener = owner.netns()?.within(move || Ok(TcpListener::bind(local)?))?;
     listener.set_nonblocking(true)?;
-    let connect = || Ok(TcpStream::connect_timeout(&(ADDRESS, PORT).into(), TOLERATED)?);
+    let connect = || Ok(TcpStream::connect_timeout(&(ADDRESS, PORT).into(), TOLERATED_OUTAGE)?);
     let stream = lab.client().netns().within(connect)?;
-    let (_, source) = until("the owner to accept the connection", GENEROUS, || Ok(listener.accept()?))?;
+    let (_, source) = until("the owner to accept the connection", DEFAULT_TIMEOUT, || Ok(listener.accept()?))?;
     ensure!(source == stream.local_addr()?, "the connection comes from {source}, not from the client");
     Ok(())
 }
@@ -123,13 +123,13 @@ fn missing_from_certificate(lab: &Lab) -> Result<()> {
     const UNCERTIFIED: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 241);
     let platform = installed(lab)?;
     platform.replace_spec(&layer2_spec(UNCERTIFIED))?;
-    until("the stack to be Degraded", GENEROUS, || {
+    until("the stack to be Degraded", DEFAULT_TIMEOUT, || {
         let (status, _, message) = platform.condition("Degraded")?;
         let words = ["AddressNotInCertificate", &UNCERTIFIED.to_string(), "tls-san"];
         ensure!(status == "True" && words.iter().all(|word| message.contains(word)), "Degraded says: {message}");
         Ok(())
     })?;
-    until("kubectl to refuse the certificate", GENEROUS, || {
+    until("kubectl to refuse the certificate", DEFAULT_TIMEOUT, || {
         let error = platform.kubectl_through(&lab.client(), UNCERTIFIED).err().context("kubectl works")?;
         ensure!(format!("{error:#}").contains("x509: certificate is valid for"), "{error:#}");
         Ok(())
@@ -137,7 +137,7 @@ fn missing_from_certificate(lab: &Lab) -> Result<()> {
 
     lab.observers().declare(|declared| declared.changes_everywhere = true);
     serve(&platform, &layer2_spec(ADDRESS))?;
-    until("the warning to end", GENEROUS, || {
+    until("the warning to end", DEFAULT_TIMEOUT, || {
         let (status, _, message) = platform.condition("Degraded")?;
         ensure!(status != "True", "Degraded says: {message}");
         Ok(())

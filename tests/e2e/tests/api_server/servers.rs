@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::GENEROUS;
+use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::platform::installed::installed;
 use e2e::wait::until;
 
@@ -15,7 +15,7 @@ fn dead_servers(lab: &Lab) -> Result<()> {
     platform.kubectl_through(&lab.client(), killed.host().ipv4())?;
     killed.kill_api_server()?;
     off.power_off()?;
-    until("only node c to be an endpoint of default/kubernetes", GENEROUS, || {
+    until("only node c to be an endpoint of default/kubernetes", DEFAULT_TIMEOUT, || {
         let endpoints = lab.get_json(&["endpointslice", "-n", "default", "kubernetes"])?["endpoints"].take();
         let is_survivor = endpoints[0]["addresses"][0] == survivor.to_string();
         ensure!(is_survivor && endpoints[1].is_null(), "the endpoints are {endpoints}");

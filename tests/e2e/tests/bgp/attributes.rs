@@ -3,9 +3,9 @@
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT};
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::workload;
-use e2e::router::{Bird, Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -101,7 +101,8 @@ fn external_attributes(router: &Router<'_, Frr>, addresses: [&str; 2]) -> Result
     })
 }
 
-/// The host route of a `Local` Service comes only from nodes with endpoints, so the aggregate draws none of its traffic.
+/// The host route of a `Local` Service comes only from nodes with endpoints, so the aggregate draws none of its
+/// traffic.
 fn weights_follow_endpoints(router: &Router<'_, Frr>, address: &str) -> Result<()> {
     router.wait_route(address, &["a", "b"])?;
     let mut hops = router.next_hops(address)?;

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::router::{Bird, Frr, Router, TIMEOUT};
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ fn diagnosis(lab: &Lab) -> Result<()> {
     for (session, _, _, multihop) in &cases {
         let words = multihop.map_or("no packet arrives".to_owned(), |mode| format!("set bfdMultiHop: {mode}"));
         let status = cluster.wait_session(*session, "lastError", &["BFD is not up", &words])?;
-        lab.say(format_args!("{session:?}: {}", status["lastError"]));
+        lab.log(format_args!("{session:?}: {}", status["lastError"]));
     }
     submit(true, None)?;
     cluster.wait_session(("a", "bird"), "lastError", &["TTL 64", "set minimumTtl: 64"])?;

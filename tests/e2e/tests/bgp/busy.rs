@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use e2e::cluster::node;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::node;
-use e2e::platform::bystander::Bystander;
+use e2e::network::router::{Frr, Router};
+use e2e::platform::canary::Canary;
 use e2e::platform::spec::usual;
 use e2e::platform::workload;
-use e2e::router::{Frr, Router};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -30,8 +30,8 @@ fn saturated_nodes(lab: &Lab) -> Result<()> {
     // The pool has no advertisement, so both protocols announce it. BFD runs at its default, 300 ms times 3.
     let bgp = json!({"bgpPeers": [peer("frr", 2, json!({"bfdProfile": "bfd"}))], "bfdProfiles": [{"name": "bfd"}]});
     cluster.platform.replace_spec_and_wait(&merged(usual(), bgp))?;
-    let bystander = Bystander::start_with(&cluster.platform, WEB_NAMESPACE, web_pods())?;
-    router.wait_route(bystander.address(), NODES)?;
+    let canary = Canary::start_with(&cluster.platform, WEB_NAMESPACE, web_pods())?;
+    router.wait_route(canary.address(), NODES)?;
     cluster.wait_bfd(NODES, "frr")?;
 
     // The lab favours its pods, so pods that never idle would starve the control plane. Inside each node, the speaker
@@ -43,10 +43,10 @@ fn saturated_nodes(lab: &Lab) -> Result<()> {
     std::thread::sleep(DURATION);
     lab.kubectl(&["delete", "namespace", NAMESPACE, "--timeout=300s"])?;
 
-    let changes = router.route_changes(bystander.address(), since)?;
+    let changes = router.route_changes(canary.address(), since)?;
     ensure!(changes.is_empty(), "the route changed: {changes:?}");
     no_reset_since(&router.daemon, resets_before)?;
-    bystander.noticed_nothing()
+    canary.ensure_undisturbed()
 }
 
 /// The Service's pods. Without a CPU request they would starve and fail their readiness probes, and the speakers would

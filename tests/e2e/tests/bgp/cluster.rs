@@ -3,12 +3,12 @@
 use anyhow::{Context, Result, ensure};
 use crds::names::label;
 use e2e::lab::{Lab, PodProcess};
+use e2e::network::router::{Frr, TIMEOUT};
+use e2e::observers::probe::report::{Failure, Report};
 use e2e::platform::installed::installed;
 use e2e::platform::plain::plain;
 use e2e::platform::served::NAMESPACE as SERVED;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, workload};
-use e2e::probe::report::{Failure, Report};
-use e2e::router::{Frr, TIMEOUT};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, workload};
 use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ impl<'lab> Cluster<'lab> {
     /// Creates a dual-stack Service for the pods of `web`; returns its IPv4 and its IPv6 address.
     pub(crate) fn expose_dual_stack(&self, name: &str) -> Result<[String; 2]> {
         self.create(name, merged(web(), json!({"ipFamilyPolicy": "RequireDualStack"})))?;
-        until(&format!("both addresses of {name}"), GENEROUS, || {
+        until(&format!("both addresses of {name}"), DEFAULT_TIMEOUT, || {
             let addresses = self.platform.addresses(SERVED, name)?;
             addresses.try_into().ok().context("it has fewer")
         })
@@ -161,12 +161,13 @@ pub(crate) fn expect(actual: &Value, expected: &[(&str, Value)]) -> Result<()> {
     Ok(())
 }
 
-/// Fails if a connection failed, unless it was open when the route changed: the router then rehashes it to another node.
+/// Fails if a connection failed, unless it was open when the route changed: the router then rehashes it to another
+/// node.
 pub(crate) fn only_rehashed_failed(report: &Report, changes: &[(Timestamp, Vec<String>)]) -> Result<()> {
     ensure!(!changes.is_empty(), "the route did not change");
     for attempt in report.attempts() {
         let open = attempt.at..=attempt.at + attempt.latency + SignedDuration::from_secs(1);
-        let rehashed = matches!(attempt.outcome, Err(Failure::Reset | Failure::NotWhole))
+        let rehashed = matches!(attempt.outcome, Err(Failure::Reset | Failure::Truncated))
             && changes.iter().any(|(moved, _)| open.contains(moved));
         ensure!(
             attempt.outcome.is_ok() || rehashed,

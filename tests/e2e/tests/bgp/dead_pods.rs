@@ -1,12 +1,12 @@
-//! `fastFailover.pods` in a stack without layer 2. The suite `wire` tests its safety rules.
+//! `fastFailover.pods` in a stack without layer 2. The suite `layer2` tests its safety rules.
 
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::GENEROUS;
+use e2e::network::router::{Frr, Router};
+use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::served::NAMESPACE;
-use e2e::router::{Frr, Router};
 use serde_json::json;
 
 use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, peer};
@@ -27,7 +27,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     let reason = platform.wait_pod_ready(NAMESPACE, &pod, false)?;
     lab.node("c")?.power_on()?;
     ensure!(reason == REASON, "{pod} is not ready for the reason {reason:?}");
-    lab.wait_node("c", true, GENEROUS)?;
+    lab.wait_node("c", true, DEFAULT_TIMEOUT)?;
     platform.wait_marking_possible()?;
     // The usual stack has no peer that could announce the Service's address.
     platform.delete_service(NAMESPACE, "web")?;

@@ -1,14 +1,14 @@
 //! The stacks and router files of `examples/`, as users copy them.
 
 use anyhow::{Context, Result, ensure};
-use e2e::command;
-use e2e::flux::{Delivery, NAMESPACE as FLUX};
+use e2e::cluster::node::NodeOptions;
+use e2e::gitops::flux::{Delivery, NAMESPACE as FLUX};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::node::NodeOptions;
+use e2e::network::router::{Bird, Frr, GoBgp, Router, TIMEOUT, example, example_with_bfd};
 use e2e::platform::service::ANNOUNCED;
-use e2e::platform::{GENEROUS, KUSTOMIZATION, NAMESPACE, Platform, STACK, condition, workload};
-use e2e::router::{Bird, Frr, GoBgp, Router, TIMEOUT, example, example_with_bfd};
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, STACK, condition, workload};
+use e2e::system::command;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ fn route_over_five_nodes(platform: &Platform<'_>) -> Result<()> {
         let client = router.add_client()?;
         until("a page behind the firewall", TIMEOUT, || client.pod_behind(&format!("http://{address}/")))?;
     }
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
+    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let shown = lab.kubectl(&["get", "lbs,speakers", "-n", NAMESPACE])?;
     ensure!(shown.contains("10/10") && shown.matches(" 2/2 ").count() == FIVE.len(), "kubectl shows {shown}");
     until("the Service to name all nodes", TIMEOUT, || {
@@ -80,7 +80,10 @@ fn commit_podinfo(platform: &Platform<'_>, type_: &str) -> Result<String> {
     let objects = [workload::namespace("podinfo"), workload::deployment("podinfo", "podinfo", 1), service];
     let (message, manifest) = (format!("Give podinfo a Service of type {type_}"), workload::manifest(&objects));
     let delivery = Delivery { wait: false, ..Delivery::new("podinfo", "./apps/podinfo") };
-    Ok(platform.gitops.deliver(&message, &[("apps/podinfo/all.yaml", Some(&manifest))], &delivery, GENEROUS)?.commit)
+    Ok(platform
+        .gitops
+        .deliver(&message, &[("apps/podinfo/all.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?
+        .commit)
 }
 
 fn wait_sessions(platform: &Platform<'_>, sessions: &str) -> Result<()> {

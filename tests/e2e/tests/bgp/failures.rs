@@ -4,12 +4,12 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use e2e::firewall::Firewall;
+use e2e::faults::Fault;
+use e2e::faults::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::GENEROUS;
-use e2e::platform::served::fault::Fault;
-use e2e::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
+use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -44,14 +44,14 @@ fn power_cut(lab: &Lab) -> Result<()> {
     let at_bird = bird.daemon.run("show protocols all node3")?;
     ensure!(at_bird.contains("BFD session down"), "BFD did not end BIRD's session: {at_bird}");
     // The sessions of a node that is NotReady do not count.
-    lab.wait_node("c", false, GENEROUS)?;
+    lab.wait_node("c", false, DEFAULT_TIMEOUT)?;
     until("the stack to be Ready without the node", TIMEOUT, || {
         expect(&cluster.platform.wait_settled(TIMEOUT)?["status"], &[("/summary/peers", json!("4/4"))])
     })?;
 
     node.power_on()?;
     routed_over(NODES)?;
-    lab.wait_node("c", true, GENEROUS)
+    lab.wait_node("c", true, DEFAULT_TIMEOUT)
 }
 
 fn crash(lab: &Lab) -> Result<()> {
@@ -122,13 +122,13 @@ fn beside_layer2(lab: &Lab) -> Result<()> {
     cluster.wait_bfd(NODES, "router")?;
 
     let (owner, since) = (cluster.platform.wait_owner(&address, TIMEOUT)?, Timestamp::now());
-    let lost_heartbeats = Fault::Unheard.strike(&cluster.platform, &owner)?;
+    let lost_heartbeats = Fault::GossipDropped.inject(&cluster.platform, &owner)?;
     cluster.platform.wait_other_owner(&address, &owner)?;
     drop(lost_heartbeats);
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.is_empty(), "lost heartbeats changed the route: {changes:?}");
 
-    let unplugged = Fault::Unplugged.strike(&cluster.platform, "c")?;
+    let unplugged = Fault::Unplugged.inject(&cluster.platform, "c")?;
     router.wait_route(&address, &["a", "b"])?;
     drop(unplugged);
     router.wait_route(&address, NODES)?;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use crds::names::annotation;
-use e2e::firewall::Firewall;
+use e2e::faults::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example};
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::workload;
-use e2e::router::{Bird, Frr, Router, TIMEOUT, example};
 use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;

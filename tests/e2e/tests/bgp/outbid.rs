@@ -1,13 +1,13 @@
 //! `fastFailover.routes`, with BGP only and routers that have no BFD.
 
 use anyhow::{Context, Result, ensure};
-use e2e::firewall::Firewall;
+use e2e::cluster::node::NodeOptions;
+use e2e::faults::firewall::Firewall;
+use e2e::faults::{Fault, GOSSIP_PORT};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::node::NodeOptions;
-use e2e::platform::GENEROUS;
-use e2e::platform::served::fault::{Fault, GOSSIP_PORT};
-use e2e::router::{Bird, Frr, Router, TIMEOUT};
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT};
+use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -61,7 +61,7 @@ fn wait_agreed(router: &Router<'_, Frr>, address: &str, nodes: &[&str]) -> Resul
 /// Freezes the speaker of node `c` until FRR avoids it. Its kernel keeps the session open, as a router sees it after a
 /// power cut.
 fn freeze_and_resume(cluster: &Cluster<'_>, router: &Router<'_, Frr>, address: &str) -> Result<()> {
-    let frozen = Fault::Asleep.strike(&cluster.platform, "c")?;
+    let frozen = Fault::SpeakerFrozen.inject(&cluster.platform, "c")?;
     router.wait_route(address, &["a", "b"])?;
     let meds = meds(router, address)?;
     ensure!(meds.len() == NODES.len(), "the path was withdrawn instead of outbid: {meds:?}");
@@ -158,7 +158,7 @@ fn two_deaths_and_returns(cluster: &Cluster<'_>) -> Result<()> {
     lab.control_plane().api_server().start_again(lab.site())?;
 
     FIVE[3..].iter().try_for_each(|name| lab.node(name)?.power_on())?;
-    FIVE[3..].iter().try_for_each(|name| lab.wait_node(name, true, GENEROUS))?;
+    FIVE[3..].iter().try_for_each(|name| lab.wait_node(name, true, DEFAULT_TIMEOUT))?;
     let after = wait_agreed(&frr, &address, FIVE)?;
     ensure!(after <= before - 2 * STEP, "the MED went from {before} to {after}");
     routed_over(FIVE)

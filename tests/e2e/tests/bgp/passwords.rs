@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{Frr, Router};
 use e2e::platform::NAMESPACE;
-use e2e::router::{Frr, Router};
 use jiff::Timestamp;
 use serde_json::json;
 

@@ -1,12 +1,13 @@
-//! Setups in which every session is up and traffic is still lost: the conditions, the metric and the commands report it.
+//! Setups in which every session is up and traffic is still lost: the conditions, the metric and the commands report
+//! it.
 
 use anyhow::{Result, ensure};
-use e2e::client::Client;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::client::Client;
+use e2e::network::router::{Frr, Router, TIMEOUT};
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::{NAMESPACE, condition};
-use e2e::router::{Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use serde_json::json;
 
@@ -63,7 +64,7 @@ fn missing_family(lab: &Lab) -> Result<()> {
     ensure!(status == "False" && message.contains(&format!("announcing {ipv4}")), "{status}: {message}");
     is_reported_everywhere(&cluster, "FamilyNotSent", "neighbor NAME activate")?;
     router.wait_route(&ipv6, &[])?;
-    let of_ipv4 = e2e::command::output(lab.command("lbstack").args(["why", &ipv4]))?;
+    let of_ipv4 = e2e::system::command::output(lab.command("lbstack").args(["why", &ipv4]))?;
     ensure!(of_ipv4.contains("is announced\n"), "{of_ipv4}");
 
     router.daemon.configure(ENABLE_IPV6)?;
@@ -128,8 +129,8 @@ fn is_reported_everywhere(cluster: &Cluster<'_>, reason: &str, fix: &str) -> Res
         contains(&message, &[reason, "on nodes a, b, c", fix])
     })?;
     for arguments in [&["status"][..], &["why", "web", "-n", SERVED]] {
-        let text = e2e::command::output(lab.command("lbstack").args(arguments))?;
-        lab.say(format_args!("lbstack {}\n{text}", arguments.join(" ")));
+        let text = e2e::system::command::output(lab.command("lbstack").args(arguments))?;
+        lab.log(format_args!("lbstack {}\n{text}", arguments.join(" ")));
         contains(&text, &[reason, fix])?;
     }
     let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
@@ -149,10 +150,10 @@ fn wait_why_connect(lab: &Lab, client: &Client, parts: &[&str]) -> Result<()> {
     let text = until(&format!("{parts:?} from `why --connect`"), TIMEOUT, || {
         let mut command = lab.command("lbstack");
         client.netns().enter(command.args(["why", "web", "-n", SERVED, "--connect"]));
-        let text = e2e::command::output(&mut command)?;
+        let text = e2e::system::command::output(&mut command)?;
         contains(&text, parts).map(|()| text)
     })?;
-    lab.say(text);
+    lab.log(text);
     Ok(())
 }
 

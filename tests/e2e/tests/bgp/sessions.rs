@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::netns::Netns;
-use e2e::router::{Bird, Daemon, Frr, Router, TIMEOUT};
+use e2e::network::netns::Netns;
+use e2e::network::router::{Bird, Daemon, Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -198,7 +198,7 @@ fn errors(lab: &Lab) -> Result<()> {
     for (name, _, _, words) in &cases {
         let session = cluster.wait_session(("a", name), "lastError", words)?;
         ensure!(session["state"] != "Established", "{session}");
-        lab.say(format_args!("{name}: {}", session["lastError"]));
+        lab.log(format_args!("{name}: {}", session["lastError"]));
     }
     cluster.platform.wait_condition(("Ready", "False", "PeersNotEstablished"), TIMEOUT)?;
     cluster.configure(spec(true))
@@ -245,7 +245,7 @@ fn daemon_on_the_node(lab: &Lab) -> Result<()> {
 
     cluster.submit(only(json!({})))?;
     let session = cluster.wait_session(("a", "router"), "lastError", &["another BGP speaker on this node"])?;
-    lab.say(format_args!("second session from one address: {}", session["lastError"]));
+    lab.log(format_args!("second session from one address: {}", session["lastError"]));
 
     cluster.configure(only(json!({"sourceAddress": "10.252.252.21", "bfdProfile": "bfd"})))?;
     let address = cluster.expose("web")?;

@@ -3,9 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::router::TIMEOUT;
+use e2e::lab::console;
+use e2e::network::router::TIMEOUT;
+use e2e::system::command;
 use e2e::wait::until;
-use e2e::{command, console};
 use serde_json::json;
 
 use crate::cluster::{Cluster, NODE_ADDRESSES, peer};

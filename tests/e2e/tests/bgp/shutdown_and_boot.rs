@@ -4,12 +4,12 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::firewall::Firewall;
+use e2e::faults::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
 use e2e::platform::served::{HUNDRED_A_SECOND, NAMESPACE as SERVED};
-use e2e::platform::{GENEROUS, NAMESPACE, workload};
-use e2e::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -31,7 +31,7 @@ const KUBE_PROXY_DELAY: Duration = Duration::from_secs(8);
 fn stop_speaker(cluster: &Cluster<'_>, node: &str) -> Result<()> {
     let speaker = cluster.speaker_process(node)?;
     speaker.signal(Signal::SIGTERM)?;
-    until("the speaker to exit", GENEROUS, || (!speaker.is_alive()).then_some(()).context("it runs"))
+    until("the speaker to exit", DEFAULT_TIMEOUT, || (!speaker.is_alive()).then_some(()).context("it runs"))
 }
 
 /// How often FRR has received Cease/Administrative Shutdown from a neighbor. Only its log keeps that.
@@ -107,7 +107,7 @@ fn reboot(lab: &Lab) -> Result<()> {
         }
         drop(kube_proxy);
         routed_over(NODES)?;
-        lab.wait_node("c", true, GENEROUS)?;
+        lab.wait_node("c", true, DEFAULT_TIMEOUT)?;
         cluster.platform.wait_settled(TIMEOUT)?;
         only_rehashed_failed(&probe.stop()?, &frrs[0].route_changes(&address, since)?)?;
     }

@@ -1,18 +1,21 @@
-//! `lbstack ui` in a real browser, with the role of `examples/access/viewer.yaml`. Leaves a screenshot in `target/ui.png`.
+//! `lbstack ui` in a real browser, with the role of `examples/access/viewer.yaml`. Leaves a screenshot in
+//! `target/ui.png`.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use crds::names::annotation;
-use e2e::fault_proxy::{Fault, FaultProxy};
+use e2e::cluster::kubeconfig;
+use e2e::faults::api_proxy::{Fault, FaultProxy};
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network;
+use e2e::network::router::{Frr, Router};
 use e2e::platform::served::NAMESPACE;
-use e2e::platform::{GENEROUS, workload};
-use e2e::router::{Frr, Router};
-use e2e::tools::repository;
+use e2e::platform::{DEFAULT_TIMEOUT, workload};
+use e2e::system::command;
+use e2e::system::tools::repository;
 use e2e::wait::until;
-use e2e::{command, kubeconfig, network};
 use serde_json::{Value, json};
 
 use self::browser::Browser;
@@ -35,7 +38,7 @@ fn page(lab: &Lab) -> Result<()> {
     let proxy = FaultProxy::start((network::api_address(), 0).into(), &lab.site().authority, &network::api_url())?;
     let viewer = viewer(lab, &proxy)?;
     let ui = lab.spawn("ui", lbstack(lab, &viewer).arg("ui"))?;
-    until("the page", GENEROUS, || command::output(lab.command("curl").args(["--fail", URL])))?;
+    until("the page", DEFAULT_TIMEOUT, || command::output(lab.command("curl").args(["--fail", URL])))?;
     let browser = &mut Browser::open(lab, URL)?;
 
     browser.wait_text("#services", &address)?;
@@ -44,7 +47,7 @@ fn page(lab: &Lab) -> Result<()> {
     browser.wait("!document.querySelector('#problems .bad')")?;
     maps_explain_addresses(browser)?;
     follow_a_service_by_keyboard(browser)?;
-    let owner = cluster.platform.wait_owner(&address, GENEROUS)?;
+    let owner = cluster.platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     browser.wait_text("#chain", &format!("{owner}: answering ARP"))?;
     browser.evaluate("scrollTo(0, 0)")?;
     browser.screenshot(lab, &repository().join("target/ui.png"))?;
@@ -55,12 +58,12 @@ fn page(lab: &Lab) -> Result<()> {
     browser.wait_text("#problems", &format!("Node {owner}"))?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 4")?;
     lab.node(&owner)?.power_on()?;
-    lab.wait_node(&owner, true, GENEROUS)?;
+    lab.wait_node(&owner, true, DEFAULT_TIMEOUT)?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 6")?;
 
     hostile_annotation_stays_text(lab, browser)?;
-    let lists = proxy.passages().into_iter().filter(|it| it.path.contains("/services?") && !it.path.contains("watch="));
-    ensure!(lists.count() == 1, "the Services were listed again: {:?}", proxy.passages());
+    let lists = proxy.requests().into_iter().filter(|it| it.path.contains("/services?") && !it.path.contains("watch="));
+    ensure!(lists.count() == 1, "the Services were listed again: {:?}", proxy.requests());
     serves_the_json_of_the_commands(lab, &viewer)?;
 
     proxy.after(0, Fault::Hang, |_| true);
@@ -97,11 +100,11 @@ fn populate(cluster: &Cluster<'_>) -> Result<String> {
         let mut service = service(name, annotation::ADDRESS_POOL, "routed");
         service["spec"]["ipFamilyPolicy"] = json!("RequireDualStack");
         cluster.lab.apply(&service.to_string())?;
-        cluster.platform.wait_address(NAMESPACE, name, GENEROUS)?;
+        cluster.platform.wait_address(NAMESPACE, name, DEFAULT_TIMEOUT)?;
     }
     let mut addresses = SERVICES.iter().map(|name| cluster.expose(name)).collect::<Result<Vec<_>>>()?;
     cluster.platform.delete_service(NAMESPACE, "mail")?;
-    cluster.platform.wait_settled(GENEROUS)?;
+    cluster.platform.wait_settled(DEFAULT_TIMEOUT)?;
     addresses.pop().context("no Service was created")
 }
 
@@ -180,7 +183,7 @@ fn hostile_annotation_stays_text(lab: &Lab, browser: &mut Browser) -> Result<()>
 
 fn serves_the_json_of_the_commands(lab: &Lab, kubeconfig: &Path) -> Result<()> {
     for words in [&["status"][..], &["why", &format!("{NAMESPACE}/web")]] {
-        until(&format!("the JSON of {words:?}"), GENEROUS, || {
+        until(&format!("the JSON of {words:?}"), DEFAULT_TIMEOUT, || {
             let printed = command::output(lbstack(lab, kubeconfig).args(words).args(["-o", "json"]))?;
             let served = command::output(lab.command("curl").arg(format!("{URL}api/{}", words.join("/"))))?;
             let [printed, served] = [serde_json::from_str::<Value>(&printed)?, serde_json::from_str(&served)?];

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use e2e::flux;
+use e2e::gitops::flux;
 use e2e::lab::Lab;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, definitions, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, definitions, workload};
 use e2e::wait::until;
 use serde_json::Value;
 
@@ -38,9 +38,9 @@ pub(crate) fn serve(platform: &Platform<'_>, address: &str, port: u16) -> Result
     service["spec"]["ports"][0]["port"] = port.into();
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(APPS), workload::deployment(APPS, "web", 1), service]))?;
-    let found = platform.wait_address(APPS, "web", GENEROUS)?;
+    let found = platform.wait_address(APPS, "web", DEFAULT_TIMEOUT)?;
     ensure!(found == address, "the Service got {found}, not {address}");
-    until("a page", GENEROUS, || lab.client().pod_behind(&format!("http://{address}:{port}/"))).map(drop)
+    until("a page", DEFAULT_TIMEOUT, || lab.client().pod_behind(&format!("http://{address}:{port}/"))).map(drop)
 }
 
 /// Runs `uninstall`, then the documented steps that remove the rest. Nothing of lbstack may be left after [`REMOVAL`].
@@ -53,7 +53,7 @@ pub(crate) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Resul
     lab.kubectl(&["delete", "crd", "loadbalancerstacks.lbstack.dev", "--ignore-not-found", "--wait=false"])?;
     lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false"])?;
     definitions::wait_ours_gone(lab)?;
-    until("nothing of lbstack to be left", GENEROUS, || {
+    until("nothing of lbstack to be left", DEFAULT_TIMEOUT, || {
         for kind in CLUSTER_KINDS.split(',').chain(["namespaces"]) {
             let left: Vec<_> = names(&lab.get_json(&[kind])?).filter(|name| name.starts_with("lbstack")).collect();
             ensure!(left.is_empty(), "{kind} {left:?}");
@@ -61,7 +61,7 @@ pub(crate) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Resul
         Ok(())
     })?;
     let took = began.elapsed();
-    lab.say(format_args!("removed in {:.1} s", took.as_secs_f64()));
+    lab.log(format_args!("removed in {:.1} s", took.as_secs_f64()));
     ensure!(took < REMOVAL, "the removal took {took:?}");
     Ok(())
 }

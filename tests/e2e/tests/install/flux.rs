@@ -2,10 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
-use e2e::flux::{NAMESPACE as FLUX, SOURCE};
+use e2e::gitops::flux::{NAMESPACE as FLUX, SOURCE};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::{DIRECTORY, GENEROUS, KUSTOMIZATION, NAMESPACE, Platform};
+use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, NAMESPACE, Platform};
 use serde_json::{Value, json};
 
 use crate::cluster;
@@ -40,7 +40,7 @@ pub(crate) fn commit(platform: &Platform<'_>, files: &[(&str, String)]) -> Resul
     let changes: Vec<_> =
         old.into_iter().chain(paths.iter().map(|(path, text)| (path.as_str(), Some(*text)))).collect();
     let commit = git.commit("Set up the load balancer", &changes)?;
-    platform.gitops.flux().reconcile_source(&commit, GENEROUS)?;
+    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     Ok(commit)
 }
 
@@ -99,14 +99,14 @@ pub(crate) fn follows_the_stack(platform: &Platform<'_>) -> Result<()> {
     let label =
         |change: &str| lab.kubectl(&["label", "nodes", "--all", &format!("{EXCLUDE_FROM_LOAD_BALANCERS}{change}")]);
     label("=")?;
-    let failed = platform.wait_condition(("Ready", "False", ""), GENEROUS).and_then(|_| {
+    let failed = platform.wait_condition(("Ready", "False", ""), DEFAULT_TIMEOUT).and_then(|_| {
         // The shortest timeout that Flux allows. The edit also starts the next health check.
         patch(lab, &json!({"timeout": "30s", "retryInterval": "2s"}))?;
-        flux.wait_complaint(KUSTOMIZATION, "LoadBalancerStack/lbstack-system/lbstack status", GENEROUS)
+        flux.wait_message(KUSTOMIZATION, "LoadBalancerStack/lbstack-system/lbstack status", DEFAULT_TIMEOUT)
     });
     label("-")?;
     failed?;
-    flux.wait_ready(KUSTOMIZATION, &platform.gitops.git().head()?, GENEROUS).map(drop)
+    flux.wait_ready(KUSTOMIZATION, &platform.gitops.git().head()?, DEFAULT_TIMEOUT).map(drop)
 }
 
 /// Changes these fields of the Kustomization `lb`.
@@ -116,7 +116,7 @@ pub(crate) fn patch(lab: &Lab, spec: &Value) -> Result<()> {
 }
 
 fn serves_from_the_released_image(platform: &Platform<'_>, commit: &str) -> Result<()> {
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, commit, GENEROUS)?;
+    platform.gitops.flux().wait_ready(KUSTOMIZATION, commit, DEFAULT_TIMEOUT)?;
     let ready = platform.condition("Ready")?;
     ensure!(ready.0 == "True", "the Kustomization is Ready, and the stack is {ready:?}");
     let speakers = platform.lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;

@@ -1,15 +1,16 @@
-//! The chart under the `helm` command: upgrades, rollouts, failures, removal, templates, a parent chart, Pod Security, and the examples.
+//! The chart under the `helm` command: upgrades, rollouts, failures, removal, templates, a parent chart, Pod Security,
+//! and the examples.
 
 use anyhow::{Context, Result, bail, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::bystander::Bystander;
+use e2e::network::router::{self, Frr, Router};
+use e2e::platform::canary::Canary;
 use e2e::platform::service::ANNOUNCED;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, condition, spec, workload};
-use e2e::router::{self, Frr, Router};
-use e2e::tools::repository;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition, spec, workload};
+use e2e::system::tools::repository;
+use e2e::system::{command, site};
 use e2e::wait::until;
-use e2e::{command, site};
 use serde_json::{Value, json};
 
 use crate::cluster::{self, APPS};
@@ -67,10 +68,10 @@ fn lifecycle(lab: &Lab) -> Result<()> {
     upgrade(lab, &values, WAIT)?;
     ensure!(platform.condition("Ready")?.0 == "True", "helm --wait returned before the stack was Ready");
     let crds = crd_uids(lab)?;
-    let bystander = Bystander::start(&platform, "bystander")?;
+    let canary = Canary::start(&platform, "canary")?;
     upgrade_brings_the_crd_before_the_stack(&platform)?;
     bad_values_change_nothing(&platform)?;
-    bystander.noticed_nothing()?;
+    canary.ensure_undisturbed()?;
     reinstall_keeps_the_address(&platform, &values)?;
     ensure!(crd_uids(lab)? == crds, "a CRD was deleted");
     cluster::remove(lab, || uninstall(lab))
@@ -106,7 +107,7 @@ fn upgrade_brings_the_crd_before_the_stack(platform: &Platform<'_>) -> Result<()
 
 /// One mistake for each of the three checks: the chart's schema, the API server's rules and the operator.
 fn bad_values_change_nothing(platform: &Platform<'_>) -> Result<()> {
-    let before = platform.in_force()?.digest;
+    let before = platform.active_configuration()?.digest;
     for (pool, message) in [
         (json!({"name": "second", "adresses": ["10.8.0.0/24"]}), "/stack/pools/1"),
         (json!({"name": "second", "addresses": ["10.8.0.9-10.8.0.1"]}), "swap the two addresses"),
@@ -115,8 +116,8 @@ fn bad_values_change_nothing(platform: &Platform<'_>) -> Result<()> {
         let values = json!({"stack": {"pools": [spec::usual_pool(), pool], "onRemoval": "Release"}});
         let output = failed_upgrade(platform.lab, &values, &["--rollback-on-failure", "--timeout=5m"])?;
         ensure!(output.contains(message), "{output}");
-        platform.wait_settled(GENEROUS)?;
-        ensure!(platform.in_force()?.digest == before, "{values} changed the configuration");
+        platform.wait_settled(DEFAULT_TIMEOUT)?;
+        ensure!(platform.active_configuration()?.digest == before, "{values} changed the configuration");
     }
     Ok(())
 }
@@ -124,10 +125,10 @@ fn bad_values_change_nothing(platform: &Platform<'_>) -> Result<()> {
 /// An uninstall stops the speakers and keeps the CRDs. Flux remediates a failed install this way.
 fn reinstall_keeps_the_address(platform: &Platform<'_>, values: &Value) -> Result<()> {
     let lab = platform.lab;
-    // The first address is retained for the bystander, so a fresh allocation would differ from this one.
+    // The first address is retained for the canary, so a fresh allocation would differ from this one.
     cluster::serve(platform, "192.168.33.201", 80)?;
     uninstall(lab)?;
-    until("the pods to end", GENEROUS, || {
+    until("the pods to end", DEFAULT_TIMEOUT, || {
         let pods: Vec<_> = cluster::names(&lab.get_json(&["pods", "-n", NAMESPACE])?).collect();
         ensure!(pods.is_empty(), "{pods:?}");
         Ok(())
@@ -148,7 +149,7 @@ fn rollout(lab: &Lab) -> Result<()> {
 
     let output = failed_upgrade(lab, &values("next"), &["--wait", "--timeout=40s"])?;
     ensure!(output.contains("LoadBalancerStack"), "{output}");
-    until("the stuck rollout to be shown", GENEROUS, || {
+    until("the stuck rollout to be shown", DEFAULT_TIMEOUT, || {
         let table = lab.kubectl(&["get", "lbs", "-n", NAMESPACE])?;
         ensure!(table.contains("RolloutStuck"), "{table}");
         let status = command::output(lab.command("lbstack").arg("status"))?;
@@ -195,7 +196,7 @@ fn drain_and_removal(lab: &Lab) -> Result<()> {
     cluster::serve(&platform, "192.168.33.200", 80)?;
     platform.wait_reason((APPS, "web"), ANNOUNCED, "Announced")?;
     lab.kubectl(&["delete", "lbs", "lbstack", "-n", NAMESPACE])?;
-    until("no status to claim an announcement", GENEROUS, || {
+    until("no status to claim an announcement", DEFAULT_TIMEOUT, || {
         let announced = platform.service_condition(APPS, "web", ANNOUNCED)?;
         ensure!(announced.1 == "NoSpeaker", "the Service has {announced:?}");
         for speaker in lab.get_json(&["speakers", "-n", NAMESPACE])?["items"].as_array().into_iter().flatten() {
@@ -259,13 +260,13 @@ fn pod_security(lab: &Lab) -> Result<()> {
     let output = failed_upgrade(lab, &json!({"stack": spec::usual()}), &["--wait", "--timeout=20s"])?;
     ensure!(output.contains("LoadBalancerStack"), "{output}");
     let fix = format!("{LABEL}=privileged");
-    until("the stack to name the label", GENEROUS, || {
+    until("the stack to name the label", DEFAULT_TIMEOUT, || {
         let ready = platform.condition("Ready")?;
         ensure!(ready.0 != "True" && ready.2.contains(&fix), "{ready:?}");
         Ok(())
     })?;
     lab.kubectl(&["label", "--overwrite", "namespace", NAMESPACE, &fix])?;
-    platform.wait_settled(GENEROUS)?;
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
     cluster::remove(lab, || uninstall(lab))
 }
 
@@ -273,7 +274,7 @@ fn pod_security(lab: &Lab) -> Result<()> {
 fn examples(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     upgrade(lab, &json!({}), WAIT)?;
-    until("the operator's CRDs", GENEROUS, || lab.get_json(&["l2advertisements", "-n", NAMESPACE]))?;
+    until("the operator's CRDs", DEFAULT_TIMEOUT, || lab.get_json(&["l2advertisements", "-n", NAMESPACE]))?;
     lab.observers().declare(|declared| declared.changes_everywhere = true);
     let mut files: Vec<_> =
         std::fs::read_dir(repository().join("examples"))?.flatten().map(|file| file.path()).collect();
@@ -286,9 +287,9 @@ fn examples(lab: &Lab) -> Result<()> {
         let (text, path) = (std::fs::read_to_string(&file)?, file.display().to_string());
         let _routers = routers(lab, &text)?;
         lab.kubectl(&["apply", "--server-side", "-f", &path])?;
-        platform.wait_settled(GENEROUS).with_context(|| path.clone())?;
+        platform.wait_settled(DEFAULT_TIMEOUT).with_context(|| path.clone())?;
         lab.kubectl(&["delete", "-f", &path])?;
-        lab.say(format_args!("Ready: {path}"));
+        lab.log(format_args!("Ready: {path}"));
     }
     cluster::remove(lab, || uninstall(lab))
 }

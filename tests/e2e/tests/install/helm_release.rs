@@ -1,11 +1,12 @@
-//! `flux/helm` at home: a HelmRelease with a values ConfigMap, two FRR firewalls, and podinfo's own chart behind `dependsOn`.
+//! `flux/helm` at home: a HelmRelease with a values ConfigMap, two FRR firewalls, and podinfo's own chart behind
+//! `dependsOn`.
 
 use anyhow::{Context, Result, ensure};
-use e2e::flux::{NAMESPACE as FLUX, start_helm_controller};
+use e2e::gitops::flux::{NAMESPACE as FLUX, start_helm_controller};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::{DIRECTORY, GENEROUS, KUSTOMIZATION, NAMESPACE, Platform, condition, workload};
-use e2e::router::{self, Frr, Router};
+use e2e::network::router::{self, Frr, Router};
+use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, NAMESPACE, Platform, condition, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -48,15 +49,15 @@ fn home_lab(lab: &Lab) -> Result<()> {
     let mut first = Router::<Frr>::start(lab, 2, &router::example("routers/frr.conf")?)?;
     install(&platform)?;
     // Without its second firewall, the stack is not Ready.
-    platform.wait_condition(("SpeakersReady", "True", ""), GENEROUS)?;
+    platform.wait_condition(("SpeakersReady", "True", ""), DEFAULT_TIMEOUT)?;
     nothing_is_ready(lab)?;
     let configuration = router::example_with_bfd("routers/frr.conf")?;
     let second = Router::<Frr>::start(lab, 4, &configuration.replace("64500", "4200000001"))?;
-    platform.gitops.flux().wait_ready("apps", &platform.gitops.git().head()?, GENEROUS)?;
+    platform.gitops.flux().wait_ready("apps", &platform.gitops.git().head()?, DEFAULT_TIMEOUT)?;
     ensure!(platform.addresses(APPS, "podinfo")?.is_empty(), "a ClusterIP Service has an address");
 
     push(&platform, "apps/values.yaml", &podinfo_values("LoadBalancer"))?;
-    ensure!(platform.wait_address(APPS, "podinfo", GENEROUS)? == ADDRESS, "not the pool's first address");
+    ensure!(platform.wait_address(APPS, "podinfo", DEFAULT_TIMEOUT)? == ADDRESS, "not the pool's first address");
     for (router, asn) in [(&first, "64500"), (&second, "4200000001")] {
         router.wait_route(ADDRESS, NODES)?;
         for path in router.daemon.paths(ADDRESS)? {
@@ -64,7 +65,7 @@ fn home_lab(lab: &Lab) -> Result<()> {
         }
     }
     let client = first.add_client()?;
-    until("a page behind the firewall", GENEROUS, || client.pod_behind(&format!("http://{ADDRESS}:9898/")))?;
+    until("a page behind the firewall", DEFAULT_TIMEOUT, || client.pod_behind(&format!("http://{ADDRESS}:9898/")))?;
     monitoring::queries_name_exported_metrics(lab)?;
 
     let since = Timestamp::now();
@@ -113,20 +114,21 @@ fn nothing_is_ready(lab: &Lab) -> Result<()> {
 
 fn grow_the_pool(platform: &Platform<'_>) -> Result<()> {
     let commit = push_values(platform, &format!("{VALUES}        - 192.168.34.0/24\n"))?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
+    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     // No wait here: a Kustomization that is Ready at a commit promises that the commit is active.
     let stack = platform.stack()?;
     ensure!(stack["status"]["pools"][0]["totalIPv4"] == 512, "{}", stack["status"]["pools"]);
     Ok(())
 }
 
-/// The API server refuses a reversed range with our message. Only the operator can find an overlap; Flux then names the stack.
+/// The API server refuses a reversed range with our message. Only the operator can find an overlap; Flux then names the
+/// stack.
 fn break_and_revert(platform: &Platform<'_>) -> Result<()> {
     let bad = commit_bad_pool(platform, "10.8.0.9-10.8.0.1", "swap the two addresses")?;
     revert(platform, &bad)?;
     let bad =
         commit_bad_pool(platform, "192.168.32.8/29", "LoadBalancerStack/lbstack-system/lbstack status: 'Failed'")?;
-    let (_, message) = platform.wait_stalled("PoolsOverlap", GENEROUS)?;
+    let (_, message) = platform.wait_stalled("PoolsOverlap", DEFAULT_TIMEOUT)?;
     let shown = platform.lab.kubectl(&["get", "lbs", "-n", NAMESPACE])?;
     ensure!(shown.contains(&message), "{shown}");
     let metrics = monitoring::scrape(platform.lab, "operator", 8080)?;
@@ -138,7 +140,7 @@ fn break_and_revert(platform: &Platform<'_>) -> Result<()> {
 fn commit_bad_pool(platform: &Platform<'_>, addresses: &str, message: &str) -> Result<String> {
     let lab = platform.lab;
     let commit = push_values(platform, &format!("{VALUES}    - {{name: second, addresses: [{addresses}]}}\n"))?;
-    until("the HelmRelease to fail", GENEROUS, || {
+    until("the HelmRelease to fail", DEFAULT_TIMEOUT, || {
         let ready = condition(&helm_release(lab)?, "Ready");
         ensure!(ready.0 == "False" && ready.2.contains(message), "{ready:?}");
         Ok(())
@@ -151,7 +153,7 @@ fn commit_bad_pool(platform: &Platform<'_>, addresses: &str, message: &str) -> R
 }
 
 fn revert(platform: &Platform<'_>, commit: &str) -> Result<()> {
-    platform.gitops.wait_for(&platform.gitops.git().revert(commit)?, KUSTOMIZATION, GENEROUS)?;
+    platform.gitops.wait_for(&platform.gitops.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     ensure!(platform.condition("Ready")?.0 == "True", "the revert did not heal the stack");
     Ok(())
 }
@@ -162,7 +164,7 @@ fn has_no_drift(platform: &Platform<'_>) -> Result<()> {
     platform.restart_operator()?;
     platform.wait_leader()?;
     lab.kubectl(&["annotate", "helmrelease", "-n", NAMESPACE, "lbstack", "reconcile.fluxcd.io/requestedAt=drift"])?;
-    until("the HelmRelease to be reconciled", GENEROUS, || {
+    until("the HelmRelease to be reconciled", DEFAULT_TIMEOUT, || {
         let release = helm_release(lab)?;
         ensure!(release["status"]["lastHandledReconcileAt"] == "drift", "{}", release["status"]);
         ensure!(condition(&release, "Ready").0 == "True", "{}", release["status"]);
@@ -185,7 +187,7 @@ fn push_values(platform: &Platform<'_>, values: &str) -> Result<String> {
 
 fn push(platform: &Platform<'_>, path: &str, text: &str) -> Result<String> {
     let commit = platform.lab.commit(&format!("Edit {path}"), &[(path, Some(text))])?;
-    platform.gitops.flux().reconcile_source(&commit, GENEROUS)?;
+    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     Ok(commit)
 }
 
@@ -203,7 +205,7 @@ fn podinfo_release() -> String {
         {"op": "replace", "path": "/spec/template/spec/containers/0/readinessProbe", "value": probe},
         {"op": "remove", "path": "/spec/template/spec/containers/0/livenessProbe"},
     ]);
-    let source = json!({"kind": "GitRepository", "name": e2e::flux::SOURCE, "namespace": FLUX});
+    let source = json!({"kind": "GitRepository", "name": e2e::gitops::flux::SOURCE, "namespace": FLUX});
     let release = json!({
         "apiVersion": "helm.toolkit.fluxcd.io/v2",
         "kind": "HelmRelease",

@@ -1,12 +1,12 @@
 //! The move from `flux/infra/lb` to `flux/helm`, in the steps of `docs/install.md`.
 
 use anyhow::{Context, Result, ensure};
-use e2e::flux::start_helm_controller;
+use e2e::gitops::flux::start_helm_controller;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::bystander::Bystander;
-use e2e::platform::{GENEROUS, KUSTOMIZATION, NAMESPACE, Platform};
-use e2e::site;
+use e2e::platform::canary::Canary;
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform};
+use e2e::system::site;
 use serde_json::{Value, json};
 
 use crate::flux::{self, SYNC_HELM};
@@ -30,23 +30,23 @@ fn adopt(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let _controller = start_helm_controller(lab.site())?;
     flux::install_manifests(&platform)?;
-    let bystander = Bystander::start(&platform, "bystander")?;
+    let canary = Canary::start(&platform, "canary")?;
     let before = uids(lab)?;
     let values = shipped("flux/helm/values.yaml")?.replace("192.0.2.", "192.168.33.");
 
     flux::patch(lab, &json!({"prune": false}))?;
     let commit = helm_release::commit(&platform, &values)?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
+    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     release_fields(lab)?;
     // Flux reads sync-helm.yaml from git, which also drops `wait`. Here a patch does both.
     let mut spec = flux::sync(SYNC_HELM, KUSTOMIZATION)?["spec"].take();
     spec["wait"] = Value::Null;
     flux::patch(lab, &spec)?;
-    platform.gitops.flux().reconcile(KUSTOMIZATION, GENEROUS)?;
+    platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
 
     only_values_define_the_stack(&platform, &values)?;
     ensure!(uids(lab)? == before, "one of {KEPT:?} was deleted");
-    bystander.noticed_nothing()?;
+    canary.ensure_undisturbed()?;
     flux::follows_the_stack(&platform)?;
     cluster::remove(lab, || flux::delete(lab, KUSTOMIZATION))
 }
@@ -69,7 +69,7 @@ fn release_fields(lab: &Lab) -> Result<()> {
 /// Renames the pool. If kustomize-controller still owned the old entry, the stack would have both.
 fn only_values_define_the_stack(platform: &Platform<'_>, values: &str) -> Result<()> {
     let commit = helm_release::commit(platform, &values.replace("production", "renamed"))?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
+    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let pools = platform.stack()?["spec"]["pools"].take();
     ensure!(pools == json!([{"name": "renamed", "addresses": ["192.168.33.240/28"]}]), "the pools are {pools}");
     Ok(())

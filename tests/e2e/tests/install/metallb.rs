@@ -1,4 +1,5 @@
-//! The move from MetalLB in the steps of `docs/moving-from-metallb.md`, while clients probe a routed and a layer-2 address.
+//! The move from MetalLB in the steps of `docs/moving-from-metallb.md`, while clients probe a routed and a layer-2
+//! address.
 
 #[path = "metallb/old_speaker.rs"]
 mod old_speaker;
@@ -8,12 +9,12 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::checker::Span;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{self, Frr, Router};
+use e2e::observers::checker::Span;
 use e2e::platform::service::ANNOUNCED;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, TOLERATED, spec, workload};
-use e2e::router::{self, Frr, Router};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE, spec, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -40,7 +41,7 @@ fn move_in(lab: &Lab) -> Result<()> {
     let mut probes = Vec::new();
     for (client, address) in [(lab.client(), ON_LINK), (behind, ROUTED)] {
         let url = format!("http://{address}/");
-        until("a page through the old speakers", GENEROUS, || client.pod_behind(&url))?;
+        until("a page through the old speakers", DEFAULT_TIMEOUT, || client.pod_behind(&url))?;
         probes.push((address, client.probe(&url, Duration::from_millis(50))?));
     }
     let began = Timestamp::now();
@@ -50,16 +51,16 @@ fn move_in(lab: &Lab) -> Result<()> {
     remove_old_speakers(&platform, &router, &mut old)?;
     // Both products answered until now.
     lab.observers().declare(|declared| declared.partitions.push(Span { from: began, to: Timestamp::now() }));
-    platform.wait_settled(GENEROUS)?;
-    platform.wait_owner(&ON_LINK.to_string(), GENEROUS)?;
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
+    platform.wait_owner(&ON_LINK.to_string(), DEFAULT_TIMEOUT)?;
     give_node_a_back(&platform, &router)?;
 
     let changes = router.route_changes(&ROUTED.to_string(), began)?;
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the router lost the route: {changes:?}");
     for (address, probe) in probes {
         let report = probe.stop()?;
-        lab.say(format_args!("{address}: {} of {} connections failed", report.failed(), report.attempts().len()));
-        ensure!(report.longest_outage() < TOLERATED, "{address}: {:?}", report.outages());
+        lab.log(format_args!("{address}: {} of {} connections failed", report.failed(), report.attempts().len()));
+        ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{address}: {:?}", report.outages());
     }
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{APPS}/routed")));
     cluster::remove(lab, || helm::uninstall(lab))
@@ -102,7 +103,7 @@ fn wait_until_the_stack_names_the_old_speakers(platform: &Platform<'_>) -> Resul
 }
 
 fn wait_until_the_stack_reports(platform: &Platform<'_>, words: &str) -> Result<()> {
-    until(&format!("the stack to report {words:?}"), GENEROUS, || {
+    until(&format!("the stack to report {words:?}"), DEFAULT_TIMEOUT, || {
         let conditions = platform.stack()?["status"]["conditions"].to_string();
         ensure!(conditions.contains(words), "{conditions}");
         Ok(())
@@ -122,7 +123,7 @@ fn remove_old_speakers(platform: &Platform<'_>, router: &Router<'_, Frr>, old: &
             Ok(())
         })?;
         router.wait_route(&ROUTED.to_string(), &NODES)?;
-        platform.lab.say(format_args!("{node} is a next hop again after {:.1} s", released.elapsed().as_secs_f64()));
+        platform.lab.log(format_args!("{node} is a next hop again after {:.1} s", released.elapsed().as_secs_f64()));
     }
     platform.wait_reason((APPS, "web"), ANNOUNCED, "Announced").map(drop)
 }

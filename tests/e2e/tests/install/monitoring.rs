@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
-use e2e::platform::{GENEROUS, NAMESPACE, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
 use e2e::wait::until;
 
 use crate::cluster;
@@ -22,7 +22,7 @@ pub(crate) fn queries_name_exported_metrics(lab: &Lab) -> Result<()> {
     let mut waiting = workload::service(cluster::APPS, "waiting");
     waiting["spec"]["loadBalancerIP"] = "203.0.113.1".into();
     lab.apply(&waiting.to_string())?;
-    until("the metrics that the queries name", GENEROUS, || {
+    until("the metrics that the queries name", DEFAULT_TIMEOUT, || {
         let text = scrape(lab, "operator", 8080)? + &scrape(lab, "speaker", 7947)?;
         let exported: BTreeSet<_> = text.lines().filter_map(metric_name).collect();
         let missing: Vec<_> = wanted.iter().filter(|name| !exported.contains(**name)).collect();

@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use e2e::cluster::image;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::{GENEROUS, NAMESPACE, workload};
-use e2e::tools::repository;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
+use e2e::system::tools::repository;
+use e2e::system::{command, site};
 use e2e::wait::until;
-use e2e::{command, image, site};
 use serde_json::{Value, json};
 
 use crate::cluster::{self, APPS};
@@ -50,11 +51,11 @@ fn readme_commands(lab: &Lab) -> Result<()> {
             Some(archive) => lab.import(Path::new(archive))?,
             None => _ = shell(lab, &line)?,
         }
-        lab.say(line);
+        lab.log(line);
     }
     let web = [workload::namespace(APPS), workload::deployment(APPS, "web", 1), workload::service(APPS, "web")];
     lab.apply(&workload::manifest(&web))?;
-    until("a page", GENEROUS, || lab.client().pod_behind("http://192.168.33.240/"))?;
+    until("a page", DEFAULT_TIMEOUT, || lab.client().pod_behind("http://192.168.33.240/"))?;
     pods_run_the_archive(lab)?;
 
     let again = shell(lab, &format!("{}/lbstack init", dist(lab).display()));
@@ -70,7 +71,7 @@ fn pods_run_the_archive(lab: &Lab) -> Result<()> {
     let pods: Vec<_> = cluster::names(&lab.get_json(&["pods", "-n", NAMESPACE])?).collect();
     ensure!(pods.iter().filter(|pod| pod.starts_with("lbstack-speaker")).count() == 3, "{pods:?}");
     for pod in pods {
-        until(&format!("{pod} to run the archive's image"), GENEROUS, || {
+        until(&format!("{pod} to run the archive's image"), DEFAULT_TIMEOUT, || {
             let pid = lab.pod_processes(NAMESPACE, &pod, "lbstack")?[0].pid;
             Ok(std::fs::metadata(format!("/proc/{pid}/root/sbom.cdx.json"))?)
         })?;
@@ -115,7 +116,7 @@ fn populated_cluster(lab: &Lab) -> Result<()> {
     lab.apply(&existing_objects)?;
     let mut init = lab.command("lbstack");
     init.arg("init").env("KUBECONFIG", lab.site().identity("reader", "reader", "readers")?);
-    let output = until("the account's rights to apply", GENEROUS, || {
+    let output = until("the account's rights to apply", DEFAULT_TIMEOUT, || {
         let output = init.output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         Ok(output)

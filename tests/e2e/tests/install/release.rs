@@ -7,10 +7,10 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::process::Process;
-use e2e::tools::repository;
-use e2e::wait::{GENEROUS, until};
-use e2e::{command, site};
+use e2e::system::process::Process;
+use e2e::system::tools::repository;
+use e2e::system::{command, site};
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
@@ -32,12 +32,13 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
     make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)]);
     command::output(&mut make)?;
     lab.import(&pull(lab, VERSION)?)?;
-    lab.say("released");
+    lab.log("released");
     RUNNING.get_or_init(|| registry);
     Ok(())
 }
 
-/// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs quickly.
+/// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs
+/// quickly.
 pub(crate) fn binaries(lab: &Lab) -> Result<String> {
     if let Ok(binaries) = std::env::var("BINARIES") {
         return Ok(binaries);
@@ -49,7 +50,8 @@ pub(crate) fn binaries(lab: &Lab) -> Result<String> {
     Ok(format!("{ARCH}={}", stripped.display()))
 }
 
-/// Writes the released image to an archive under this tag. A node has its own loopback, so it cannot pull the image itself.
+/// Writes the released image to an archive under this tag. A node has its own loopback, so it cannot pull the image
+/// itself.
 pub(crate) fn pull(lab: &Lab, tag: &str) -> Result<PathBuf> {
     let file = lab.site().directory.join(format!("images/pulled-{tag}.tar"));
     let mut pull = tool(lab, "skopeo");
@@ -90,7 +92,7 @@ fn start_registry(lab: &Lab) -> Result<Process> {
     let configuration = directory.join("registry.yaml");
     site::write(&configuration, json!({"version": "0.1", "storage": storage, "http": {"addr": REGISTRY}}).to_string())?;
     let registry = lab.spawn("registry", lab.command("docker-registry").arg("serve").arg(configuration))?;
-    until("the registry to listen", GENEROUS, || Ok(std::net::TcpStream::connect(REGISTRY)?))?;
+    until("the registry to listen", DEFAULT_TIMEOUT, || Ok(std::net::TcpStream::connect(REGISTRY)?))?;
     Ok(registry)
 }
 

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::{command, site};
+use e2e::system::{command, site};
 
 use crate::cluster;
 use crate::release::{self, VERSION};

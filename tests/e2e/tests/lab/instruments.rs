@@ -4,14 +4,14 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use e2e::checker::{HOLDER_GRACE, Span, Violation};
-use e2e::fault_proxy::{Fault, FaultProxy, is_write};
-use e2e::flux::{Delivery, KUSTOMIZE_CONTROLLER};
+use e2e::faults::api_proxy::{Fault, FaultProxy, is_write};
+use e2e::gitops::flux::{Delivery, KUSTOMIZE_CONTROLLER};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network;
-use e2e::recorder::frame::Message;
-use e2e::wait::{GENEROUS, until};
+use e2e::observers::checker::{HOLDER_GRACE, Span, Violation};
+use e2e::observers::recorder::frame::Message;
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
@@ -32,7 +32,7 @@ fn flux_delivery(lab: &Lab) -> Result<()> {
         "Add settings",
         &[(file, Some(map))],
         &Delivery::new("instruments", "./instruments"),
-        GENEROUS,
+        DEFAULT_TIMEOUT,
     )?;
     let colour = || lab.kubectl(&["get", "configmap", "pushed", "-o", "jsonpath={.data.colour}"]);
     ensure!(colour()? == "green", "{:?}", colour());
@@ -43,25 +43,25 @@ fn flux_delivery(lab: &Lab) -> Result<()> {
     ensure!(written, "the audit log has no write of the ConfigMap by Flux: {writes:?}");
 
     let deletion = gitops.git().commit("Remove settings", &[(file, None), ("instruments/.keep", Some(""))])?;
-    gitops.wait_for(&deletion, "instruments", GENEROUS)?;
+    gitops.wait_for(&deletion, "instruments", DEFAULT_TIMEOUT)?;
     ensure!(colour().is_err(), "Flux did not prune");
     let revert = gitops.git().revert(&deletion)?;
-    gitops.wait_for(&revert, "instruments", GENEROUS)?;
+    gitops.wait_for(&revert, "instruments", DEFAULT_TIMEOUT)?;
     ensure!(colour()? == "green", "the revert did not restore the ConfigMap");
-    gitops.flux().reconcile("instruments", GENEROUS)?;
+    gitops.flux().reconcile("instruments", DEFAULT_TIMEOUT)?;
     let warnings = gitops.flux().warnings()?;
     ensure!(warnings.is_empty(), "Flux warned about a valid delivery: {warnings:?}");
 
     let unknown = "apiVersion: example.org/v1\nkind: Unknown\nmetadata: {name: x, namespace: default}\n";
     let broken = gitops.git().commit("Add an unknown kind", &[("instruments/unknown.yaml", Some(unknown))])?;
-    gitops.flux().reconcile_source(&broken, GENEROUS)?;
-    gitops.flux().wait_complaint("instruments", "no matches for kind", GENEROUS)?;
-    until("Flux to warn of the unknown kind", GENEROUS, || {
+    gitops.flux().reconcile_source(&broken, DEFAULT_TIMEOUT)?;
+    gitops.flux().wait_message("instruments", "no matches for kind", DEFAULT_TIMEOUT)?;
+    until("Flux to warn of the unknown kind", DEFAULT_TIMEOUT, || {
         ensure!(!gitops.flux().warnings()?.is_empty(), "there is no warning");
         Ok(())
     })?;
     lab.kubectl(&["delete", "kustomization", "instruments", "--namespace", "flux-system"])?;
-    gitops.flux().wait_gone("instruments", GENEROUS)?;
+    gitops.flux().wait_gone("instruments", DEFAULT_TIMEOUT)?;
     gitops.git().commit("Remove the directory", &[("instruments", None)]).map(drop)
 }
 
@@ -75,26 +75,26 @@ fn checker_detects_bad_replies(lab: &Lab) -> Result<()> {
     let mark = observers.begin()?;
     node_answers(lab, "a", "add", address)?;
     client.arping(address.parse()?)?;
-    observers.verdict(mark).context("one responder for an allocated address")?;
-    until("a reply to the lab's own ARP request", GENEROUS, || {
+    observers.verify(mark).context("one responder for an allocated address")?;
+    until("a reply to the lab's own ARP request", DEFAULT_TIMEOUT, || {
         let lab_address = IpAddr::from(network::api_address());
-        let sightings = observers.recorder().sightings(started, Timestamp::now());
-        let answered = sightings.iter().any(|sighting| {
-            matches!(sighting.parsed.message, Message::ArpReply(arp)
+        let captures = observers.recorder().captures(started, Timestamp::now());
+        let answered = captures.iter().any(|capture| {
+            matches!(capture.parsed.message, Message::ArpReply(arp)
                 if IpAddr::from(arp.target) == lab_address && arp.sender.to_string() == address)
         });
-        ensure!(answered, "{} frames", sightings.len());
+        ensure!(answered, "{} frames", captures.len());
         Ok(())
     })?;
 
     // Node b answers too, during the two or three seconds of the client's requests.
     node_answers(lab, "b", "add", address)?;
     for _ in 0..3 {
-        let answerers = client.arping(address.parse()?)?;
-        ensure!(answerers.len() == 2, "{answerers:?}");
+        let responders = client.arping(address.parse()?)?;
+        ensure!(responders.len() == 2, "{responders:?}");
     }
     let found = observers.violations(mark);
-    ensure!(found.iter().any(|violation| matches!(violation, Violation::TwoAnswer { .. })), "{found:?}");
+    ensure!(found.iter().any(|violation| matches!(violation, Violation::DuplicateOwner { .. })), "{found:?}");
 
     node_answers(lab, "b", "del", address)?;
     service.delete()?;
@@ -103,17 +103,17 @@ fn checker_detects_bad_replies(lab: &Lab) -> Result<()> {
     let mark = observers.begin()?;
     client.arping(address.parse()?)?;
     let found = observers.violations(mark);
-    let [Violation::NobodyHolds { address: claimed, .. }] = found.as_slice() else { bail!("{found:?}") };
+    let [Violation::UnallocatedClaim { address: claimed, .. }] = found.as_slice() else { bail!("{found:?}") };
     ensure!(claimed.to_string() == address, "{found:?}");
     node_answers(lab, "a", "del", address)?;
     let mark = observers.begin()?;
     ensure!(client.arping(address.parse()?)?.is_empty(), "a host still answers for {address}");
-    observers.verdict(mark)?;
+    observers.verify(mark)?;
     // Declare these deliberate violations, so that the harness's final check ignores them.
     let whole_test = Span { from: started, to: Timestamp::now() };
     observers.declare(|declared| {
         declared.partitions.push(whole_test);
-        declared.deaf.push(whole_test);
+        declared.api_outages.push(whole_test);
     });
     Ok(())
 }
@@ -121,8 +121,8 @@ fn checker_detects_bad_replies(lab: &Lab) -> Result<()> {
 /// Waits until the lab's watch reflects whether an address is held. It can lag on a busy machine.
 fn wait_held(lab: &Lab, address: &str, wanted: bool) -> Result<()> {
     let address: IpAddr = address.parse()?;
-    until("the lab's watch to record the address", GENEROUS, || {
-        let held = lab.observers().holdings().history().held_now();
+    until("the lab's watch to record the address", DEFAULT_TIMEOUT, || {
+        let held = lab.observers().allocations().history().held_now();
         ensure!(held.contains(&address) == wanted, "held are {held:?}");
         Ok(())
     })
@@ -132,8 +132,8 @@ fn checker_detects_changed_address(lab: &Lab) -> Result<()> {
     let observers = lab.observers();
     let service = HeldService::create(lab, "moving", "192.168.33.78")?;
     let history_has = |address: &str| {
-        until("the change to be seen", GENEROUS, || {
-            let history = observers.holdings().history();
+        until("the change to be seen", DEFAULT_TIMEOUT, || {
+            let history = observers.allocations().history();
             let seen =
                 history.changes().iter().any(|change| change.addresses.iter().any(|held| held.to_string() == address));
             ensure!(seen, "{:?}", history.changes());
@@ -150,7 +150,7 @@ fn checker_detects_changed_address(lab: &Lab) -> Result<()> {
         "{found:?}"
     );
     observers.declare(|declared| _ = declared.changes.insert("default/moving".to_owned()));
-    observers.verdict(mark)?;
+    observers.verify(mark)?;
     service.delete()
 }
 
@@ -160,10 +160,10 @@ fn arping_and_neighbor_table(lab: &Lab) -> Result<()> {
     let address = node.host().ipv4().into();
     let mac = node.host().mac();
     ensure!(client.arping(address)? == [mac.clone()], "{:?}", client.arping(address));
-    client.forget_neighbours()?;
+    client.flush_neighbors()?;
     // Nothing listens on this port, but the kernel still has to resolve the neighbor.
     ensure!(client.curl(&format!("http://{address}:9/")).is_err(), "port 9 answered");
-    let known = client.neighbour(address)?.context("the kernel knows no such neighbour")?;
+    let known = client.neighbor(address)?.context("the kernel knows no such neighbor")?;
     ensure!(known.mac.as_deref() == Some(mac.as_str()), "{known:?}");
     ensure!(client.arping("192.168.33.250".parse()?)?.is_empty(), "an unused address got a reply");
     Ok(())
@@ -175,7 +175,7 @@ fn probe_measures_outage(lab: &Lab) -> Result<()> {
     podinfo.args(["--port=9898", "--port-metrics=0"]).env("PODINFO_UI_MESSAGE", "b");
     let podinfo = lab.spawn("podinfo-probed", &mut podinfo)?;
     let url = format!("http://{}:9898/", node.host().ipv4());
-    until("podinfo to answer", GENEROUS, || lab.client().curl(&url))?;
+    until("podinfo to answer", DEFAULT_TIMEOUT, || lab.client().curl(&url))?;
 
     let probe = lab.client().probe(&url, Duration::from_millis(10))?;
     std::thread::sleep(Duration::from_secs(1));
@@ -186,7 +186,7 @@ fn probe_measures_outage(lab: &Lab) -> Result<()> {
     let cut = cut.elapsed();
     std::thread::sleep(Duration::from_secs(2));
     let report = probe.stop()?;
-    podinfo.stop(GENEROUS)?;
+    podinfo.stop(DEFAULT_TIMEOUT)?;
     let outages = report.outages();
     let [outage] = outages.as_slice() else { bail!("{report}: {outages:?}") };
     ensure!(outage.ended && outage.length() >= Duration::from_millis(1400), "{report}");
@@ -223,7 +223,7 @@ fn fault_proxy_stops_writes(lab: &Lab) -> Result<()> {
     write("first")?;
     let Err(error) = write("second") else { bail!("the second write passed") };
     ensure!(format!("{error:#}").contains("refused by the lab's fault proxy"), "{error:#}");
-    proxy.wait_for_fault(GENEROUS)?;
+    proxy.wait_for_fault(DEFAULT_TIMEOUT)?;
     lab.kubectl(&[&as_writer[..], &["get", "configmap", "first"]].concat())?;
     proxy.after(0, Fault::LoseAnswer, is_write);
     ensure!(write("third").is_err(), "the lost answer arrived");
@@ -234,7 +234,7 @@ fn fault_proxy_stops_writes(lab: &Lab) -> Result<()> {
     // Some clients retry a write whose response was lost, and then find that the object exists.
     ensure!(!written.contains(&"default/second") && written.contains(&"default/third"), "{writes:?}");
 
-    until("the watch to report the fourth ConfigMap", GENEROUS, || {
+    until("the watch to report the fourth ConfigMap", DEFAULT_TIMEOUT, || {
         let output = std::fs::read_to_string(watch.log())?;
         ensure!(output.contains("configmap/fourth"), "{output}");
         Ok(())

@@ -1,16 +1,16 @@
 //! The lab's cluster and network: the assumptions of all other tests, including that a powered-off node is really dead.
 
-#[path = "machinery/enclosure.rs"]
-mod enclosure;
+#[path = "machinery/sandbox.rs"]
+mod sandbox;
 #[path = "machinery/workload.rs"]
 mod workload;
 
 use anyhow::{Result, ensure};
+use e2e::cluster::node::NodeOptions;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::node::NodeOptions;
 use e2e::platform::served::HUNDRED_A_SECOND;
-use e2e::wait::{GENEROUS, until};
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -24,13 +24,10 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("api_server_keeps_its_data_across_a_restart", api_server_restart),
     ("long::tainted_node_joins_on_request", tainted_node_joins_on_request),
     ("dump_contains_objects_events_and_logs_but_no_secret", dump_omits_secrets),
-    ("long::second_lab_runs_beside_the_first", enclosure::second_lab_runs_beside_the_first),
-    (
-        "long::nothing_is_left_when_any_process_of_a_lab_is_killed",
-        enclosure::nothing_is_left_when_any_process_is_killed,
-    ),
-    ("long::next_lab_removes_a_lab_whose_guard_was_killed_too", enclosure::next_lab_removes_orphan),
-    ("long::interrupt_removes_the_lab", enclosure::interrupt_removes_the_lab),
+    ("long::second_lab_runs_beside_the_first", sandbox::second_lab_runs_beside_the_first),
+    ("long::nothing_is_left_when_any_process_of_a_lab_is_killed", sandbox::nothing_is_left_when_any_process_is_killed),
+    ("long::next_lab_removes_a_lab_whose_guard_was_killed_too", sandbox::next_lab_removes_orphan),
+    ("long::interrupt_removes_the_lab", sandbox::interrupt_removes_the_lab),
 ];
 
 fn every_node_is_ready_in_both_families(lab: &Lab) -> Result<()> {
@@ -55,7 +52,7 @@ fn service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
     for address in ADDRESSES {
         workload.wait_for_answers_from(address, &["a", "b", "c"])?;
     }
-    enclosure::every_process_is_in_a_cgroup_of(lab, "podinfo")?;
+    sandbox::every_process_is_in_a_cgroup_of(lab, "podinfo")?;
     no_connection_lingers_in_a_pod(lab, &workload)?;
     stopped_pod_becomes_unready(lab, &workload)?;
     workload.remove()
@@ -64,7 +61,7 @@ fn service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
 /// A socket in TIME_WAIT can block a later connection and fail a test that allows no outage.
 fn no_connection_lingers_in_a_pod(lab: &Lab, workload: &Workload<'_>) -> Result<()> {
     let probe = lab.client().probe(&format!("http://{}/", ADDRESSES[0]), HUNDRED_A_SECOND)?;
-    until("enough requests to reach every pod", GENEROUS, || {
+    until("enough requests to reach every pod", DEFAULT_TIMEOUT, || {
         ensure!(probe.answered() >= 50, "{} so far", probe.answered());
         Ok(())
     })?;
@@ -81,7 +78,7 @@ fn stopped_pod_becomes_unready(lab: &Lab, workload: &Workload<'_>) -> Result<()>
     let process = lab.pod_processes("default", &pod, "podinfo")?.remove(0);
     ensure!(process.memory()?.0 > 1 << 20, "podinfo in less than 1 MiB: {process:?}");
     process.signal(Signal::SIGSTOP)?;
-    until("endpoints without the stopped pod", GENEROUS, || {
+    until("endpoints without the stopped pod", DEFAULT_TIMEOUT, || {
         let ready = lab.kubectl(&["get", "pod", &pod, "-o", "jsonpath={.status.containerStatuses[0].ready}"])?;
         ensure!(ready == "false", "the pod's readiness is {ready}");
         Ok(())
@@ -102,9 +99,9 @@ fn power_cut(lab: &Lab) -> Result<()> {
         ensure!(workload.ask(ADDRESSES[0]).is_err(), "attempt {attempt} was answered after the power cut");
     }
     ensure!(lab.client().arping(address)?.is_empty(), "{address} answers after the power cut");
-    lab.wait_node("a", false, GENEROUS)?;
+    lab.wait_node("a", false, DEFAULT_TIMEOUT)?;
     node.power_on()?;
-    lab.wait_node("a", true, GENEROUS)?;
+    lab.wait_node("a", true, DEFAULT_TIMEOUT)?;
     workload.wait_for_answers_from(ADDRESSES[0], &["a", "b", "c"])?;
     workload.remove()
 }
@@ -119,7 +116,7 @@ fn partition_keeps_link_up(lab: &Lab) -> Result<()> {
     ensure!(link.contains("LOWER_UP"), "the node's link went down: {link}");
     node.heal()?;
     ensure!(answers()?, "node b does not answer after the partition");
-    lab.wait_node("b", true, GENEROUS)
+    lab.wait_node("b", true, DEFAULT_TIMEOUT)
 }
 
 fn api_server_restart(lab: &Lab) -> Result<()> {
@@ -129,7 +126,10 @@ fn api_server_restart(lab: &Lab) -> Result<()> {
     ensure!(lab.kubectl(&["get", "nodes", "--request-timeout=1s"]).is_err(), "a stopped API server answers");
     lab.control_plane().api_server().start_again(lab.site())?;
     ensure!(count()? == before, "nodes were lost");
-    lab.all_nodes().iter().filter(|node| node.is_on()).try_for_each(|node| lab.wait_node(node.name(), true, GENEROUS))
+    lab.all_nodes()
+        .iter()
+        .filter(|node| node.is_on())
+        .try_for_each(|node| lab.wait_node(node.name(), true, DEFAULT_TIMEOUT))
 }
 
 fn tainted_node_joins_on_request(lab: &Lab) -> Result<()> {

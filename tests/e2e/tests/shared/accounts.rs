@@ -5,10 +5,10 @@
 
 use anyhow::{Result, ensure};
 use crds::names::object;
-use e2e::audit::{Entry, Mark};
-use e2e::checker::REUNION;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::observers::audit::{Entry, Mark};
+use e2e::observers::checker::RECONNECT_GRACE;
 use e2e::platform::NAMESPACE;
 use jiff::{SignedDuration, Timestamp};
 
@@ -24,7 +24,7 @@ fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
     let mut revoked = revoked(&all);
     // An API server that has just started has not loaded any RBAC rules yet.
     let outages = lab.control_plane().api_server().outages().spans(Timestamp::now());
-    revoked.extend(outages.into_iter().map(|outage| (outage.from, outage.to + REUNION + RBAC_DELAY)));
+    revoked.extend(outages.into_iter().map(|outage| (outage.from, outage.to + RECONNECT_GRACE + RBAC_DELAY)));
     let users = [object::OPERATOR, object::SPEAKER].map(|name| format!("system:serviceaccount:{NAMESPACE}:{name}"));
     let ours = |entry: &&Entry| users.contains(&entry.user);
     let requests = all.iter().filter(ours).count();
@@ -35,7 +35,7 @@ fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
     let (excused, forbidden): (Vec<_>, Vec<_>) =
         refused.partition(|entry| revoked.iter().any(|(from, to)| (from..=to).contains(&&entry.at)));
     for entry in excused {
-        lab.say(format_args!("denied while the permissions were missing: {entry}"));
+        lab.log(format_args!("denied while the permissions were missing: {entry}"));
     }
     ensure!(forbidden.is_empty(), "denied to lbstack's accounts: {forbidden:#?}");
     Ok(())

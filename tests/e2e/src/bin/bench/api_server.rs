@@ -7,10 +7,10 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
-use e2e::node::Node;
+use e2e::cluster::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
+use e2e::cluster::node::Node;
 use e2e::platform::api_server::layer2_spec;
-use e2e::platform::{GENEROUS, Platform};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
 use crate::bars::Bar::{self, AtMost};
@@ -49,7 +49,7 @@ fn measure(platform: &Platform<'_>, effort: Effort, report: &mut Report, figure:
     for _ in 0..effort.cuts {
         sleep(PAUSE);
         platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
-        let owner = platform.wait_owner(&ADDRESS.to_string(), GENEROUS)?;
+        let owner = platform.wait_owner(&ADDRESS.to_string(), DEFAULT_TIMEOUT)?;
         report.sample(figure, millis(outage(platform, &owner, fault)?));
         platform.restore_control_plane_node(&owner)?;
     }
@@ -69,6 +69,6 @@ fn outage(platform: &Platform<'_>, owner: &str, fault: Fault) -> Result<Duration
     let last = last.with_context(|| format!("the client saw no outage: {seen}"))?;
     ensure!(last.ended, "the outage is not over: {seen}");
     let took = last.to.duration_since(injected).unsigned_abs();
-    platform.lab.say(format_args!("{successor} took over from {owner}; /readyz after {} ms; {seen}", took.as_millis()));
+    platform.lab.log(format_args!("{successor} took over from {owner}; /readyz after {} ms; {seen}", took.as_millis()));
     Ok(took)
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use crds::names::annotation;
+use e2e::network::router::{Bird, Daemon, Frr, Router, example_with_bfd};
 use e2e::platform::plain::plain;
 use e2e::platform::served::HUNDRED_A_SECOND;
-use e2e::platform::{GENEROUS, Platform, workload};
-use e2e::router::{Bird, Daemon, Frr, Router, example_with_bfd};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ fn peer_with<'lab, D: Daemon>(platform: &Platform<'lab>, file: &str, interval: u
 fn deploy(platform: &Platform<'_>, service: Value, companion: Value) -> Result<String> {
     let name = service["metadata"]["name"].as_str().context("a Service has a name")?.to_owned();
     platform.lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), service, companion]))?;
-    platform.wait_address(NAMESPACE, &name, GENEROUS)
+    platform.wait_address(NAMESPACE, &name, DEFAULT_TIMEOUT)
 }
 
 /// Applies a Service with one pod, on node `a`; returns its address.
@@ -86,7 +86,7 @@ fn served_through_frr<'lab>(platform: &Platform<'lab>, interval: u32) -> Result<
 /// Waits for the path over every node, and for BFD to run at its final interval.
 fn wait_all_paths(router: &Router<'_, Frr>, address: &str, interval: u32) -> Result<()> {
     router.wait_route(address, NODES)?;
-    until("BFD to be up on every node", GENEROUS, || {
+    until("BFD to be up on every node", DEFAULT_TIMEOUT, || {
         let sessions = router.daemon.show("bfd peers")?;
         let is_up = |session: &&Value| session["status"] == "up" && session["remote-transmit-interval"] == interval;
         let up = sessions.as_array().into_iter().flatten().filter(is_up).count();
@@ -101,7 +101,7 @@ pub(crate) fn time_to_route<D: Daemon>(
     nodes: &[&str],
     since: Timestamp,
 ) -> Result<f64> {
-    let at = until(&format!("a route over {nodes:?}"), GENEROUS, || {
+    let at = until(&format!("a route over {nodes:?}"), DEFAULT_TIMEOUT, || {
         let changes = router.route_changes(address, since)?;
         changes.iter().find(|(_, now)| now == nodes).map(|(at, _)| *at).with_context(|| format!("{changes:?}"))
     })?;
@@ -150,19 +150,19 @@ fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Res
 fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     let (mut router, address) = served_through_frr(platform, 300)?;
     let (client, url) = (router.add_client()?, format!("http://{address}/"));
-    until("twenty pages in a row", GENEROUS, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
+    until("twenty pages in a row", DEFAULT_TIMEOUT, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
     let annotate =
         |change: &str| platform.lab.kubectl(&["annotate", "node", VICTIM, &format!("{}{change}", annotation::DRAIN)]);
     for _ in 0..effort.bursts {
         let probe = client.probe(&url, HUNDRED_A_SECOND)?;
         annotate("=true")?;
-        until("the drained node's path to be withdrawn", GENEROUS, || {
+        until("the drained node's path to be withdrawn", DEFAULT_TIMEOUT, || {
             sleep(PAUSE);
             (router.daemon.paths(&address)?.len() < NODES.len()).then_some(()).context("it is still there")
         })?;
         sleep(Duration::from_secs(1));
         let seen = probe.stop()?;
-        platform.lab.say(format_args!("drain: {} connections, failures: {:?}", seen.attempts().len(), seen.failures()));
+        platform.lab.log(format_args!("drain: {} connections, failures: {:?}", seen.attempts().len(), seen.failures()));
         report.sample("drain_failed_connections", count(seen.failed()));
         annotate("-")?;
         router.wait_route(&address, NODES)?;
@@ -182,7 +182,7 @@ fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> R
         let since = Timestamp::now();
         node.power_off()?;
         let took = time_to_route(&router, &address, &["a", "b"], since)?;
-        platform.lab.say(format_args!("power cut: the path was gone after {took:.0} ms"));
+        platform.lab.log(format_args!("power cut: the path was gone after {took:.0} ms"));
         report.sample("bfd_failover_ms", took);
         node.power_on()?;
         wait_all_paths(&router, &address, 50)?;

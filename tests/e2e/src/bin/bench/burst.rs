@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use e2e::platform::plain::{create_bare, of_pool, patch_bare};
-use e2e::platform::{GENEROUS, Platform, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
 
 use super::report::Report;
 use super::shown::created_and_shown;
@@ -20,7 +20,7 @@ const QUIET_PERIOD: Duration = Duration::from_secs(4);
 /// Measures lbstack and the baseline in pairs, alternating which runs first.
 pub(crate) fn bursts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     for round in 0..effort.bursts {
-        platform.lab.say(format_args!("round {} of {}", round + 1, effort.bursts));
+        platform.lab.log(format_args!("round {} of {}", round + 1, effort.bursts));
         let (ours, baseline) = if round % 2 == 0 {
             let ours = ours(platform, report)?;
             (ours, baseline(platform)?)
@@ -63,9 +63,9 @@ fn ours(platform: &Platform<'_>, report: &mut Report) -> Result<Duration> {
     const NAMESPACE: &str = "burst";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(QUIET_PERIOD)?;
-    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), GENEROUS)?.addresses;
-    lab.say(format_args!("{SERVICES} Services created, each with its address after {took:.1?}"));
+    platform.wait_idle(QUIET_PERIOD)?;
+    let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), DEFAULT_TIMEOUT)?.addresses;
+    lab.log(format_args!("{SERVICES} Services created, each with its address after {took:.1?}"));
     memory::sample(platform, &format!("with_{SERVICES}_services"), report)?;
     platform.lab.remove_namespace(NAMESPACE)?;
     Ok(took)
@@ -76,16 +76,16 @@ fn baseline(platform: &Platform<'_>) -> Result<Baseline> {
     const NAMESPACE: &str = "alone";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let began = Instant::now();
     lab.block_on(create_bare(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY))?;
     let creates = began.elapsed();
     // Every node's kube-proxy is still processing the new Services.
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let began = Instant::now();
     lab.block_on(patch_bare(lab.kube(), NAMESPACE, SERVICES.into(), CONCURRENCY))?;
     let patches = began.elapsed();
-    lab.say(format_args!(
+    lab.log(format_args!(
         "the API server alone: {SERVICES} creates {creates:.1?}, as many status patches {patches:.1?}"
     ));
     platform.lab.remove_namespace(NAMESPACE)?;

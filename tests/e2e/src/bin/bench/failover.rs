@@ -8,11 +8,11 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::control_plane::Grace;
+use e2e::cluster::control_plane::Grace;
+use e2e::observers::probe::report::Outage;
 use e2e::platform::served::Served;
 use e2e::platform::served::probes::Reports as Seen;
-use e2e::platform::{GENEROUS, Platform};
-use e2e::probe::report::Outage;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 
 use super::Effort;
 use super::report::{Report, millis};
@@ -30,7 +30,7 @@ pub(crate) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut R
         let dead = served.wait_owner()?;
         let (successor, seen) = cut_power(platform, &served, &dead)?;
         let outage = outage(&seen)?;
-        platform.lab.say(format_args!(
+        platform.lab.log(format_args!(
             "{cut} of {}: {dead} cut, {successor} took over, an outage of {} ms; {seen}",
             effort.cuts,
             outage.as_millis()
@@ -70,7 +70,7 @@ fn outage(seen: &Seen) -> Result<Duration> {
 /// Powers the node on and waits until it is Ready and owns its address again.
 fn restore_node(platform: &Platform<'_>, served: &Served<'_>, node: &str) -> Result<()> {
     platform.lab.node(node)?.power_on()?;
-    platform.lab.wait_node(node, true, GENEROUS)?;
+    platform.lab.wait_node(node, true, DEFAULT_TIMEOUT)?;
     platform.wait_speakers()?;
-    served.wait_owner_is(node, GENEROUS)
+    served.wait_owner_is(node, DEFAULT_TIMEOUT)
 }

@@ -27,7 +27,7 @@ pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration,
     }
     let used = || speakers.iter().map(|speaker| ticks(speaker.pid)).collect::<Result<Vec<_>>>();
     let (before, began) = (used()?, Instant::now());
-    lab.say(format_args!("watching the speakers for {} s", watched.as_secs()));
+    lab.log(format_args!("watching the speakers for {} s", watched.as_secs()));
     sleep(watched);
     let (after, took) = (used()?, began.elapsed().as_secs_f64());
     for (before, after) in before.into_iter().zip(after) {

@@ -33,7 +33,7 @@ pub(crate) fn to_address(platform: &Platform<'_>, effort: Effort, report: &mut R
         report.sample("service_to_address_over_alone_ratio", ours / baseline);
         if number % PROGRESS_INTERVAL == 0 {
             let total = effort.pairs;
-            platform.lab.say(format_args!("{number} of {total}: {ours:.1} ms, the requests alone {baseline:.1} ms"));
+            platform.lab.log(format_args!("{number} of {total}: {ours:.1} ms, the requests alone {baseline:.1} ms"));
         }
     }
     for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
@@ -73,7 +73,7 @@ pub(crate) fn to_first_page(platform: &Platform<'_>, effort: Effort, report: &mu
         let service = typed(&workload::service(PAGES, "web"), PAGES, &format!("number-{number}"))?;
         let answer = platform.first_answer(&service)?;
         let took = millis(answer.to_answer);
-        lab.say(format_args!("{number} of {}: a page from {} after {took:.1} ms", effort.pages, answer.address));
+        lab.log(format_args!("{number} of {}: a page from {} after {took:.1} ms", effort.pages, answer.address));
         report.sample("service_to_first_page_ms", took);
     }
     for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {

@@ -11,13 +11,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use e2e::control_plane::Grace;
-use e2e::enclosure;
+use e2e::cluster::control_plane::Grace;
 use e2e::lab::{Lab, LabOptions};
 use e2e::platform::STACK;
 use e2e::platform::installed::installed;
 use e2e::platform::spec::usual_pool;
-use e2e::tools::repository;
+use e2e::system::sandbox;
+use e2e::system::tools::repository;
 use serde_json::{Value, json};
 
 mod addresses;
@@ -66,7 +66,7 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
-    enclosure::be_node_if_asked();
+    sandbox::run_as_node_if_requested();
     if std::env::args().skip(1).any(|argument| ["--help", "-h"].contains(&argument.as_str())) {
         print!("{}", options::help());
         return Ok(());
@@ -82,13 +82,13 @@ fn run() -> Result<()> {
         Area::ApiServer => "failover.api-server",
     };
     let has_routers = matches!(options.area, Area::Bgp | Area::Failover);
-    let enclosure = enclosure::enter(if has_routers { e2e::router::TOOLS } else { &[] })?;
+    let sandbox = sandbox::enter(if has_routers { e2e::network::router::TOOLS } else { &[] })?;
     let mut report = Report::begin(file);
     let mut lab_options =
         if options.area == Area::ApiServer { LabOptions::with_api_servers() } else { LabOptions::default() };
     // Some areas create thousands of Services and send no requests, so kube-proxy may sync less often.
-    lab_options.proxy_pause = match options.area {
-        Area::Lab | Area::Layer2 => lab_options.proxy_pause,
+    lab_options.proxy_sync_period = match options.area {
+        Area::Lab | Area::Layer2 => lab_options.proxy_sync_period,
         // Kubernetes' default.
         Area::Addresses | Area::Bgp | Area::Failover | Area::ApiServer => Duration::from_secs(1),
         // These Services have endpoints. Three kube-proxies that program 5,000 of them every second would use all CPU
@@ -99,7 +99,7 @@ fn run() -> Result<()> {
         // Kubernetes' default. It decides how long a dead node's pods stay endpoints without the switch.
         lab_options.grace = Grace(Duration::from_secs(50));
     }
-    let lab = Lab::start(enclosure, &lab_options)?;
+    let lab = Lab::start(sandbox, &lab_options)?;
     let versions = [("kubernetes", kubernetes(&lab)?), ("kernel", kernel()?)];
     let measured = measure(&lab, &options, &versions, &mut report);
     if !report.figures.is_empty() {
@@ -122,7 +122,7 @@ fn measure(lab: &Lab, options: &Options, versions: &[(&str, String)], report: &m
     let stack = format!("{STACK}    - name: {POOL}\n      addresses: [{RANGE}]\n      autoAssign: false\n");
     platform.change_stack("Add a pool for the bench", &stack)?;
     options.parts.iter().try_for_each(|part| {
-        lab.say(format_args!("— {}", part.what));
+        lab.log(format_args!("— {}", part.what));
         observed(lab, || (part.measure)(&platform, options.effort, report)).context(part.what)?;
         report.save(versions).context("saving the figures measured so far")
     })
@@ -136,7 +136,7 @@ fn usual_spec() -> Value {
 /// Runs a measurement while frames are recorded, and writes a dump if it fails.
 fn observed(lab: &Lab, work: impl FnOnce() -> Result<()>) -> Result<()> {
     let mark = lab.observers().begin()?;
-    let outcome = work().and_then(|()| lab.verdict(mark));
+    let outcome = work().and_then(|()| lab.verify(mark));
     if outcome.is_err() {
         let directory = repository().join("target/lab/bench");
         lab.dump(&directory, mark).context("writing the dump")?;

@@ -12,10 +12,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use crds::names::annotation;
 use e2e::network;
+use e2e::observers::recorder::frame::Claim;
+use e2e::observers::recorder::solicitor::Solicitor;
 use e2e::platform::plain::plain;
-use e2e::platform::{GENEROUS, Platform, resident_mebibytes, workload};
-use e2e::recorder::asking::Asking;
-use e2e::recorder::frame::Claim;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, resident_mebibytes, workload};
 use e2e::wait::until;
 use ipnet::IpNet;
 use jiff::Timestamp;
@@ -71,24 +71,24 @@ fn five_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Res
     let (dead, lost) = busiest(platform, since)?;
     let sample: BTreeSet<IpAddr> = lost.iter().step_by(lost.len().div_ceil(SAMPLE)).copied().collect();
     let asked = sample.clone();
-    let asking = Asking::start_every(BATCH_INTERVAL, network::BRIDGE, move || asked.clone())?;
+    let solicitor = Solicitor::start_every(BATCH_INTERVAL, network::BRIDGE, move || asked.clone())?;
     let cut = Timestamp::now();
     lab.node(&dead)?.power_off()?;
-    let taken = until(&format!("others to announce the {} addresses of {dead}", lost.len()), GENEROUS, || {
+    let taken = until(&format!("others to announce the {} addresses of {dead}", lost.len()), DEFAULT_TIMEOUT, || {
         first_of(platform, (cut, &dead), &lost, |claim| claim.gratuitous)
     })?;
-    let answered = until(&format!("others to answer for {} of them", sample.len()), GENEROUS, || {
+    let answered = until(&format!("others to answer for {} of them", sample.len()), DEFAULT_TIMEOUT, || {
         first_of(platform, (cut, &dead), &sample, |claim| !claim.gratuitous)
     })?;
-    drop(asking);
+    drop(solicitor);
     lab.node(&dead)?.power_on()?;
-    lab.wait_node(&dead, true, GENEROUS)?;
+    lab.wait_node(&dead, true, DEFAULT_TIMEOUT)?;
     let after_cut = |times: BTreeMap<IpAddr, Timestamp>| {
         let last = times.into_values().max().context("the dead node had no address")?;
         anyhow::Ok(last.duration_since(cut).as_secs_f64() * 1_000.0)
     };
     let (announced, answered) = (after_cut(taken)?, after_cut(answered)?);
-    lab.say(format_args!(
+    lab.log(format_args!(
         "{dead} owned {} of {SERVICES} addresses; all were announced after {announced:.0} ms, and the sample of {} was answered after {answered:.0} ms",
         lost.len(),
         sample.len()
@@ -134,20 +134,20 @@ fn create(platform: &Platform<'_>, namespace: &'static str, services: u16) -> Re
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(namespace), workload::deployment(namespace, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", namespace, "deployment/web", "--timeout=300s"])?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
     created_and_shown(lab, (namespace, service), (services, CONCURRENCY), TIMEOUT)?;
-    lab.say(format_args!("{services} Services have their addresses; waiting until all is quiet"));
-    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
-    lab.say("all is quiet");
+    lab.log(format_args!("{services} Services have their addresses; waiting until all is quiet"));
+    platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
+    lab.log("all is quiet");
     Ok(())
 }
 
 /// Returns the nodes' claims of Service addresses since `since`, in order. Ignores claims of the hosts' own addresses.
 fn claims(platform: &Platform<'_>, since: Timestamp) -> Result<Vec<(Timestamp, Claim, String)>> {
     let range: IpNet = RANGE.parse()?;
-    let sightings = platform.lab.observers().recorder().sightings(since, Timestamp::now());
-    let claims = sightings.iter().filter_map(|sighting| Some((sighting.at, sighting.parsed.claim()?)));
+    let captures = platform.lab.observers().recorder().captures(since, Timestamp::now());
+    let claims = captures.iter().filter_map(|capture| Some((capture.at, capture.parsed.claim()?)));
     let of_services = claims.filter(|(_, claim)| range.contains(&claim.address));
     Ok(of_services
         .filter_map(|(at, claim)| Some((at, claim, platform.node_of(&claim.mac.to_string()).ok()?)))

@@ -20,11 +20,11 @@ pub(crate) fn when_idle(platform: &Platform<'_>, _: Effort, report: &mut Report)
 
 /// Waits until the cluster is idle, then samples each process's memory. `when` is part of the figures' names.
 pub(crate) fn sample(platform: &Platform<'_>, when: &str, report: &mut Report) -> Result<()> {
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     for component in ["operator", "speaker"] {
         let sizes = resident_mebibytes(component)?;
         ensure!(!sizes.is_empty(), "found no {component} process");
-        platform.lab.say(format_args!("{component} {}: {sizes:?} MiB resident", when.replace('_', " ")));
+        platform.lab.log(format_args!("{component} {}: {sizes:?} MiB resident", when.replace('_', " ")));
         let series = format!("{component}_resident_{when}_mib");
         for size in sizes {
             report.sample(&series, u32::try_from(size).map(f64::from).context("a size in MiB")?);

@@ -1,8 +1,8 @@
 //! The BGP chapters: a commit adds two routers, a client behind them gets pages, and the routers drop a dead node.
 
 use anyhow::{Context, Result, ensure};
-use e2e::platform::{GENEROUS, NAMESPACE, Platform, workload};
-use e2e::router::{Frr, Router, example};
+use e2e::network::router::{Frr, Router, example};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::json;
@@ -37,10 +37,10 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
     service["metadata"] =
         json!({"name": "routed", "namespace": SHOP, "annotations": {"lbstack.dev/address-pool": "routed"}});
     lab.apply(&service.to_string())?;
-    let address = platform.wait_address(SHOP, "routed", GENEROUS)?;
+    let address = platform.wait_address(SHOP, "routed", DEFAULT_TIMEOUT)?;
     routers.iter().try_for_each(|router| router.wait_route(&address, NODES))?;
-    until("the stack to count the node that is back", GENEROUS, || {
-        let summary = platform.wait_settled(GENEROUS)?["status"]["summary"].take();
+    until("the stack to count the node that is back", DEFAULT_TIMEOUT, || {
+        let summary = platform.wait_settled(DEFAULT_TIMEOUT)?["status"]["summary"].take();
         ensure!(summary["peers"] == "6/6", "{summary}");
         Ok(())
     })?;
@@ -52,7 +52,7 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
 
     narrator.title("A client behind a router gets pages");
     let (client, url) = (routers[0].add_client()?, format!("http://{address}/"));
-    until("twenty pages in a row", GENEROUS, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
+    until("twenty pages in a row", DEFAULT_TIMEOUT, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
     narrator.pages(&client, &url)?;
     power_cut(platform, narrator, &routers, &address)
 }
@@ -72,7 +72,7 @@ fn power_cut(
     narrator.title("Node c loses power: the other nodes outbid its route, and BFD ends its sessions");
     let node = platform.lab.node("c")?;
     let neighbor = node.host().ipv4().to_string();
-    until("BFD to be up", GENEROUS, || {
+    until("BFD to be up", DEFAULT_TIMEOUT, || {
         routers.iter().try_for_each(|router| {
             let bfd = router.daemon.neighbor(&neighbor)?["peerBfdInfo"].take();
             ensure!(bfd["status"] == "Up", "{bfd}");
@@ -86,7 +86,7 @@ fn power_cut(
     let changes = routers[0].route_changes(address, since)?;
     let (removed, _) = changes.iter().find(|(_, nodes)| nodes == &["a", "b"]).context("the change was not recorded")?;
     narrator.figure("bgp_failover_ms", removed.duration_since(since).unsigned_abs());
-    until("BFD to end the session", GENEROUS, || {
+    until("BFD to end the session", DEFAULT_TIMEOUT, || {
         let state = routers[0].daemon.neighbor(&neighbor)?["bgpState"].take();
         ensure!(state != "Established", "it is established");
         Ok(())

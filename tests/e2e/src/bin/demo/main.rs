@@ -8,14 +8,16 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::enclosure;
-use e2e::flux::Delivery;
+use e2e::gitops::flux::Delivery;
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::Mark;
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::service::FirstAnswer;
-use e2e::platform::{DIRECTORY, GENEROUS, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, workload};
-use e2e::tools::repository;
+use e2e::platform::{
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, workload,
+};
+use e2e::system::sandbox;
+use e2e::system::tools::repository;
 use e2e::wait::until;
 use serde_json::json;
 
@@ -46,8 +48,8 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
-    enclosure::be_node_if_asked();
-    let lab = Lab::start(enclosure::enter(e2e::router::TOOLS)?, &LabOptions::default())?;
+    sandbox::run_as_node_if_requested();
+    let lab = Lab::start(sandbox::enter(e2e::network::router::TOOLS)?, &LabOptions::default())?;
     let mark = lab.observers().begin()?;
     let outcome = chapters(&lab, mark);
     if outcome.is_err() {
@@ -70,7 +72,7 @@ fn chapters(lab: &Lab, mark: Mark) -> Result<()> {
     power_cut(&platform, &mut narrator, &address)?;
     bgp::chapters(&platform, &mut narrator)?;
     narrator.print("The lab recorded every ARP and NDP frame: nodes answered only for addresses that a Service held.");
-    lab.verdict(mark)?;
+    lab.verify(mark)?;
     narrator.finish()
 }
 
@@ -83,7 +85,7 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
         workload::service(SHOP, "web"),
     ]);
     let delivery = Delivery { wait: false, ..Delivery::new("shop", "./apps/shop") };
-    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, GENEROUS)?;
+    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?;
     narrator.run("kubectl get nodes")?;
     platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"])?;
     let shown = narrator.run(&format!("kubectl get svc -n {SHOP}"))?;
@@ -103,7 +105,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
     let began = Instant::now();
     let commit = git.commit("Add a load balancer", &named)?;
     let pushed = Instant::now();
-    platform.gitops.flux().reconcile_source(&commit, GENEROUS)?;
+    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     platform.gitops.flux().deliver(&Delivery::new(KUSTOMIZATION, &format!("./{DIRECTORY}")))?;
     narrator.run("git show --stat --format='%h %s' HEAD")?;
     for (path, _) in &files {
@@ -113,10 +115,10 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
     let steps = Steps::show(platform, pushed);
     let address_at = std::thread::scope(|scope| -> Result<Instant> {
         let waiting = scope.spawn(|| {
-            platform.wait_address(SHOP, "web", GENEROUS)?;
+            platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
             Ok::<_, anyhow::Error>(Instant::now())
         });
-        platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, GENEROUS)?;
+        platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
         narrator.figure("push_to_ready_ms", pushed.elapsed());
         waiting.join().map_err(|_| anyhow::anyhow!("the wait for an address panicked"))?
     })?;
@@ -137,7 +139,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
 
 fn show_address(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<String> {
     narrator.title("The Service has its address");
-    let address = platform.wait_address(SHOP, "web", GENEROUS)?;
+    let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
     let shown = narrator.run(&format!("kubectl get svc -n {SHOP}"))?;
     ensure!(shown.contains(&address), "kubectl does not show {address}");
     Ok(address)
@@ -147,7 +149,7 @@ fn pages_from_all_pods(platform: &Platform<'_>, narrator: &mut Narrator<'_>, add
     narrator.title("A client on the segment gets pages from all pods");
     let client = platform.lab.client();
     let url = format!("http://{address}/");
-    until("a first answer", GENEROUS, || client.pod_behind(&url))?;
+    until("a first answer", DEFAULT_TIMEOUT, || client.pod_behind(&url))?;
     let shown = narrator.pages(&client, &url)?;
     let mut pods: BTreeSet<_> =
         shown.lines().filter_map(|line| line.split_once(" on node ")).map(|(pod, _)| pod.to_owned()).collect();
@@ -184,7 +186,7 @@ fn another_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
 
 fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
     platform.wait_marking_possible()?;
-    let owner = platform.wait_owner(address, GENEROUS)?;
+    let owner = platform.wait_owner(address, DEFAULT_TIMEOUT)?;
     let pod = platform.pod_on((SHOP, "web"), &owner)?;
     narrator.title(&format!("Node {owner}, which answers for {address} and runs one of the three pods, loses power"));
     let probe = platform.lab.client().probe(&format!("http://{address}/"), Duration::from_millis(10))?;
@@ -194,7 +196,7 @@ fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str
     let reason = platform.wait_pod_ready(SHOP, &pod, false)?;
     ensure!(reason == REASON, "lbstack did not mark {pod}");
     // The client continues until Kubernetes has noticed too, so that the count includes every failed connection.
-    platform.lab.wait_node(&owner, false, GENEROUS)?;
+    platform.lab.wait_node(&owner, false, DEFAULT_TIMEOUT)?;
     std::thread::sleep(Duration::from_secs(3));
     let report = probe.stop()?;
     let outages = report.outages();

@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use e2e::client::Client;
-use e2e::command;
 use e2e::lab::Lab;
-use e2e::tools::repository;
+use e2e::network::client::Client;
+use e2e::system::command;
+use e2e::system::tools::repository;
 use serde_json::json;
 
 /// Where the figures go.

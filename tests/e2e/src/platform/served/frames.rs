@@ -10,10 +10,10 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 
 use super::probes::Reports;
-use super::{GENEROUS, Served};
+use super::{DEFAULT_TIMEOUT, Served};
 use crate::network;
-use crate::probe::report::Failure;
-use crate::recorder::asking::Asking;
+use crate::observers::probe::report::Failure;
+use crate::observers::recorder::solicitor::Solicitor;
 use crate::wait::until;
 
 /// A frame by which a node claimed an address.
@@ -31,7 +31,7 @@ pub struct Silences {
     /// The longest gap between one node's last reply and another node's first reply.
     pub between_owners: Duration,
     /// A description of those two replies.
-    pub told: String,
+    pub detail: String,
     /// The longest gap before the first reply, between two replies of one node, or after the last reply. In a healthy
     /// cluster, only the machine's load causes these gaps.
     pub pause: Duration,
@@ -39,13 +39,13 @@ pub struct Silences {
 
 /// The move of the addresses to another node.
 #[derive(Clone, Debug)]
-pub struct Succession {
+pub struct Takeover {
     /// The node that answers now.
-    pub heir: String,
+    pub new_owner: String,
     /// The longest time without a reply for one of the addresses.
     pub silence: Duration,
     /// A description of the replies before and after that time.
-    pub told: String,
+    pub detail: String,
 }
 
 impl Served<'_> {
@@ -54,20 +54,20 @@ impl Served<'_> {
     ///
     /// # Errors
     /// The bridge is unavailable.
-    pub fn ask(&self) -> Result<Asking> {
+    pub fn solicit(&self) -> Result<Solicitor> {
         let addresses = self.addresses.clone();
         let targets = move || addresses.iter().copied().collect();
-        Asking::start_every(Duration::from_millis(20), network::BRIDGE, targets)
+        Solicitor::start_every(Duration::from_millis(20), network::BRIDGE, targets)
     }
 
     /// Returns the current time, after waiting for a claim of every address. A gap that starts later can then be
     /// measured from that time. The addresses must be solicited meanwhile.
     ///
     /// # Errors
-    /// No node answers within [`GENEROUS`].
+    /// No node answers within [`DEFAULT_TIMEOUT`].
     pub fn mark(&self) -> Result<Timestamp> {
         let since = Timestamp::now();
-        until("an answer for each address", GENEROUS, || self.last_claimant(since))?;
+        until("an answer for each address", DEFAULT_TIMEOUT, || self.last_claimant(since))?;
         Ok(since)
     }
 
@@ -108,7 +108,7 @@ impl Served<'_> {
     ///
     /// # Errors
     /// Another node has claimed an address, or an address has no claim.
-    pub fn stayed_with(&self, node: &str, since: Timestamp) -> Result<()> {
+    pub fn ensure_only_claimant(&self, node: &str, since: Timestamp) -> Result<()> {
         let claimants = self.claimants(since)?;
         ensure!(
             claimants.iter().all(|nodes| *nodes == [node]),
@@ -117,7 +117,7 @@ impl Served<'_> {
         Ok(())
     }
 
-    /// Returns the gaps of each address since `since`. The addresses must be solicited meanwhile ([`Served::ask`]).
+    /// Returns the gaps of each address since `since`. The addresses must be solicited meanwhile ([`Served::solicit`]).
     ///
     /// # Errors
     /// A claim has a MAC that belongs to no node.
@@ -129,20 +129,20 @@ impl Served<'_> {
     /// Waits until a node that is not in `gone` has replied for every address since `since`.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
-    pub fn succeeded(&self, gone: &[&str], since: Timestamp) -> Result<Succession> {
-        until(&format!("a node other than {gone:?} to answer"), GENEROUS, || {
-            let heir = self.last_claimant(since)?;
-            ensure!(!gone.contains(&heir.as_str()), "{heir} does");
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_takeover(&self, gone: &[&str], since: Timestamp) -> Result<Takeover> {
+        until(&format!("a node other than {gone:?} to answer"), DEFAULT_TIMEOUT, || {
+            let new_owner = self.last_claimant(since)?;
+            ensure!(!gone.contains(&new_owner.as_str()), "{new_owner} does");
             let answers =
-                |frames: &Vec<Claimed>| frames.iter().any(|claimed| claimed.node == heir && !claimed.gratuitous);
+                |frames: &Vec<Claimed>| frames.iter().any(|claimed| claimed.node == new_owner && !claimed.gratuitous);
             ensure!(
                 self.frames(since)?.values().all(answers),
-                "{heir} has claimed the addresses and not answered for all"
+                "{new_owner} has claimed the addresses and not answered for all"
             );
             let longest =
                 self.silences(since)?.into_iter().max_by_key(|silence| silence.between_owners).context("no address")?;
-            Ok(Succession { heir, silence: longest.between_owners, told: longest.told })
+            Ok(Takeover { new_owner, silence: longest.between_owners, detail: longest.detail })
         })
     }
 
@@ -150,13 +150,13 @@ impl Served<'_> {
     /// gratuitous frames work, because a client with a cached entry sends no requests.
     ///
     /// # Errors
-    /// [`GENEROUS`] expires.
-    pub fn client_follows(&self, since: Timestamp) -> Result<()> {
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_client_updated(&self, since: Timestamp) -> Result<()> {
         let client = self.platform.lab.client();
-        until("the client's neighbor table to name the owner", GENEROUS, || {
+        until("the client's neighbor table to name the owner", DEFAULT_TIMEOUT, || {
             let owner = self.last_claimant(since)?;
             for address in &self.addresses {
-                let mac = client.neighbour(*address)?.and_then(|known| known.mac);
+                let mac = client.neighbor(*address)?.and_then(|known| known.mac);
                 let known = self.platform.node_of(&mac.with_context(|| format!("it has no MAC for {address}"))?)?;
                 ensure!(known == owner, "it has {address} at {known}, and {owner} answers");
             }
@@ -169,7 +169,7 @@ impl Served<'_> {
     ///
     /// # Errors
     /// A connection failed at another time, or was refused or timed out.
-    pub fn only_cut_connections(&self, reports: &Reports) -> Result<()> {
+    pub fn ensure_only_open_connections_failed(&self, reports: &Reports) -> Result<()> {
         let claims = self.claims(reports.started())?;
         for (address, report) in reports.iter() {
             let moves: Vec<_> = claims.get(&address).into_iter().flatten().map(|(at, _)| *at).collect();
@@ -178,7 +178,7 @@ impl Served<'_> {
                 let end = attempt.at.checked_add(attempt.latency).unwrap_or(attempt.at);
                 let cut = moves.iter().any(|at| attempt.at <= *at && *at <= end);
                 ensure!(
-                    cut && [Failure::Reset, Failure::NotWhole].contains(failure),
+                    cut && [Failure::Reset, Failure::Truncated].contains(failure),
                     "a connection to {address} of {} was {failure} after {:?}; the address moved at {moves:?}: {report}",
                     attempt.at,
                     attempt.latency
@@ -191,8 +191,8 @@ impl Served<'_> {
     /// Returns all claims of each address since `since`.
     fn frames(&self, since: Timestamp) -> Result<BTreeMap<IpAddr, Vec<Claimed>>> {
         let mut frames: BTreeMap<_, Vec<_>> = self.addresses.iter().map(|address| (*address, Vec::new())).collect();
-        let sightings = self.platform.lab.observers().recorder().sightings(since, Timestamp::now());
-        for (at, claim) in sightings.iter().filter_map(|sighting| Some((sighting.at, sighting.parsed.claim()?))) {
+        let captures = self.platform.lab.observers().recorder().captures(since, Timestamp::now());
+        for (at, claim) in captures.iter().filter_map(|capture| Some((capture.at, capture.parsed.claim()?))) {
             if let Some(of_address) = frames.get_mut(&claim.address) {
                 let node = self.platform.node_of(&claim.mac.to_string())?;
                 of_address.push(Claimed { at, node, gratuitous: claim.gratuitous });
@@ -213,10 +213,10 @@ impl Silences {
         let after = time(answers.last().map_or(from, |last| last.at), to);
         let pause = pauses.into_iter().map(silence).fold(before.max(after), Duration::max);
         let Some([last, next]) = moves.into_iter().max_by_key(|pair| silence(pair)) else {
-            return Silences { between_owners: Duration::ZERO, told: format!("{address} did not move"), pause };
+            return Silences { between_owners: Duration::ZERO, detail: format!("{address} did not move"), pause };
         };
-        let told = format!("{address} from {} of {} to {} of {}", last.at, last.node, next.at, next.node);
-        Silences { between_owners: silence(&[last, next]), told, pause }
+        let detail = format!("{address} from {} of {} to {} of {}", last.at, last.node, next.at, next.node);
+        Silences { between_owners: silence(&[last, next]), detail, pause }
     }
 }
 

@@ -10,10 +10,10 @@ use anyhow::Result;
 use jiff::Timestamp;
 
 use super::HUNDRED_A_SECOND;
-use crate::client::Client;
-use crate::node::Node;
-use crate::probe::Probe;
-use crate::probe::report::{Outage, Report};
+use crate::cluster::node::Node;
+use crate::network::client::Client;
+use crate::observers::probe::Probe;
+use crate::observers::probe::report::{Outage, Report};
 
 /// Returns the URL of a Service's page at an address.
 #[must_use]
@@ -30,7 +30,7 @@ pub fn url(address: IpAddr) -> String {
 ///
 /// # Errors
 /// The node is powered off, or `conntrack` is missing.
-pub fn forget_connections(node: &Node, address: IpAddr) -> Result<()> {
+pub fn flush_conntrack(node: &Node, address: IpAddr) -> Result<()> {
     match node.netns()?.run("conntrack", &["--delete", "--orig-dst", &address.to_string()]) {
         // conntrack exits with 1 both on failure and when there was nothing to delete.
         Err(error) if format!("{error:#}").contains(" 0 flow entries have been deleted") => Ok(()),

@@ -1,4 +1,5 @@
-//! Drives headless Chromium with the DevTools protocol: JSON messages that end with a zero byte, on descriptors 3 and 4.
+//! Drives headless Chromium with the DevTools protocol: JSON messages that end with a zero byte, on descriptors 3 and
+//! 4.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -7,10 +8,10 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use e2e::command;
 use e2e::lab::Lab;
-use e2e::process::Process;
-use e2e::wait::{GENEROUS, until};
+use e2e::system::command;
+use e2e::system::process::Process;
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 use serde_json::{Value, json};
 
 /// The lab runs as root, and Chromium has no sandbox for root.
@@ -33,7 +34,7 @@ impl Browser {
         command::output(lab.command("chromium").arg("--version"))
             .context("this test needs Chromium; run `tests/e2e/tools/setup chromium:chromium`")?;
         let (ours, theirs) = UnixStream::pair()?;
-        ours.set_read_timeout(Some(GENEROUS))?;
+        ours.set_read_timeout(Some(DEFAULT_TIMEOUT))?;
         let (log, home) = (lab.site().log("chromium"), lab.site().directory.join("chromium"));
         let mut shell = lab.command("sh");
         shell.args(["-c", START]).env("HOME", home).stdin(OwnedFd::from(theirs)).stderr(File::create(&log)?);
@@ -85,7 +86,7 @@ impl Browser {
 
     /// Waits until an expression is true.
     pub(super) fn wait(&mut self, expression: &str) -> Result<()> {
-        until(expression, GENEROUS, || {
+        until(expression, DEFAULT_TIMEOUT, || {
             ensure!(self.evaluate(expression)? == true, "the page shows {}", self.evaluate("document.body.innerText")?);
             Ok(())
         })

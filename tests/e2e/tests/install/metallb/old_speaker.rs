@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use e2e::lab::Lab;
-use e2e::recorder::frame::{self, Message};
-use e2e::router::{Bird, Daemon as _};
+use e2e::network::router::{Bird, Daemon as _};
+use e2e::observers::recorder::frame::{self, Message};
 use socket2::{Domain, Protocol, Socket, Type};
 
 const REQUEST: u8 = 1;

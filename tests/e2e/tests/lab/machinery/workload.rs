@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use e2e::lab::Lab;
-use e2e::wait::{GENEROUS, until};
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 
 /// One address of each range: on the segment in both families, in its second range, and off every subnet.
 pub(crate) const ADDRESSES: [&str; 4] = ["192.168.33.200", "10.252.252.100", "192.168.32.5", "fd00:33::200"];
@@ -60,7 +60,7 @@ impl<'lab> Workload<'lab> {
     /// Sends requests until a pod on each of these nodes has answered.
     pub(crate) fn wait_for_answers_from(&self, address: &str, nodes: &[&str]) -> Result<()> {
         let mut seen = BTreeSet::new();
-        until(&format!("answers for {address} from {nodes:?}"), GENEROUS, || {
+        until(&format!("answers for {address} from {nodes:?}"), DEFAULT_TIMEOUT, || {
             seen.insert(self.ask(address)?);
             ensure!(nodes.iter().all(|node| seen.contains(*node)), "so far from {seen:?}");
             Ok(())

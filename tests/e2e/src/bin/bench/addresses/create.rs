@@ -38,7 +38,7 @@ pub(crate) fn at_full_speed(platform: &Platform<'_>, effort: Effort, report: &mu
         }
         let ratio_to = |other: Duration| took.addresses.as_secs_f64() / other.as_secs_f64();
         let after_creates = took.addresses.saturating_sub(took.creates);
-        platform.lab.say(format_args!(
+        platform.lab.log(format_args!(
             "{} of {}: last address after {:.2?}, {after_creates:.0?} after the last create; creates alone {floor:.2?}, ratio {:.2}; \
              with a bare status patch each {patched:.2?}, ratio {:.2}",
             round + 1,
@@ -71,10 +71,10 @@ fn with_lbstack(platform: &Platform<'_>, restarts: bool, report: &mut Report) ->
     const NAMESPACE: &str = "create";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let mark = lab.observers().audit().mark()?;
     let took = created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), TIMEOUT)?;
-    platform.rest_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
+    platform.wait_idle_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
     let writes = platform.status_writes(mark, NAMESPACE)?.len();
     report.sample("writes_per_service", f64::from(u32::try_from(writes)?) / f64::from(SERVICES));
     let all = platform.operator_writes(mark)?.len();
@@ -91,7 +91,7 @@ fn baseline(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
     const NAMESPACE: &str = "create-floor";
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let began = Instant::now();
     // Runs in its own task, like the measurement with lbstack.
     let creating = if patched {
@@ -108,11 +108,11 @@ fn baseline(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
 
 /// Counts the operator's writes, except to its Lease, after a restart without any change.
 fn restart(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
-    platform.rest_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
+    platform.wait_idle_within(QUIET_PERIOD_AFTER_ALLOCATION, TIMEOUT)?;
     let mark = platform.lab.observers().audit().mark()?;
     platform.restart_operator()?;
     platform.wait_leader()?;
-    platform.rest(QUIET_PERIOD_AFTER_ALLOCATION)?;
+    platform.wait_idle(QUIET_PERIOD_AFTER_ALLOCATION)?;
     let account = format!("system:serviceaccount:{SYSTEM}:lbstack-operator");
     let audit = platform.lab.observers().audit();
     let is_read = |verb: &str| ["list", "watch"].contains(&verb);
@@ -121,7 +121,7 @@ fn restart(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
     let writes = audit.writes_since(mark, |user| user == account)?;
     let writes: Vec<_> = writes.into_iter().filter(|entry| !entry.is_lease()).collect();
     for write in writes.iter().take(5) {
-        platform.lab.say(format_args!("written by a restart: {write}"));
+        platform.lab.log(format_args!("written by a restart: {write}"));
     }
     report.sample("restart_1k_writes", f64::from(u32::try_from(writes.len())?));
     report.quantile("restart_1k_writes", "restart_1k_writes", 1.0);

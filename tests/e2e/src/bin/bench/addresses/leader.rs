@@ -25,7 +25,7 @@ pub(crate) fn repetitions(platform: &Platform<'_>, effort: Effort, report: &mut 
         let series = format!("next_allocation_after_leader_{name}_s");
         for end in 0..effort.leaders {
             let took = next_allocation(platform, signal, &format!("{name}-{end}"))?;
-            platform.lab.say(format_args!("{signal} {} of {}: {took:.2?}", end + 1, effort.leaders));
+            platform.lab.log(format_args!("{signal} {} of {}: {took:.2?}", end + 1, effort.leaders));
             report.sample(&series, took.as_secs_f64());
         }
         report.quantile(&series, &series, 1.0);
@@ -37,7 +37,7 @@ pub(crate) fn repetitions(platform: &Platform<'_>, effort: Effort, report: &mut 
 fn next_allocation(platform: &Platform<'_>, signal: Signal, service: &str) -> Result<Duration> {
     platform.wait_operators()?;
     platform.wait_leader()?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     let service = typed(&plain(json!({}), &[(annotation::ADDRESS_POOL, POOL)]), NAMESPACE, service)?;
     let ended = platform.end_leader(signal)?;
     platform.service_to_address(&service).context("after the leader exited")?;

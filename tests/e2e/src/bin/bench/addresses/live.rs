@@ -50,7 +50,7 @@ fn pairs(platform: &Platform<'_>, count: usize, what: (&str, u16), report: &mut 
             (unpaused(platform, what, report)?, bare)
         };
         let (ours, bare) = (Rates::of(ours, what.1), Rates::of(bare, what.1));
-        platform.lab.say(format_args!(
+        platform.lab.log(format_args!(
             "{} of {count}: {} Services served in {:.2?}, patched in {:.2?}; per second {:.0} and {:.0}",
             pair + 1,
             what.1,
@@ -113,7 +113,7 @@ fn prepare(platform: &Platform<'_>, services: u16) -> Result<()> {
     lab.block_on(create_many(lab.kube(), (NAMESPACES[0], PAUSED), services.into(), CONCURRENCY))?;
     lab.block_on(create_bare(lab.kube(), NAMESPACES[1], services.into(), CONCURRENCY))?;
     lab.block_on(patch_bare(lab.kube(), NAMESPACES[1], services.into(), CONCURRENCY))?;
-    platform.rest_within(QUIET_PERIOD, TIMEOUT)
+    platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)
 }
 
 /// Measures lbstack, and records whether the leader lost its Lease under its own load.
@@ -152,7 +152,7 @@ fn measured(
         let ((), shown) = tokio::time::timeout(TIMEOUT, both).await.context("not every Service shows an address")??;
         anyhow::Ok((began, shown))
     })?;
-    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
+    platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
     Ok(shown)
 }
 

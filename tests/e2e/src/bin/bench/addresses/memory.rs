@@ -22,18 +22,18 @@ const TIMEOUT: Duration = Duration::from_secs(900);
 
 pub(crate) fn ten_thousand(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     if effort.large_pairs == 0 {
-        platform.lab.say("skipped: it takes minutes");
+        platform.lab.log("skipped: it takes minutes");
         return Ok(());
     }
     let lab = platform.lab;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    platform.rest(QUIET_PERIOD)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     created_and_shown(lab, (NAMESPACE, of_pool(POOL)), (SERVICES, CONCURRENCY), TIMEOUT)?;
-    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
+    platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
     for component in ["operator", "speaker"] {
         let sizes = resident_mebibytes(component)?;
         ensure!(!sizes.is_empty(), "found no {component} process");
-        lab.say(format_args!("{component} with {SERVICES} Services: {sizes:?} MiB resident"));
+        lab.log(format_args!("{component} with {SERVICES} Services: {sizes:?} MiB resident"));
         let series = format!("{component}_rss_10k_mib");
         for size in sizes {
             report.sample(&series, u32::try_from(size).map(f64::from).context("a size in MiB")?);

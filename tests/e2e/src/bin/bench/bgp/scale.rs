@@ -1,8 +1,8 @@
 //! 10,000 prefixes from one speaker: how fast FRR has them, beside BIRD sending the same, and the memory for 16 peers.
 //!
-//! A small API server needs a quarter of an hour to create 10,000 Services. So 1,000 Services get addresses 512 apart, and
-//! ten advertisements with different aggregation lengths turn each into ten prefixes. `bench many` measures the memory
-//! that 10,000 Services need.
+//! A small API server needs a quarter of an hour to create 10,000 Services. So 1,000 Services get addresses 512 apart,
+//! and ten advertisements with different aggregation lengths turn each into ten prefixes. `bench many` measures the
+//! memory that 10,000 Services need.
 
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use crds::names::annotation;
+use e2e::network::router::{Bird, Frr, Router};
 use e2e::platform::plain::{plain, typed};
-use e2e::platform::{GENEROUS, NAMESPACE as SYSTEM, Platform, workload};
-use e2e::router::{Bird, Frr, Router};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, workload};
 use e2e::wait::until;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::civil::DateTime;
@@ -57,13 +57,13 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, effort: Effort, report: &mut
     lab.remove_namespace(super::NAMESPACE)?;
     let frr = Router::<Frr>::start(lab, 2, FRR)?;
     platform.replace_spec_and_wait(&spec(2..=2))?;
-    lab.say(format_args!("creating {SERVICES} Services"));
+    lab.log(format_args!("creating {SERVICES} Services"));
     create_services(platform)?;
-    lab.say("waiting for their prefixes");
+    lab.log("waiting for their prefixes");
     wait_prefixes(&frr.daemon, SPEAKER, PREFIXES)?;
-    lab.say("FRR has all prefixes; waiting until the cluster is quiet");
-    platform.rest_within(Duration::from_secs(11), GENEROUS)?;
-    lab.observers().without_questions(|| beside_bird(platform, &frr.daemon, effort, report))?;
+    lab.log("FRR has all prefixes; waiting until the cluster is quiet");
+    platform.wait_idle_within(Duration::from_secs(11), DEFAULT_TIMEOUT)?;
+    lab.observers().without_solicitations(|| beside_bird(platform, &frr.daemon, effort, report))?;
     memory(platform, report)
 }
 
@@ -99,7 +99,7 @@ fn create_services(platform: &Platform<'_>) -> Result<()> {
 }
 
 fn wait_prefixes(frr: &Frr, sender: &str, wanted: u32) -> Result<()> {
-    until(&format!("{wanted} prefixes from {sender}"), GENEROUS, || {
+    until(&format!("{wanted} prefixes from {sender}"), DEFAULT_TIMEOUT, || {
         sleep(PAUSE);
         let received = frr.show("bgp ipv4 unicast summary")?["peers"][sender]["pfxRcd"].take();
         ensure!(received == wanted, "FRR has {received}");
@@ -125,7 +125,7 @@ fn beside_bird(platform: &Platform<'_>, frr: &Frr, effort: Effort, report: &mut 
     shut_down(frr, SPEAKER)?;
     for _ in 0..effort.address_pairs {
         let (ours, birds) = (time_transfer(frr, SPEAKER)?, time_transfer(frr, BIRD)?);
-        platform.lab.say(format_args!("session up to End-of-RIB: speaker {ours:.1} ms, BIRD {birds:.1} ms"));
+        platform.lab.log(format_args!("session up to End-of-RIB: speaker {ours:.1} ms, BIRD {birds:.1} ms"));
         report.sample("announce_10k_ms", ours);
         report.sample("announce_10k_bird_ms", birds);
         report.sample("announce_10k_vs_bird_ratio", ours / birds);
@@ -145,7 +145,7 @@ fn shut_down(frr: &Frr, sender: &str) -> Result<()> {
 fn time_transfer(frr: &Frr, sender: &str) -> Result<f64> {
     let start = frr.log()?.len();
     frr.configure(&format!("router bgp 64501\nno neighbor {sender} shutdown\n"))?;
-    let took = until(&format!("End-of-RIB from {sender}"), GENEROUS, || {
+    let took = until(&format!("End-of-RIB from {sender}"), DEFAULT_TIMEOUT, || {
         let log = frr.log()?;
         let time_of = |words: &str| {
             let line = log[start..].lines().find(|line| line.contains(words) && line.contains(sender));
@@ -171,7 +171,7 @@ fn memory(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
     let routers = RECEIVERS.map(start).collect::<Result<Vec<_>>>()?;
     platform.replace_spec_and_wait(&spec(RECEIVERS))?;
     for router in &routers {
-        until(&format!("{} to have all prefixes", router.host().name), GENEROUS, || {
+        until(&format!("{} to have all prefixes", router.host().name), DEFAULT_TIMEOUT, || {
             let counted = router.daemon.run("show route count")?;
             ensure!(counted.contains(&format!("for {PREFIXES} networks")), "{counted}");
             Ok(())

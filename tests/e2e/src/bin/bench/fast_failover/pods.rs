@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::served::{NAMESPACE, Served};
-use e2e::platform::{GENEROUS, Platform, spec};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec};
 use futures::{StreamExt as _, TryStreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
@@ -31,11 +31,11 @@ pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut R
         let figures = [format!("dead_pod_failed_connections{suffix}"), format!("dead_pod_marked_ms{suffix}")];
         for _ in 0..effort.cuts {
             let (failed, marked) = power_cut(platform, &node, is_on)?;
-            platform.lab.say(format_args!("pods: {is_on}: {failed} connections failed; not ready after {marked:.0?}"));
+            platform.lab.log(format_args!("pods: {is_on}: {failed} connections failed; not ready after {marked:.0?}"));
             report.sample(&figures[0], f64::from(u32::try_from(failed)?));
             report.sample(&figures[1], millis(marked));
             platform.lab.node(&node)?.power_on()?;
-            platform.lab.wait_node(&node, true, GENEROUS)?;
+            platform.lab.wait_node(&node, true, DEFAULT_TIMEOUT)?;
             platform.wait_marking_possible()?;
             platform.wait_operators()?;
         }
@@ -47,7 +47,7 @@ pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut R
 /// Returns the failed connections, and the time from just before the cut until a watch shows the pod as not ready.
 fn power_cut(platform: &Platform<'_>, node: &str, is_on: bool) -> Result<(usize, Duration)> {
     let (lab, served) = (platform.lab, Served::shared(platform)?);
-    served.wait_owner_is(node, GENEROUS)?;
+    served.wait_owner_is(node, DEFAULT_TIMEOUT)?;
     let pod = platform.pod_on((NAMESPACE, "web"), node)?;
     let probe = served.probe()?;
     let not_ready = lab.runtime().spawn(not_ready(Api::namespaced(lab.kube(), NAMESPACE), pod.clone()));

@@ -4,8 +4,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
-use e2e::platform::{GENEROUS, Platform};
-use e2e::router::{Frr, Router};
+use e2e::network::router::{Frr, Router};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 use serde_json::json;
 
@@ -41,11 +41,11 @@ pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut R
             let since = Timestamp::now();
             node.power_off()?;
             let took = time_to_route(&router, &address, &["a", "b"], since)?;
-            platform.lab.say(format_args!("{figure}: the path was gone after {took:.0} ms"));
+            platform.lab.log(format_args!("{figure}: the path was gone after {took:.0} ms"));
             report.sample(figure, took);
             node.power_on()?;
             router.wait_route(&address, NODES)?;
-            platform.lab.wait_node(VICTIM, true, GENEROUS)?;
+            platform.lab.wait_node(VICTIM, true, DEFAULT_TIMEOUT)?;
         }
         report.quantile(figure, figure, 0.5);
     }

@@ -12,13 +12,13 @@ use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use e2e::netns::Netns;
 use e2e::network::Host;
+use e2e::network::netns::Netns;
+use e2e::observers::recorder::frame::Message;
+use e2e::observers::recorder::solicitor::Solicitor;
+use e2e::observers::recorder::{Capture, Recorder};
 use e2e::platform::Platform;
 use e2e::platform::served::Served;
-use e2e::recorder::asking::Asking;
-use e2e::recorder::frame::Message;
-use e2e::recorder::{Recorder, Sighting};
 use jiff::Timestamp;
 
 use super::super::Effort;
@@ -33,7 +33,7 @@ const SPACING: Duration = Duration::from_micros(10);
 const PAUSE: Duration = Duration::from_micros(50);
 
 pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    let served = Served::of_both_families(platform)?;
+    let served = Served::dual_stack(platform)?;
     let node = platform.lab.node(&served.wait_owner()?)?;
     let kernels = [IpAddr::from(node.host().ipv4()), node.host().ipv6().into()];
     let [four, six] = served.addresses() else { bail!("an address of each family: {:?}", served.addresses()) };
@@ -41,22 +41,22 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
     let client = platform.lab.client().netns().clone();
     let traffic = Traffic::start(&client, SocketAddr::new(kernels[0], 9))?;
     let since = Timestamp::now();
-    let (recorder, asking) = client.within(move || {
+    let (recorder, solicitor) = client.within(move || {
         let recorder = Recorder::start("eth0")?;
         let turn = AtomicUsize::new(0);
         let next = move || asked[turn.fetch_add(1, Ordering::Relaxed) % asked.len()].1;
-        Ok((recorder, Asking::start_every(EVERY / 4, "eth0", move || [next()].into())?))
+        Ok((recorder, Solicitor::start_every(EVERY / 4, "eth0", move || [next()].into())?))
     })?;
     sleep(EVERY * effort.requests);
-    drop(asking);
+    drop(solicitor);
     sleep(Duration::from_secs(1));
     let packets = traffic.stop()?;
     report.sample("other_traffic_kpps", packets / 1_000.0);
     report.quantile("other_traffic_kpps", "other_traffic_kpps", 0.5);
-    let sightings = recorder.sightings(since, Timestamp::now());
+    let captures = recorder.captures(since, Timestamp::now());
     ensure!(recorder.lost() == 0, "{} frames were not recorded", recorder.lost());
     for (series, target) in asked {
-        let (answers, lost) = answers(&sightings, (platform.lab.client_host(), target));
+        let (answers, lost) = answers(&captures, (platform.lab.client_host(), target));
         ensure!(!answers.is_empty(), "no reply for {target}");
         answers.iter().for_each(|took| report.sample(format!("{series}_us"), took.as_secs_f64() * 1e6));
         report.sample(format!("{series}_lost"), lost as f64);
@@ -75,25 +75,25 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
 
 /// Returns the latency of each request from one host for `target`, and the number without a reply. Ignores other hosts'
 /// requests and replies. Replies arrive in the order of the requests, even when late.
-fn answers(sightings: &[Sighting], (sender, target): (&Host, IpAddr)) -> (Vec<Duration>, usize) {
+fn answers(captures: &[Capture], (sender, target): (&Host, IpAddr)) -> (Vec<Duration>, usize) {
     let (mut took, mut asked) = (Vec::new(), VecDeque::new());
-    for sighting in sightings {
-        let (is_request, is_reply) = match sighting.parsed.message {
+    for capture in captures {
+        let (is_request, is_reply) = match capture.parsed.message {
             Message::ArpRequest(arp) => (arp.sender == sender.ipv4() && target == arp.target, false),
             Message::ArpReply(arp) => (false, arp.target == sender.ipv4() && target == arp.sender),
             Message::NeighborSolicitation { source, target: wanted } => {
                 (source == sender.ipv6() && target == wanted, false)
             }
             Message::NeighborAdvertisement { target: advertised, solicited, .. } => {
-                let to_sender = sighting.parsed.destination.to_string() == sender.mac();
+                let to_sender = capture.parsed.destination.to_string() == sender.mac();
                 (false, solicited && to_sender && target == advertised)
             }
         };
         if is_request {
-            asked.push_back(sighting.at);
+            asked.push_back(capture.at);
         }
         if is_reply {
-            took.extend(asked.pop_front().map(|at| sighting.at.duration_since(at).unsigned_abs()));
+            took.extend(asked.pop_front().map(|at| capture.at.duration_since(at).unsigned_abs()));
         }
     }
     (took, asked.len())
@@ -142,16 +142,16 @@ impl Traffic {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use e2e::recorder::frame::{Arp, Mac, Parsed};
+    use e2e::observers::recorder::frame::{Arp, Mac, Parsed};
     use std::net::{Ipv4Addr, Ipv6Addr};
 
     const SERVICE: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 9);
     const SERVICE_6: Ipv6Addr = Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 9);
     const MAC: Mac = Mac([2, 0, 0, 0, 0, 1]);
 
-    fn seen(micros: i64, destination: Mac, message: Message) -> Sighting {
+    fn seen(micros: i64, destination: Mac, message: Message) -> Capture {
         let at = Timestamp::from_microsecond(micros).unwrap();
-        Sighting { at, parsed: Parsed { source: MAC, destination, message } }
+        Capture { at, parsed: Parsed { source: MAC, destination, message } }
     }
 
     /// One reply is late, and one request gets none.
@@ -162,8 +162,8 @@ mod tests {
         let client = Host::client("client", 0);
         // The client's MAC in the lab's address plan.
         let to_client = Mac([2, 0x33, 0, 0, 0, 0x64]);
-        let sightings = TIMES.map(|(at, is_request)| seen(at, to_client, frame(&client, is_request)));
-        let (took, lost) = answers(&sightings, (&client, target));
+        let captures = TIMES.map(|(at, is_request)| seen(at, to_client, frame(&client, is_request)));
+        let (took, lost) = answers(&captures, (&client, target));
         assert_eq!(took, [40, 1_050, 60].map(Duration::from_micros));
         assert_eq!(lost, 1);
     }

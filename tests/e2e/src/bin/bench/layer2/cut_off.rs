@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use crds::names::annotation;
+use e2e::faults::Fault;
 use e2e::platform::Platform;
 use e2e::platform::plain::plain;
-use e2e::platform::served::fault::Fault;
 use e2e::platform::served::{NAMESPACE, Served};
 use serde_json::json;
 
@@ -24,9 +24,9 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(crate) fn one_of_three(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
-    let served = Served::of_both_families(platform)?;
+    let served = Served::dual_stack(platform)?;
     let node = served.wait_owner()?;
-    let guard = Fault::CutOff.strike(platform, &node)?;
+    let guard = Fault::ApiServerUnreachable.inject(platform, &node)?;
     let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
     created_and_shown(lab, (NAMESPACE, service), (SERVICES, 1), TIMEOUT)?;
     let created = Instant::now();
@@ -43,12 +43,12 @@ pub(crate) fn one_of_three(platform: &Platform<'_>, _: Effort, report: &mut Repo
     }
     let took = created.elapsed();
     let successor = served.wait_other_owner(&node)?;
-    lab.say(format_args!("{node} was cut off: {silent} of {SERVICES} new addresses were silent, all answered after {took:?}; {successor} took over its other addresses"));
+    lab.log(format_args!("{node} was cut off: {silent} of {SERVICES} new addresses were silent, all answered after {took:?}; {successor} took over its other addresses"));
     report.sample("cut_off_new_addresses_answered_s", took.as_secs_f64());
     report.quantile("cut_off_new_addresses_answered_s", "cut_off_new_addresses_answered_s", 1.0);
     drop(guard);
     served.wait_owner_is(&node, TIMEOUT)?;
-    lab.say(format_args!("{node} has its own addresses back"));
+    lab.log(format_args!("{node} has its own addresses back"));
     (0..SERVICES)
         .try_for_each(|number| lab.kubectl(&["delete", "service", "-n", NAMESPACE, &format!("web-{number}")]).map(drop))
 }

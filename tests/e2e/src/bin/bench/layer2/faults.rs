@@ -8,9 +8,9 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
+use e2e::faults::Fault;
 use e2e::platform::Platform;
 use e2e::platform::served::Served;
-use e2e::platform::served::fault::Fault;
 
 use super::super::Effort;
 use super::super::report::{Report, millis};
@@ -19,9 +19,9 @@ use super::target::AFTERWARDS;
 
 const FAULTS: [(&str, Fault); 4] = [
     ("link_down_ms", Fault::Unplugged),
-    ("segment_dropped_ms", Fault::Parted),
-    ("one_way_loss_ms", Fault::Unheard),
-    ("speaker_stopped_ms", Fault::Asleep),
+    ("segment_dropped_ms", Fault::Partitioned),
+    ("one_way_loss_ms", Fault::GossipDropped),
+    ("speaker_stopped_ms", Fault::SpeakerFrozen),
 ];
 
 /// Longer than an address counts as new. A takeover of a new address probes first, which a typical failover does not.
@@ -30,24 +30,24 @@ const SETTLED: Duration = Duration::from_secs(11);
 const RETURN: Duration = Duration::from_secs(1);
 
 pub(crate) fn on_running_nodes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    Served::of_both_families(platform)?.answers()?;
+    Served::dual_stack(platform)?.answers()?;
     sleep(SETTLED);
     for (series, fault) in FAULTS {
         for _ in 0..effort.repetitions {
             platform.end_hold_downs()?;
-            let served = Served::of_both_families(platform)?;
-            let (probe, _asking, owner) = (served.probe()?, served.ask()?, served.wait_owner()?);
+            let served = Served::dual_stack(platform)?;
+            let (probe, _solicitor, owner) = (served.probe()?, served.solicit()?, served.wait_owner()?);
             sleep(AFTERWARDS);
             let since = served.mark()?;
-            let guard = fault.strike(platform, &owner)?;
-            let succession = served.succeeded(&[&owner], since)?;
+            let guard = fault.inject(platform, &owner)?;
+            let succession = served.wait_takeover(&[&owner], since)?;
             sleep(AFTERWARDS);
             drop(guard);
             // The hold-down starts when the node has rejoined. Only then can the next round end it.
             sleep(RETURN);
             let seen = probe.stop()?;
             let took = succession.silence.max(seen.longest_outage());
-            platform.lab.say(format_args!("{fault:?} {owner}: {took:?}, {}; {seen}", succession.told));
+            platform.lab.log(format_args!("{fault:?} {owner}: {took:?}, {}; {seen}", succession.detail));
             report.sample(series, millis(took));
         }
         median_and_max(report, series);

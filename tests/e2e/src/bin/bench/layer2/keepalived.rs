@@ -12,7 +12,7 @@ use e2e::lab::Lab;
 use e2e::network::Host;
 use e2e::platform::served::NAMESPACE;
 use e2e::platform::workload;
-use e2e::process::Process;
+use e2e::system::process::Process;
 use serde_json::json;
 
 /// Debian's location, which is not in a user's `PATH`.

@@ -8,10 +8,10 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use e2e::observers::probe::Probe;
+use e2e::observers::probe::report::{Attempt, Report as Seen};
 use e2e::platform::served::HUNDRED_A_SECOND;
-use e2e::platform::{GENEROUS, Platform};
-use e2e::probe::Probe;
-use e2e::probe::report::{Attempt, Report as Seen};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
 use super::super::Effort;
@@ -53,7 +53,7 @@ pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut R
     let seen = load.into_iter().map(Probe::stop).collect::<Result<Vec<_>>>()?;
     for node in nodes.iter().filter(|node| !node.is_on()) {
         node.power_on()?;
-        lab.wait_node(node.name(), true, GENEROUS)?;
+        lab.wait_node(node.name(), true, DEFAULT_TIMEOUT)?;
     }
     platform.wait_speakers()?;
 
@@ -62,7 +62,7 @@ pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut R
         |attempt: &&Attempt| attempt.outcome.is_err() && !cuts.iter().any(|cut| overlaps_failover(attempt, *cut));
     let (requests, failed, late) =
         (attempts().count(), seen.iter().map(Seen::failed).sum::<usize>(), attempts().filter(is_late).count());
-    lab.say(format_args!("{users} users, {requests} requests while two nodes died: {failed} failed, {late} of them after the failover time"));
+    lab.log(format_args!("{users} users, {requests} requests while two nodes died: {failed} failed, {late} of them after the failover time"));
     report.figures.insert("load_users".to_owned(), users);
     report.figures.insert("load_failed_after_failover".to_owned(), f64::from(u32::try_from(late)?));
     Ok(())
@@ -93,7 +93,7 @@ fn sustained(platform: &Platform<'_>, target: &Target<'_>) -> Result<u32> {
         let failed: usize = seen.iter().map(Seen::failed).sum();
         platform
             .lab
-            .say(format_args!("{} users: {failed} requests failed, p95 latency {slow:?}", probes * USERS_PER_PROBE));
+            .log(format_args!("{} users: {failed} requests failed, p95 latency {slow:?}", probes * USERS_PER_PROBE));
         if failed > 0 || slow > SLOW {
             break;
         }

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use crds::names::annotation::DRAIN;
+use e2e::observers::recorder::solicitor::Solicitor;
 use e2e::platform::served::Served;
-use e2e::platform::{GENEROUS, Platform};
-use e2e::recorder::asking::Asking;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 
 use super::super::Effort;
 use super::super::report::Report;
@@ -23,17 +23,17 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(2);
 const DRAINS: usize = 15;
 
 pub(crate) fn back_and_forth(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    let served = Served::of_both_families(platform)?;
+    let served = Served::dual_stack(platform)?;
     let (owner, client) = (served.wait_owner()?, platform.lab.client().netns().clone());
-    let table = platform.lab.spawn("neighbours", client.command("ip").args(["monitor", "neigh"]))?;
+    let table = platform.lab.spawn("neighbors", client.command("ip").args(["monitor", "neigh"]))?;
     let asked = served.addresses().to_vec();
-    let ask = move || Asking::start_every(REQUEST_INTERVAL, "eth0", move || asked.iter().copied().collect());
-    let _asking = client.within(ask)?;
+    let ask = move || Solicitor::start_every(REQUEST_INTERVAL, "eth0", move || asked.iter().copied().collect());
+    let _solicitor = client.within(ask)?;
     let moves = 2 * DRAINS * effort.repetitions;
     for number in 0..moves {
         move_once(platform, (&served, &owner), number % 2 == 0, report)?;
         if (number + 1) % (2 * DRAINS) == 0 {
-            platform.lab.say(format_args!("{} of {moves} moves", number + 1));
+            platform.lab.log(format_args!("{} of {moves} moves", number + 1));
         }
     }
     let changes = std::fs::read_to_string(table.log()).context("reading the changes of the client's neighbor table")?;
@@ -63,7 +63,7 @@ fn move_once(
     if away {
         served.wait_other_owner(owner).map(drop)?
     } else {
-        served.wait_owner_is(owner, GENEROUS)?
+        served.wait_owner_is(owner, DEFAULT_TIMEOUT)?
     }
     let seen = probe.stop()?;
     let claims = served.claims(seen.started())?;
@@ -71,7 +71,7 @@ fn move_once(
     let otherwise = seen.failed() - reset.iter().sum::<usize>();
     let is_claimed_back = claims.values().any(|claims| claims.len() > 2);
     if otherwise > 0 || is_claimed_back || reset.iter().any(|reset| *reset > 1) {
-        platform.lab.say(format_args!("{seen}; claimed: {claims:?}"));
+        platform.lab.log(format_args!("{seen}; claimed: {claims:?}"));
     }
     reset.into_iter().for_each(|reset| report.sample("moves_reset_inflight", count(reset)));
     report.sample("moves_failed_otherwise", count(otherwise));

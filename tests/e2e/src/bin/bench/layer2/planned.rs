@@ -6,10 +6,10 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use e2e::observers::probe::report::Failure;
 use e2e::platform::served::Served;
 use e2e::platform::served::probes::Reports;
-use e2e::platform::{GENEROUS, NAMESPACE, Platform};
-use e2e::probe::report::Failure;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -25,19 +25,19 @@ const SLOW: Duration = Duration::from_secs(1);
 
 /// Measures the CPU usage of the busiest idle speaker.
 pub(crate) fn when_idle(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
-    let _served = Served::of_both_families(platform)?;
-    platform.rest(QUIET_PERIOD)?;
+    let _served = Served::dual_stack(platform)?;
+    platform.wait_idle(QUIET_PERIOD)?;
     idle::speakers(platform, "speaker_idle_cpu_percent", idle::SHORT_WINDOW, report)
 }
 
 pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     for _ in 0..effort.repetitions {
-        let served = Served::of_both_families(platform)?;
+        let served = Served::dual_stack(platform)?;
         let probe = served.probe()?;
         platform.roll_out_speakers()?;
         sleep(AFTERWARDS);
         let seen = probe.stop()?;
-        platform.lab.say(format_args!("rollout: {seen}"));
+        platform.lab.log(format_args!("rollout: {seen}"));
         report.sample("rollout_failed_requests", count(seen.failed()));
     }
     report.quantile("rollout_failed_requests", "rollout_failed_requests", 1.0);
@@ -46,7 +46,7 @@ pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Rep
 
 pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     for _ in 0..effort.repetitions {
-        let served = Served::of_both_families(platform)?;
+        let served = Served::dual_stack(platform)?;
         let owner = served.wait_owner()?;
         let probe = served.probe()?;
         platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain=true", "--overwrite"])?;
@@ -54,13 +54,13 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         sleep(AFTERWARDS);
         let seen = probe.stop()?;
         let claims = served.claims(seen.started())?;
-        platform.lab.say(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
+        platform.lab.log(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
         let reset = cut_in_flight(&claims, &seen);
         // The target applies to each address that moves.
         reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
         report.sample("drain_refused_connections", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
         platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain-"])?;
-        platform.rest(QUIET_PERIOD)?;
+        platform.wait_idle(QUIET_PERIOD)?;
     }
     for figure in ["drain_reset_inflight", "drain_refused_connections"] {
         report.quantile(figure, figure, 1.0);
@@ -75,7 +75,7 @@ pub(super) fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>,
         let cut = seen.attempts().iter().filter(|attempt| {
             let end = attempt.at.checked_add(attempt.latency).unwrap_or(attempt.at);
             let under_way = moves().any(|at| attempt.at <= at && at <= end);
-            under_way && matches!(attempt.outcome, Err(Failure::Reset | Failure::NotWhole))
+            under_way && matches!(attempt.outcome, Err(Failure::Reset | Failure::Truncated))
         });
         cut.count()
     });
@@ -92,14 +92,14 @@ fn slow(seen: &Reports) -> usize {
 pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     for _ in 0..effort.repetitions {
-        let served = Served::of_both_families(platform)?;
+        let served = Served::dual_stack(platform)?;
         let owner = served.wait_owner()?;
         let pod = platform.speaker_pod(&owner)?;
         let speaker = lab.pod_processes(NAMESPACE, &pod, "lbstack")?;
-        let (_asking, since) = (served.ask()?, Timestamp::now());
+        let (_solicitor, since) = (served.solicit()?, Timestamp::now());
         sleep(AFTERWARDS);
         speaker.iter().try_for_each(|process| process.signal(Signal::SIGKILL))?;
-        until("the speaker to be dead", GENEROUS, || {
+        until("the speaker to be dead", DEFAULT_TIMEOUT, || {
             ensure!(speaker.iter().all(|process| !process.is_alive()), "it is still running");
             Ok(())
         })?;
@@ -108,12 +108,12 @@ pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Repo
         let silences = served.silences(since)?;
         let silence = silences.iter().map(|silence| silence.between_owners.max(silence.pause)).max();
         let silence = silence.context("no address")?;
-        lab.say(format_args!("speaker of {owner} killed: no reply for {silence:?}, {silences:?}"));
+        lab.log(format_args!("speaker of {owner} killed: no reply for {silence:?}, {silences:?}"));
         report.sample("crash_silence_ms", millis(silence));
         // A new pod avoids the kubelet's crash loop backoff.
         lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
         platform.wait_speakers()?;
-        platform.rest(QUIET_PERIOD)?;
+        platform.wait_idle(QUIET_PERIOD)?;
     }
     for (figure, quantile) in [("median", 0.5), ("max", 1.0)] {
         report.quantile(&format!("crash_silence_ms_{figure}"), "crash_silence_ms", quantile);

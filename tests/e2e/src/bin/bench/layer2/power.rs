@@ -7,9 +7,9 @@ use std::net::IpAddr;
 use std::thread::sleep;
 
 use anyhow::{Context, Result, ensure};
+use e2e::observers::probe::report::Outage;
 use e2e::platform::served::probes::Reports;
-use e2e::platform::{GENEROUS, Platform};
-use e2e::probe::report::Outage;
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 
 use super::super::Effort;
 use super::super::report::{Report, millis};
@@ -38,7 +38,7 @@ pub(crate) fn cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report)
         };
         for announcer in order {
             for (series, took) in cut(platform, (&target, &mut keepalived), announcer)? {
-                platform.lab.say(format_args!("{pair} of {}: {series} {took:.0}", effort.cut_pairs));
+                platform.lab.log(format_args!("{pair} of {}: {series} {took:.0}", effort.cut_pairs));
                 report.sample(series, took);
             }
         }
@@ -76,7 +76,7 @@ fn cut(
     // them.
     platform.end_hold_downs()?;
     let address = addresses.first().context("no address")?.to_string();
-    let dead = platform.wait_owner(&address, GENEROUS)?;
+    let dead = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     target.keep_off(&dead)?;
     let probe = target.probe(addresses)?;
     keepalived.expect_end(&dead);
@@ -86,7 +86,7 @@ fn cut(
     let outages = outages(&probe.stop()?)?;
 
     lab.node(&dead)?.power_on()?;
-    lab.wait_node(&dead, true, GENEROUS)?;
+    lab.wait_node(&dead, true, DEFAULT_TIMEOUT)?;
     keepalived.start_on(&dead)?;
     platform.wait_speakers()?;
     Ok(series.iter().copied().zip(outages).collect())
@@ -119,13 +119,13 @@ pub(crate) fn two_at_once(platform: &Platform<'_>, effort: Effort, report: &mut 
         let probe = target.probe(target.served.addresses())?;
         let dead = [lab.node(&owner)?, lab.node(other.name())?];
         dead.iter().try_for_each(|node| node.power_off())?;
-        target.served.wait_owner_is(survivor.name(), GENEROUS)?;
+        target.served.wait_owner_is(survivor.name(), DEFAULT_TIMEOUT)?;
         sleep(AFTERWARDS);
         let took = outages(&probe.stop()?)?.into_iter().fold(0.0, f64::max);
-        lab.say(format_args!("{owner} and {} at once: {took:.0} ms", other.name()));
+        lab.log(format_args!("{owner} and {} at once: {took:.0} ms", other.name()));
         report.sample(SERIES, took);
         dead.iter().try_for_each(|node| node.power_on())?;
-        dead.iter().try_for_each(|node| lab.wait_node(node.name(), true, GENEROUS))?;
+        dead.iter().try_for_each(|node| lab.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
         platform.wait_speakers()?;
     }
     median_and_max(report, SERIES);

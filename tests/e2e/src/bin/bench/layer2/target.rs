@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use e2e::client::Client;
+use e2e::network::client::Client;
 use e2e::platform::served::probes::{Probes, url};
 use e2e::platform::served::{NAMESPACE, Served};
-use e2e::platform::{GENEROUS, Platform};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use e2e::wait::until;
 use serde_json::json;
 
@@ -25,7 +25,7 @@ pub(super) struct Target<'p> {
 
 impl<'p> Target<'p> {
     pub(super) fn deploy(platform: &'p Platform<'p>) -> Result<Self> {
-        Ok(Self { platform, served: Served::of_both_families(platform)? })
+        Ok(Self { platform, served: Served::dual_stack(platform)? })
     }
 
     /// Moves the pods to the other nodes; returns when no endpoint is on this one.
@@ -51,7 +51,7 @@ impl<'p> Target<'p> {
         let lab = self.platform.lab;
         lab.kubectl(&["patch", "deployment", "-n", NAMESPACE, "web", "--type=merge", "--patch", &patch])?;
         lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
-        until("every endpoint to be on an allowed node", GENEROUS, || {
+        until("every endpoint to be on an allowed node", DEFAULT_TIMEOUT, || {
             let of_service = ["endpointslices", "-n", NAMESPACE, "-l", "kubernetes.io/service-name=web"];
             let slices = lab.get_json(&of_service)?;
             let endpoints = slices["items"].as_array().into_iter().flatten();
@@ -65,10 +65,10 @@ impl<'p> Target<'p> {
     pub(super) fn probe(&self, addresses: &[IpAddr]) -> Result<Probes> {
         for address in addresses {
             let url = url(*address);
-            until(&format!("a page from {url}"), GENEROUS, || self.client().pod_behind(&url))?;
+            until(&format!("a page from {url}"), DEFAULT_TIMEOUT, || self.client().pod_behind(&url))?;
         }
         let probes = Probes::start(&self.client(), addresses)?;
-        until("the first pages", GENEROUS, || {
+        until("the first pages", DEFAULT_TIMEOUT, || {
             ensure!(probes.answered() >= PAGES_BEFORE, "{} so far", probes.answered());
             Ok(())
         })?;

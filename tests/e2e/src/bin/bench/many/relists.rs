@@ -33,12 +33,13 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _: Effort, report: &mut Repo
     create(platform, NAMESPACE, SERVICES)?;
     for time in 1..=RELISTS {
         relist(platform)?;
-        lab.say(format_args!("{time} of {RELISTS}: the speakers have relisted everything"));
+        lab.log(format_args!("{time} of {RELISTS}: the speakers have relisted everything"));
     }
     // The lab's observer requests 64 addresses a second. With this many addresses, each request reaches every speaker.
     idle::speakers(platform, "speaker_asked_10k_cpu_percent", idle::SHORT_WINDOW, report)?;
-    lab.observers()
-        .without_questions(|| idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::REFRESH_WINDOW, report))?;
+    lab.observers().without_solicitations(|| {
+        idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::REFRESH_WINDOW, report)
+    })?;
     for (figure, metric) in [("speaker_rss_10k_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
         for bytes in all(platform, metric)? {
             report.sample(figure, bytes / f64::from(1 << 20));
@@ -54,7 +55,7 @@ fn relist(platform: &Platform<'_>) -> Result<()> {
     let mark = lab.observers().audit().mark()?;
     lab.control_plane().api_server().stop()?;
     lab.control_plane().api_server().start_again(lab.site())?;
-    platform.rest_within(QUIET_PERIOD, TIMEOUT)?;
+    platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
     let account = format!("system:serviceaccount:{SYSTEM}:lbstack-speaker");
     // Listing takes long after the last write, and the speakers release its memory a few seconds later.
     until("the speakers to have listed everything", TIMEOUT, || {

@@ -1,0 +1,176 @@
+//! Runs etcd, kube-apiserver, kube-controller-manager and kube-scheduler in the lab's root network namespace.
+//!
+//! Each component has its own identity, so the audit log shows which one made a request. etcd keeps the state across a
+//! restart of the API server.
+
+mod flags;
+pub mod on_nodes;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use jiff::Timestamp;
+use nix::sys::signal::Signal;
+
+use crate::faults::outage::Outages;
+use crate::system::process::Process;
+use crate::system::site::{Site, write};
+use crate::wait::DEFAULT_TIMEOUT;
+
+pub use flags::Grace;
+
+/// The running control plane.
+#[derive(Debug)]
+pub struct ControlPlane {
+    api_server: ApiServer,
+    // Dropping these handles kills the processes.
+    _etcd: Process,
+    _controller_manager: Process,
+    _scheduler: Process,
+}
+
+impl ControlPlane {
+    /// Starts all four programs and waits until the API server is ready.
+    ///
+    /// # Errors
+    /// A program cannot be started, ends early, or is not ready within [`DEFAULT_TIMEOUT`].
+    pub fn start(site: &Site, grace: Grace, api_servers_on_nodes: bool) -> Result<Self> {
+        site.identity("admin", "admin", "system:masters")?;
+        let on_segment = api_servers_on_nodes.then(on_nodes::etcd_on_segment);
+        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)).args(on_segment))?;
+        let api_server = ApiServer::start(site, api_servers_on_nodes.then_some(on_nodes::NO_ENDPOINT))?;
+        api_server.wait_ready(site)?;
+        let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
+        let mut command = site.command("kube-controller-manager");
+        let _controller_manager =
+            site.spawn("controller-manager", command.args(flags::controller_manager(site, &manager, grace)))?;
+        let scheduler = site.identity("scheduler", "system:kube-scheduler", "lab")?;
+        let _scheduler = site.spawn("scheduler", site.command("kube-scheduler").args(flags::scheduler(&scheduler)))?;
+        Ok(Self { api_server, _etcd: etcd, _controller_manager, _scheduler })
+    }
+
+    /// The API server, to stop and start it.
+    #[must_use]
+    pub fn api_server(&self) -> &ApiServer {
+        &self.api_server
+    }
+}
+
+/// The API server, which tests can stop and restart while everything else keeps running.
+#[derive(Debug)]
+pub struct ApiServer {
+    flags: Vec<String>,
+    process: Mutex<Option<Process>>,
+    outages: Outages,
+}
+
+impl ApiServer {
+    fn start(site: &Site, extra_flag: Option<&str>) -> Result<Self> {
+        write(&site.directory.join("audit.yaml"), flags::AUDIT_POLICY)?;
+        let mut flags = flags::api_server(site, "apiserver", &[])?;
+        flags.extend(extra_flag.map(str::to_owned));
+        let server = Self { flags, process: Mutex::new(None), outages: Outages::default() };
+        server.launch(site)?;
+        Ok(server)
+    }
+
+    /// Kills the API server. Its connections break, and etcd keeps the state.
+    ///
+    /// # Errors
+    /// The process does not exit.
+    pub fn stop(&self) -> Result<()> {
+        self.outages.begin(Timestamp::now());
+        match self.lock().take() {
+            Some(process) => process.kill().map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Starts it after [`ApiServer::stop`] and waits until it is ready.
+    ///
+    /// # Errors
+    /// It is already running, or is not ready in time.
+    pub fn start_again(&self, site: &Site) -> Result<()> {
+        self.launch(site)?;
+        self.wait_ready(site)?;
+        self.outages.end(Timestamp::now());
+        Ok(())
+    }
+
+    /// Freezes the API server with SIGSTOP. Its connections stay open but get no responses.
+    ///
+    /// # Errors
+    /// It is not running.
+    pub fn pause(&self) -> Result<()> {
+        self.outages.begin(Timestamp::now());
+        self.signal(Signal::SIGSTOP)
+    }
+
+    /// Resumes the API server after [`ApiServer::pause`].
+    ///
+    /// # Errors
+    /// It is not running.
+    pub fn resume(&self) -> Result<()> {
+        self.signal(Signal::SIGCONT)?;
+        self.outages.end(Timestamp::now());
+        Ok(())
+    }
+
+    /// Makes the API server available again after a stop, a pause or a crash.
+    ///
+    /// # Errors
+    /// It does not become ready.
+    pub fn recover(&self, site: &Site) -> Result<()> {
+        let runs = self.lock().as_ref().is_some_and(|process| process.ended().is_none());
+        if runs {
+            self.resume()?;
+            return self.wait_ready(site);
+        }
+        self.stop()?;
+        self.start_again(site)
+    }
+
+    /// The outages caused by [`ApiServer::stop`] and [`ApiServer::pause`].
+    #[must_use]
+    pub fn outages(&self) -> &Outages {
+        &self.outages
+    }
+
+    fn signal(&self, signal: Signal) -> Result<()> {
+        self.lock().as_ref().context("the API server is stopped")?.signal(signal)
+    }
+
+    fn launch(&self, site: &Site) -> Result<()> {
+        let mut process = self.lock();
+        ensure!(process.is_none(), "the API server is already running");
+        *process = Some(site.spawn("kube-apiserver", site.command("kube-apiserver").args(&self.flags))?);
+        Ok(())
+    }
+
+    fn wait_ready(&self, site: &Site) -> Result<()> {
+        let deadline = Instant::now() + DEFAULT_TIMEOUT;
+        let kubeconfig = format!("--kubeconfig={}", site.admin_kubeconfig().display());
+        loop {
+            let mut probe = site.command("kubectl");
+            let answer = crate::system::command::output(probe.args([
+                &kubeconfig,
+                "get",
+                "--raw=/readyz",
+                "--request-timeout=2s",
+            ]));
+            let Err(error) = answer else { return Ok(()) };
+            if let Some(status) = self.lock().as_ref().and_then(Process::ended) {
+                bail!("the API server ended with {status}; its log is {}", site.log("kube-apiserver").display());
+            }
+            if Instant::now() > deadline {
+                return Err(error.context(format!("the API server is not ready after {DEFAULT_TIMEOUT:?}")));
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Process>> {
+        self.process.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,49 @@
+//! A kube-apiserver on a node. It starts when the node joins and dies with the node's power.
+
+use anyhow::{Context, Result, anyhow};
+
+use super::Node;
+use crate::cluster::control_plane::on_nodes;
+use crate::system::process::Process;
+
+impl Node {
+    /// Gives the node an API server, from its next [`Node::join`] on.
+    pub(crate) fn install_api_server(&self) -> Result<()> {
+        let flags = on_nodes::api_server_flags(&self.site, &self.host)?;
+        self.api_server_flags.set(flags).map_err(|_| anyhow!("node {} already has an API server", self.name()))
+    }
+
+    /// Whether the node has an API server, running or not.
+    pub(crate) fn has_api_server(&self) -> bool {
+        self.api_server_flags.get().is_some()
+    }
+
+    /// Starts the node's API server, if it has one that does not run. Does not wait until it is ready.
+    ///
+    /// # Errors
+    /// The power is off, or the program does not start.
+    pub fn start_api_server(&self) -> Result<()> {
+        let Some(flags) = self.api_server_flags.get() else { return Ok(()) };
+        let mut running = self.lock();
+        let running = running.as_mut().with_context(|| self.is_off())?;
+        if running.api_server.as_ref().is_some_and(|process| process.ended().is_none()) {
+            return Ok(());
+        }
+        // Without `--pid` nsenter does not fork, so signals reach the server itself.
+        let mut command = self.site.command("nsenter");
+        command.args(["--target", &running.machine.pid().to_string(), "--uts", "--net", "--"]);
+        command.arg(self.site.tools.path("kube-apiserver")).args(flags);
+        let (name, log) = (format!("kube-apiserver on {}", self.name()), self.directory.join("log/kube-apiserver.log"));
+        running.api_server = Some(Process::spawn(&name, &mut command, &log)?);
+        Ok(())
+    }
+
+    /// Kills the node's API server. It stays down until [`Node::start_api_server`] or the next boot.
+    ///
+    /// # Errors
+    /// The node runs no API server.
+    pub fn kill_api_server(&self) -> Result<()> {
+        let process = self.lock().as_mut().and_then(|running| running.api_server.take());
+        process.with_context(|| format!("node {} runs no API server", self.name()))?.kill().map(drop)
+    }
+}

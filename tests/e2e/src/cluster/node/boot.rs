@@ -1,0 +1,132 @@
+//! PID 1 of a node. It mounts private file systems, starts containerd, kubelet and kube-proxy, and reaps orphans.
+//!
+//! It runs until it is killed, which kills every process of the node. If a component exits, it logs that and restarts
+//! it. The components' arguments come from the files that `config.rs` has written.
+
+use std::collections::HashMap;
+use std::fs::OpenOptions;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use nix::mount::{MsFlags, mount};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::{Pid, sethostname};
+
+use crate::system::sandbox::mount_fresh;
+
+/// The file that lets kubelet and kube-proxy start.
+pub(super) const GO: &str = "go";
+/// The file that keeps kube-proxy from starting.
+pub(super) const DELAY_KUBE_PROXY: &str = "delay-kube-proxy";
+
+/// The delay before a component is restarted.
+const RESTART_AFTER: Duration = Duration::from_millis(500);
+
+/// The `argv[0]` that makes the program run as a node.
+const NODE_ARGV0: &str = "lbstack-lab-node";
+
+/// The node's name and directory.
+#[derive(Debug)]
+pub(crate) struct Specification {
+    name: String,
+    directory: PathBuf,
+}
+
+/// Makes `command`, which re-executes this program, run as the node `name`.
+pub(super) fn request(command: &mut Command, name: &str, directory: &Path) {
+    command.arg0(NODE_ARGV0).arg(name).arg(directory).stdin(Stdio::null());
+}
+
+/// Returns the node to run, if this program was started as one.
+#[must_use]
+pub(crate) fn requested() -> Option<Specification> {
+    let mut arguments = std::env::args();
+    if arguments.next()? != NODE_ARGV0 {
+        return None;
+    }
+    Some(Specification { name: arguments.next()?, directory: arguments.next()?.into() })
+}
+
+/// Runs the node. Returns an exit code only if that fails.
+#[must_use]
+pub(crate) fn run(specification: &Specification) -> i32 {
+    match boot(specification) {
+        Ok(never) => match never {},
+        Err(error) => {
+            eprintln!("lab: node {}: {error:#}", specification.name);
+            1
+        }
+    }
+}
+
+fn boot(node: &Specification) -> Result<std::convert::Infallible> {
+    sethostname(&node.name).context("set the host name")?;
+    mount_private()?;
+    let mut programs = HashMap::new();
+    start(node, "containerd", &mut programs)?;
+    while !node.directory.join(GO).exists() {
+        supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
+        sleep(Duration::from_millis(10));
+    }
+    start(node, "kubelet", &mut programs)?;
+    while node.directory.join(DELAY_KUBE_PROXY).exists() {
+        supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
+        sleep(Duration::from_millis(10));
+    }
+    start(node, "kube-proxy", &mut programs)?;
+    loop {
+        supervise(node, &mut programs, None)?;
+    }
+}
+
+/// Mounts a private `/proc`, `/run`, `/var/lib` and `/var/log`, so that the components write nothing to the host.
+fn mount_private() -> Result<()> {
+    mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
+        .context("make the node's mounts private")?;
+    mount_fresh("proc", Path::new("/proc"))?;
+    for empty in ["/run", "/var/lib", "/var/log"] {
+        mount_fresh("tmpfs", Path::new(empty))?;
+    }
+    std::fs::create_dir("/run/lock").context("make /run/lock")
+}
+
+/// Starts the program whose command line is in `NAME.args`, with one argument per line.
+fn start(node: &Specification, name: &str, programs: &mut HashMap<Pid, String>) -> Result<()> {
+    let arguments = node.directory.join(format!("{name}.args"));
+    let arguments = std::fs::read_to_string(&arguments).with_context(|| format!("read {}", arguments.display()))?;
+    let path = log(node, name);
+    let file = OpenOptions::new().create(true).append(true).open(&path);
+    let file = file.with_context(|| format!("open {}", path.display()))?;
+    let errors = file.try_clone().context("duplicate a log's descriptor")?;
+    let mut lines = arguments.lines();
+    let program = lines.next().with_context(|| format!("{name}.args is empty"))?;
+    let mut command = Command::new(program);
+    command.args(lines).stdin(Stdio::null()).stdout(file).stderr(errors);
+    let child = command.spawn().with_context(|| format!("start {program}"))?;
+    programs.insert(Pid::from_raw(child.id().cast_signed()), name.to_owned());
+    Ok(())
+}
+
+/// Reaps one child, and restarts it like systemd if it was a component. This is needed at boot: containerd listens
+/// shortly before it can serve kubelet, and kubelet exits if its first request fails.
+fn supervise(node: &Specification, programs: &mut HashMap<Pid, String>, how: Option<WaitPidFlag>) -> Result<()> {
+    let Ok(status) = waitpid(None, how) else {
+        // There are no children to reap.
+        sleep(Duration::from_millis(10));
+        return Ok(());
+    };
+    let ended = status.pid().filter(|_| status != WaitStatus::StillAlive);
+    let Some(name) = ended.and_then(|pid| programs.remove(&pid)) else { return Ok(()) };
+    let log = log(node, &name);
+    eprintln!("lab: node {}: {name} exited unexpectedly ({status:?}); its log is {}", node.name, log.display());
+    sleep(RESTART_AFTER);
+    start(node, &name, programs)
+}
+
+fn log(node: &Specification, name: &str) -> PathBuf {
+    node.directory.join("log").join(format!("{name}.log"))
+}

@@ -1,0 +1,261 @@
+//! Writes the configuration of containerd, kubelet, kube-proxy and the CNI plugin `ptp`, and manages the node's
+//! cgroups.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::{cgroup, cgroup_directories};
+use crate::cluster::image::PAUSE;
+use crate::network::Host;
+use crate::system::sandbox::remove_cgroup;
+use crate::system::site::{self, Site};
+
+/// All pod ranges, by which kube-proxy recognizes cluster traffic.
+const CLUSTER_RANGES: &str = "10.244.0.0/16,fd00:10:244::/48";
+
+/// Writes the files of the node into `directory`.
+pub(super) fn write(site: &Site, host: &Host, directory: &Path) -> Result<()> {
+    for name in ["containerd", "kubelet", "cni", "cni-bin", "log/pods", "pki", "volume-plugins"] {
+        let path = directory.join(name);
+        fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
+    }
+    let file = |name: &str, content: &Value| site::write(&directory.join(name), format!("{content:#}\n"));
+    site::write(&directory.join("containerd.toml"), containerd(directory))?;
+    file("cni/10-lab.conflist", &cni(host))?;
+    site::write_program(&directory.join("cni-bin/lab-ptp"), PTP)?;
+    for plugin in ["host-local", "loopback"] {
+        let script = format!("#!/bin/sh\nexec /usr/lib/cni/{plugin}\n");
+        site::write_program(&directory.join("cni-bin").join(plugin), &script)?;
+    }
+    file("kube-proxy.yaml", &kube_proxy(site, host)?)?;
+    file("kubelet.yaml", &kubelet(site, host, directory)?)?;
+    let node_identity =
+        site.identity(&format!("node-{}", host.name), &format!("system:node:{}", host.name), "system:nodes")?;
+    for (program, arguments) in [
+        ("containerd", vec![format!("--config={}", directory.join("containerd.toml").display())]),
+        ("kube-proxy", vec![format!("--config={}", directory.join("kube-proxy.yaml").display())]),
+        ("kubelet", kubelet_flags(host, directory, &node_identity)),
+    ] {
+        let lines = [vec![site.tools.path(program).display().to_string()], arguments].concat();
+        site::write(&directory.join(format!("{program}.args")), lines.join("\n"))?;
+    }
+    Ok(())
+}
+
+/// Version 2 of the format, which containerd 1.6 and 2 both read. It allows only one directory of CNI plugins.
+fn containerd(directory: &Path) -> String {
+    let directory = directory.display();
+    format!(
+        r#"version = 2
+root = "{directory}/containerd"
+state = "/run/containerd"
+[grpc]
+  address = "{directory}/containerd.sock"
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = "{PAUSE}"
+  # Without CAP_SYS_RESOURCE runc dies with "can't get final child's PID from pipe: EOF".
+  restrict_oom_score_adj = true
+  [plugins."io.containerd.grpc.v1.cri".cni]
+    bin_dir = "{directory}/cni-bin"
+    conf_dir = "{directory}/cni"
+  [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+    runtime_type = "io.containerd.runc.v2"
+[plugins."io.containerd.internal.v1.opt"]
+  path = "{directory}/opt"
+"#
+    )
+}
+
+/// Wraps the plugin `ptp` to disable duplicate address detection, which takes a second, and TIME_WAIT in each pod.
+///
+/// A probe reuses its ports within a minute. Conntrack then drops the earlier connection, and masquerading may reassign
+/// its port while the pod still has it in TIME_WAIT. The pod answers that SYN with an old ACK. If this happens twice in
+/// a row, the client waits a second, which looks like an outage. FIN_WAIT2 uses the same buckets unless its timeout
+/// exceeds a minute.
+const PTP: &str = r#"#!/bin/sh
+if [ "$CNI_COMMAND" = ADD ]; then
+  nsenter --net="$CNI_NETNS" sh -ec 'cd /proc/sys/net
+    echo 0 > ipv6/conf/default/accept_dad
+    echo 0 > ipv4/tcp_max_tw_buckets
+    echo 120 > ipv4/tcp_fin_timeout' < /dev/null
+fi
+exec /usr/lib/cni/ptp
+"#;
+
+/// Uses `ptp` instead of `bridge`. With a bridge, replies between pods on one node bypass the node's NAT unless the
+/// host's kernel filters bridged packets, and the lab does not change host settings.
+fn cni(host: &Host) -> Value {
+    let (ipv4, ipv6) = host.pods().map(|pods| (pods.ipv4(), pods.ipv6())).unwrap_or_default();
+    json!({
+        "cniVersion": "1.0.0",
+        "name": "lab",
+        "plugins": [{
+            "type": "lab-ptp",
+            "ipMasq": false,
+            "ipam": {
+                "type": "host-local",
+                "ranges": [[{"subnet": ipv4}], [{"subnet": ipv6}]],
+                "routes": [{"dst": "0.0.0.0/0"}, {"dst": "::/0"}],
+                // This is on /run, so that a power cut releases all pod addresses.
+                "dataDir": "/run/cni",
+            },
+        }],
+    })
+}
+
+fn kube_proxy(site: &Site, host: &Host) -> Result<Value> {
+    let identity = site.identity(&format!("proxy-{}", host.name), "system:kube-proxy", "lab")?;
+    Ok(json!({
+        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+        "kind": "KubeProxyConfiguration",
+        "mode": "nftables",
+        "hostnameOverride": host.name,
+        "clientConnection": {"kubeconfig": identity},
+        "clusterCIDR": CLUSTER_RANGES,
+        "detectLocalMode": "ClusterCIDR",
+        "nftables": {"minSyncPeriod": format!("{}ms", site.proxy_sync_period.as_millis())},
+        // A namespace may not change these host-wide limits, and 0 leaves them unchanged.
+        "conntrack": {
+            "maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s",
+            "udpTimeout": "0s", "udpStreamTimeout": "0s",
+        },
+        "healthzBindAddress": "0.0.0.0:10256",
+        "metricsBindAddress": "127.0.0.1:10249",
+    }))
+}
+
+fn kubelet(site: &Site, host: &Host, directory: &Path) -> Result<Value> {
+    let addresses = [host.ipv4().into(), host.ipv6().into()];
+    let serving = site.authority.server(&format!("kubelet-{}", host.name), &[&host.name], &addresses)?;
+    Ok(json!({
+        "apiVersion": "kubelet.config.k8s.io/v1beta1",
+        "kind": "KubeletConfiguration",
+        "authentication": {
+            "anonymous": {"enabled": false},
+            "webhook": {"enabled": true},
+            "x509": {"clientCAFile": site.authority.certificate()},
+        },
+        "authorization": {"mode": "Webhook"},
+        "tlsCertFile": serving.certificate,
+        "tlsPrivateKeyFile": serving.key,
+        "cgroupDriver": "cgroupfs",
+        "cgroupRoot": format!("/{}", cgroup(site, &host.name)),
+        // Without it containerd puts all pods of all labs into one cgroup at the top, `k8s.io`.
+        "cgroupsPerQOS": true,
+        "enforceNodeAllocatable": [],
+        "failCgroupV1": false,
+        "failSwapOn": false,
+        "containerRuntimeEndpoint": format!("unix://{}/containerd.sock", directory.display()),
+        "imageGCHighThresholdPercent": 100,
+        "serializeImagePulls": false,
+        "evictionHard": {"imagefs.available": "0%", "nodefs.available": "0%", "nodefs.inodesFree": "0%"},
+        "localStorageCapacityIsolation": false,
+        "podLogsDir": directory.join("log/pods"),
+        "volumePluginDir": directory.join("volume-plugins"),
+        // The kubelet sends a heartbeat every quarter lease, so eight fit into the grace period.
+        "nodeLeaseDurationSeconds": 4,
+        "nodeStatusUpdateFrequency": "2s",
+        // Changes are reported immediately. An unchanged status is reported rarely, to keep the audit log small.
+        "nodeStatusReportFrequency": "1m",
+        // Changed Secrets and ConfigMaps reach their pods within this time, instead of a minute or more.
+        "syncFrequency": "20s",
+        "kubeAPIQPS": 200,
+        "kubeAPIBurst": 400,
+        "resolvConf": "",
+        // No DNS server runs, but without an address every pod would get a Warning event.
+        "clusterDNS": ["10.96.0.10"],
+        "clusterDomain": "cluster.local",
+    }))
+}
+
+fn kubelet_flags(host: &Host, directory: &Path, kubeconfig: &Path) -> Vec<String> {
+    vec![
+        format!("--config={}", directory.join("kubelet.yaml").display()),
+        format!("--kubeconfig={}", kubeconfig.display()),
+        format!("--root-dir={}", directory.join("kubelet").display()),
+        format!("--cert-dir={}", directory.join("pki").display()),
+        format!("--hostname-override={}", host.name),
+        format!("--node-ip={},{}", host.ipv4(), host.ipv6()),
+    ]
+}
+
+/// The CPU weight of a lab's pods, in threads. By default their cgroup would weigh as much as a single thread of the
+/// control plane, while in a real cluster pods have their nodes' CPUs to themselves.
+const POD_WEIGHT: u32 = 8;
+
+/// Creates the cgroups for the node's pods: one per hierarchy on cgroup v1, and a single one on v2.
+pub(super) fn make_cgroups(site: &Site, node: &str) -> Result<()> {
+    let name = cgroup(site, node);
+    let root = Path::new("/sys/fs/cgroup");
+    if root.join("cgroup.controllers").exists() {
+        let path = root.join(&name);
+        fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
+        delegate_controllers(root)?;
+        delegate_controllers(&root.join(site.cgroup()))?;
+    } else {
+        for hierarchy in hierarchies(root)? {
+            let path = hierarchy.join(&name);
+            fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
+            copy_cpuset(&hierarchy, &name)?;
+        }
+    }
+    // The lab also works on a kernel without CPU weights.
+    let _ = set_pod_weight(site, POD_WEIGHT);
+    Ok(())
+}
+
+/// Gives all pods of a lab together the CPU weight of this many threads.
+///
+/// # Errors
+/// The kernel has no CPU weights, or refuses the value.
+pub fn set_pod_weight(site: &Site, threads: u32) -> Result<()> {
+    let cgroups = cgroup_directories(&site.cgroup());
+    let mut settings = cgroups.iter().flat_map(|it| [(it.join("cpu.weight"), 100), (it.join("cpu.shares"), 1_024)]);
+    let (path, one) = settings.find(|(path, _)| path.exists()).context("the kernel has no CPU weights")?;
+    fs::write(&path, (threads * one).to_string()).with_context(|| format!("write {}", path.display()))
+}
+
+/// On cgroup v2, enables all available controllers for the children of `parent`, as the kubelet expects. Failures are
+/// ignored, because the kubelet logs any controller that it misses.
+fn delegate_controllers(parent: &Path) -> Result<()> {
+    let path = parent.join("cgroup.controllers");
+    let available = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
+    for controller in available.split_whitespace() {
+        let _ = fs::write(parent.join("cgroup.subtree_control"), format!("+{controller}"));
+    }
+    Ok(())
+}
+
+/// Lists the cgroup v1 hierarchies, one per controller. An empty v2 hierarchy beside them is skipped.
+fn hierarchies(root: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(root).context("read /sys/fs/cgroup")?;
+    let directories = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_dir() && !path.is_symlink());
+    Ok(directories.filter(|path| !path.join("cgroup.controllers").exists()).collect())
+}
+
+/// On cgroup v1, copies the CPUs and memory nodes into a new cpuset. No process can enter an empty one.
+fn copy_cpuset(hierarchy: &Path, name: &str) -> Result<()> {
+    for setting in ["cpuset.cpus", "cpuset.mems"] {
+        let Ok(value) = fs::read_to_string(hierarchy.join(setting)) else { continue };
+        let mut path = hierarchy.to_owned();
+        for part in name.split('/') {
+            path.push(part);
+            site::write(&path.join(setting), &value)?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes the node's cgroups, retrying for a few seconds. The guard removes any that remain.
+pub(super) fn remove_cgroups(site: &Site, node: &str) {
+    let deadline = Instant::now() + Duration::from_secs(5);
+    for directory in cgroup_directories(&cgroup(site, node)) {
+        while !remove_cgroup(&directory) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! Produces every reason for which a Service waits, and checks that the condition and a Warning event have the same
+//! message.
+//!
+//! [`ROWS`] must list every reason exactly once.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use crds::condition::WaitingReason;
+use e2e::lab::Lab;
+use e2e::platform::service::ALLOCATED;
+use e2e::platform::spec::usual_pool;
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE as SYSTEM, Platform, condition, workload};
+use e2e::wait::until;
+use serde_json::{Value, json};
+
+use super::plain;
+
+/// How a reason is produced.
+enum Row {
+    /// A Service that requests this while the holders exist. The message must contain these strings.
+    Requests(fn() -> Value, &'static [&'static str]),
+    /// The named test produces it.
+    InTest(&'static str),
+    /// Only by a first install, which `reconfiguration/user_inputs.rs` makes.
+    AtFirstInstall,
+}
+
+use Row::{AtFirstInstall, InTest, Requests};
+
+const ROWS: &[(WaitingReason, Row)] = &[
+    (WaitingReason::NoConfiguration, InTest("services_wait_with_no_configuration_while_the_stack_is_missing")),
+    (WaitingReason::WaitingForSpeakers, AtFirstInstall),
+    (WaitingReason::NoFreeAddress, Requests(|| plain(json!({"ipFamilies": ["IPv6"]}), &[]), &["six", "IPv6"])),
+    (WaitingReason::PoolExhausted, Requests(|| requests_pool("single"), &["pool single", "IPv4"])),
+    (WaitingReason::PoolNotFound, Requests(|| requests_pool("nowhere"), &["no pool nowhere"])),
+    (WaitingReason::PoolNotAllowed, Requests(|| requests_pool("fenced"), &["pool fenced", "namespace reasons"])),
+    (WaitingReason::PoolPaused, Requests(|| requests_pool("halted"), &["pool halted is paused"])),
+    (WaitingReason::PoolDraining, Requests(|| requests_pool("leaving"), &["pool leaving", "drained"])),
+    (
+        WaitingReason::NoPoolOfFamily,
+        Requests(
+            || plain(json!({"ipFamilies": ["IPv6"]}), &[("lbstack.dev/address-pool", "single")]),
+            &["pool single has no IPv6"],
+        ),
+    ),
+    (WaitingReason::InvalidRequest, Requests(|| requests_address("ten"), &["loadBalancerIPs", "\"ten\""])),
+    (
+        WaitingReason::AddressNotInPool,
+        Requests(|| plain(json!({"loadBalancerIP": "203.0.113.9"}), &[]), &["203.0.113.9 is in no pool"]),
+    ),
+    (WaitingReason::AddressHeld, Requests(|| requests_address("10.8.0.1"), &["10.8.0.1", "reasons/holds-single"])),
+    (WaitingReason::AddressBlocked, Requests(|| requests_address("192.168.33.21"), &["192.168.33.21", "node "])),
+    (WaitingReason::AddressReserved, Requests(|| requests_address("10.8.3.5"), &["10.8.3.5", "elsewhere/thing"])),
+    (WaitingReason::FamilyMismatch, Requests(|| requests_address("fd00:32::9"), &["fd00:32::9", "spec.ipFamilies"])),
+    (
+        WaitingReason::DualStackNotSupported,
+        Requests(
+            || plain(json!({"ipFamilyPolicy": "RequireDualStack"}), &[("lbstack.dev/address-pool", "kept")]),
+            &["RequireDualStack", "pool kept has no IPv6"],
+        ),
+    ),
+    (
+        WaitingReason::AnotherController,
+        InTest("operator_yields_after_another_controller_overwrites_the_status_three_times"),
+    ),
+    (
+        WaitingReason::QuotaExceeded,
+        Requests(|| requests_pool("rationed"), &["pool rationed", "quota", "namespace reasons"]),
+    ),
+];
+
+/// The namespace of this area's Services.
+const NAMESPACE: &str = "reasons";
+
+/// Needs no lab, but lives next to the rows that it checks.
+pub(super) fn every_reason_has_a_row(_lab: &Lab) -> Result<()> {
+    for reason in WaitingReason::ALL {
+        let rows = ROWS.iter().filter(|(row, _)| row == reason).count();
+        ensure!(rows == 1, "{reason} has {rows} rows");
+    }
+    let tests: Vec<&str> = super::TESTS.iter().map(|(name, _)| *name).collect();
+    let named_tests = ROWS.iter().filter_map(|(_, row)| if let InTest(test) = row { Some(*test) } else { None });
+    named_tests.into_iter().try_for_each(|test| {
+        ensure!(tests.contains(&test), "there is no test {test}");
+        Ok(())
+    })
+}
+
+pub(super) fn every_reason_is_reported(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.apply(&workload::namespace(NAMESPACE).to_string())?;
+    platform.replace_spec_and_wait(&json!({"pools": pools(true)}))?;
+    let holders = [
+        ("holds-single", requests_pool("single")),
+        ("holds-six", plain(json!({"ipFamilies": ["IPv6"]}), &[])),
+        ("holds-leaving", requests_pool("leaving")),
+        ("holds-rationed", requests_pool("rationed")),
+    ];
+    apply(lab, &holders)?;
+    for (name, _) in &holders {
+        platform.wait_address(NAMESPACE, name, DEFAULT_TIMEOUT)?;
+    }
+    platform.replace_spec_and_wait(&json!({"pools": pools(false)}))?;
+    let requesting: Vec<_> = ROWS
+        .iter()
+        .filter_map(
+            |(reason, row)| if let Requests(service, _) = row { Some((name(*reason), service())) } else { None },
+        )
+        .collect();
+    let named: Vec<_> = requesting.iter().map(|(name, service)| (name.as_str(), service.clone())).collect();
+    apply(lab, &named)?;
+    let reported = until("every Service to wait for its reason", DEFAULT_TIMEOUT, || reported(&platform))?;
+    until("a Warning event for each", DEFAULT_TIMEOUT, || {
+        reported.iter().try_for_each(|(name, (reason, message))| {
+            let warnings = platform.service_warnings(NAMESPACE, name)?;
+            ensure!(warnings.contains(&(reason.clone(), message.clone())), "{name}: {warnings:?}, not {message}");
+            Ok(())
+        })
+    })?;
+    lab.remove_namespace(NAMESPACE)?;
+    platform.restore()
+}
+
+/// Checks each requesting Service against its row, and returns the reasons and messages.
+fn reported(platform: &Platform<'_>) -> Result<BTreeMap<String, (String, String)>> {
+    let list = platform.lab.get_json(&["services", "-n", NAMESPACE])?;
+    let services = list["items"].as_array().context("a list")?;
+    let mut reported = BTreeMap::new();
+    for (reason, row) in ROWS {
+        let Requests(_, words) = row else { continue };
+        let name = name(*reason);
+        let service = services.iter().find(|service| service["metadata"]["name"] == name.as_str());
+        let service = service.with_context(|| format!("no Service {name}"))?;
+        let (status, now, message) = condition(service, ALLOCATED);
+        ensure!(status == "False" && now == reason.as_str(), "{name} has {status} {now}: {message}");
+        for word in *words {
+            ensure!(message.contains(word), "{name}: {message:?} does not contain {word:?}");
+        }
+        let ingress = &service["status"]["loadBalancer"]["ingress"];
+        ensure!(ingress.is_null(), "{name} waits and has {ingress}");
+        reported.insert(name, (now, message));
+    }
+    Ok(reported)
+}
+
+pub(super) fn another_writer_wins(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.observers().declare(|declared| {
+        declared.changes.insert("overwritten/web".to_owned());
+    });
+    lab.apply(&workload::namespace("overwritten").to_string())?;
+    let mut service = plain(json!({}), &[]);
+    service["metadata"] = json!({"name": "web", "namespace": "overwritten"});
+    lab.apply(&service.to_string())?;
+    let address = platform.wait_address("overwritten", "web", DEFAULT_TIMEOUT)?;
+    let foreign =
+        json!({"status": {"loadBalancer": {"ingress": [{"ip": "203.0.113.77", "ipMode": "VIP"}]}}}).to_string();
+    let manager = "--field-manager=cloud-controller";
+    let subresource = "--subresource=status";
+    for time in 1..=3 {
+        lab.kubectl(&["patch", "service", "-n", "overwritten", "web", subresource, manager, "--patch", &foreign])?;
+        if time < 3 {
+            until("the operator to restore its address", DEFAULT_TIMEOUT, || {
+                let now = platform.addresses("overwritten", "web")?;
+                ensure!(now == [address.as_str()], "it has {now:?}");
+                Ok(())
+            })?;
+        }
+    }
+    let reason = WaitingReason::AnotherController.as_str();
+    let (status, message) = platform.wait_reason(("overwritten", "web"), ALLOCATED, reason)?;
+    ensure!(status == "False" && message.contains("cloud-controller"), "{status}: {message}");
+    platform.wait_warning("overwritten", "web", reason)?;
+    // The operator must now leave the other controller's address in place.
+    std::thread::sleep(Duration::from_millis(500));
+    let now = platform.addresses("overwritten", "web")?;
+    ensure!(now == ["203.0.113.77"], "the operator overwrote the status again: {now:?}");
+    lab.remove_namespace("overwritten")
+}
+
+/// After the stack is deleted and its 30 s grace period ends, holders keep their addresses and new Services wait until
+/// it returns.
+pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.apply(&workload::namespace("stackless").to_string())?;
+    let named = |name: &str| {
+        let mut service = plain(json!({}), &[]);
+        service["metadata"] = json!({"name": name, "namespace": "stackless"});
+        lab.apply(&service.to_string())
+    };
+    named("before")?;
+    let address = platform.wait_address("stackless", "before", DEFAULT_TIMEOUT)?;
+    lab.kubectl(&["delete", "lbs", "-n", SYSTEM, "lbstack", "--timeout=300s"])?;
+    until("the speakers and the configuration to be removed", DEFAULT_TIMEOUT, || {
+        let (sets, maps) = (lab.get_json(&["daemonsets", "-n", SYSTEM])?, lab.get_json(&["configmaps", "-n", SYSTEM])?);
+        let names = [&sets, &maps].into_iter().flat_map(|list| list["items"].as_array().into_iter().flatten());
+        let left: Vec<_> = names
+            .map(|object| &object["metadata"]["name"])
+            .filter(|name| **name == "lbstack-speaker" || **name == "lbstack-configuration")
+            .collect();
+        ensure!(left.is_empty(), "there are still {left:?}");
+        Ok(())
+    })?;
+    named("after")?;
+    let reason = WaitingReason::NoConfiguration.as_str();
+    let (status, message) = platform.wait_reason(("stackless", "after"), ALLOCATED, reason)?;
+    ensure!(status == "False" && message.contains("LoadBalancerStack"), "{status}: {message}");
+    platform.wait_warning("stackless", "after", reason)?;
+    ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
+    platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    platform.wait_address("stackless", "after", DEFAULT_TIMEOUT)?;
+    ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
+    lab.remove_namespace("stackless")
+}
+
+fn pools(with_leaving: bool) -> Vec<Value> {
+    let mut pools = vec![
+        usual_pool(),
+        json!({"name": "single", "addresses": ["10.8.0.1"], "autoAssign": false}),
+        json!({
+            "name": "fenced", "addresses": ["10.8.1.0/28"], "autoAssign": false,
+            "serviceAllocation": {"namespaces": ["elsewhere"]},
+        }),
+        json!({"name": "halted", "addresses": ["10.8.2.0/28"], "autoAssign": false, "paused": true}),
+        json!({
+            "name": "kept", "addresses": ["10.8.3.0/28"], "autoAssign": false,
+            "reservations": [{"service": "elsewhere/thing", "addresses": ["10.8.3.5"]}],
+        }),
+        json!({
+            "name": "rationed", "addresses": ["10.8.5.0/28"], "autoAssign": false,
+            "serviceAllocation": {"quota": 1},
+        }),
+        json!({"name": "nodes", "addresses": ["192.168.33.21-192.168.33.22"], "autoAssign": false}),
+        json!({"name": "six", "addresses": ["fd00:32::1"]}),
+    ];
+    if with_leaving {
+        pools.push(json!({"name": "leaving", "addresses": ["10.8.4.0/28"], "autoAssign": false}));
+    }
+    pools
+}
+
+fn requests_pool(pool: &str) -> Value {
+    plain(json!({}), &[("metallb.io/address-pool", pool)])
+}
+
+fn requests_address(address: &str) -> Value {
+    plain(json!({}), &[("lbstack.dev/loadBalancerIPs", address)])
+}
+
+fn name(reason: WaitingReason) -> String {
+    reason.as_str().to_lowercase()
+}
+
+fn apply(lab: &Lab, services: &[(&str, Value)]) -> Result<()> {
+    let named = services.iter().map(|(name, service)| {
+        let mut service = service.clone();
+        service["metadata"]["name"] = json!(name);
+        service["metadata"]["namespace"] = json!(NAMESPACE);
+        service
+    });
+    let objects: Vec<Value> = named.collect();
+    lab.apply(&workload::manifest(&objects)).map(drop)
+}

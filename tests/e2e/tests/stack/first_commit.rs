@@ -1,0 +1,117 @@
+//! The main use case: one commit becomes Ready in one reconcile, a Service gets an address, and a client reaches it.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+use e2e::gitops::flux::Delivery;
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, STACK, workload};
+use e2e::wait::until;
+
+/// Runs before any install, because Flux reports a missing kind differently once it has cached that kind.
+pub(crate) const CONTROL: &[(&str, Test)] =
+    &[("same_commit_without_the_crd_does_not_become_ready", without_the_crd_nothing_becomes_ready)];
+
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
+    ("service_gets_the_first_address_and_a_client_reaches_all_pods", service_gets_its_address),
+    // The bounds are those of the release image, which only `make test-all` runs.
+    ("long::speaker_and_operator_stay_small", speaker_and_operator_stay_small),
+];
+
+/// Control experiment with the layout familiar from MetalLB, in which the CRD arrives later than its object.
+fn without_the_crd_nothing_becomes_ready(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    let git = platform.gitops.git();
+    let files = [
+        ("control/namespace.yaml", Some("apiVersion: v1\nkind: Namespace\nmetadata: {name: lbstack-system}\n")),
+        ("control/stack.yaml", Some(STACK)),
+    ];
+    let commit = git.commit("A stack without its CRD", &files)?;
+    let flux = platform.gitops.flux();
+    flux.deliver(&Delivery::new("control", "./control"))?;
+    flux.reconcile_source(&commit, DEFAULT_TIMEOUT)?;
+    flux.wait_message("control", "no matches for kind", DEFAULT_TIMEOUT)?;
+    lab.kubectl(&["delete", "kustomization", "-n", "flux-system", "control", "--wait=true"])?;
+    git.commit("Take the control out", &[("control", None)])?;
+    lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=300s"]).map(drop)
+}
+
+fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    // This Service exists before the load balancer, like a new cluster's first applications.
+    let (namespace, deployment) = (workload::namespace("early"), workload::deployment("early", "web", 1));
+    let mut early = workload::service("early", "web");
+    // Avoid the pool's first address: a released address is retained for its last holder, and the next test expects the
+    // first one.
+    early["spec"]["loadBalancerIP"] = "192.168.33.239".into();
+    lab.apply(&workload::manifest(&[namespace, deployment, early]))?;
+    lab.kubectl(&["rollout", "status", "-n", "early", "deployment/web", "--timeout=300s"])?;
+    let push = platform.install(STACK)?;
+    lab.log(format_args!("push to Ready: {} ms", push.ready.duration_since(push.pushed).as_millis()));
+    let address = platform.wait_address("early", "web", DEFAULT_TIMEOUT)?;
+    platform.ensure_clean_install(&push)?;
+    let stack = platform.stack()?;
+    let revision = format!("main@sha1:{}", push.commit);
+    let shown = until("the commit in the stack's status", DEFAULT_TIMEOUT, || {
+        let stack = platform.stack()?;
+        ensure!(stack["status"]["source"]["revision"] == revision.as_str(), "{}", stack["status"]["source"]);
+        Ok(stack)
+    })?;
+    for type_ in ["CRDsEstablished", "ConfigurationValid", "SpeakersReady", "Announced", "Ready"] {
+        let status = e2e::platform::condition(&shown, type_).0;
+        ensure!(status == "True", "{type_} is {status:?}: {}", stack["status"]["conditions"]);
+    }
+    ensure!(shown["status"]["summary"]["speakers"] == "3/3", "{}", shown["status"]["summary"]);
+    ensure!(platform.addresses("early", "web")? == [address], "its address has moved");
+    lab.observers().declare(|declared| _ = declared.changes.insert("early/web".to_owned()));
+    platform.lab.remove_namespace("early")
+}
+
+fn service_gets_its_address(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.apply(&workload::manifest(&[
+        workload::namespace("shop"),
+        workload::deployment("shop", "web", 3),
+        workload::service("shop", "web"),
+    ]))?;
+    let address = platform.wait_address("shop", "web", DEFAULT_TIMEOUT)?;
+    ensure!(address == "192.168.33.200", "expected the pool's first address, got {address}");
+    let url = format!("http://{address}/");
+    let client = lab.client();
+    let mut pods = BTreeSet::new();
+    until("pages from three pods", DEFAULT_TIMEOUT, || {
+        pods.insert(client.pod_behind(&url)?.pod);
+        ensure!(pods.len() == 3, "so far {pods:?}");
+        Ok(())
+    })?;
+    let owner = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
+    let speaker = until("the owner in its Speaker's status", DEFAULT_TIMEOUT, || {
+        let speaker = lab.get_json(&["speaker", "-n", NAMESPACE, &owner])?;
+        ensure!(speaker["status"]["announcing"][0]["address"] == address.as_str(), "{}", speaker["status"]);
+        Ok(speaker)
+    })?;
+    ensure!(speaker["status"]["announcing"][0]["services"][0] == "shop/web", "{speaker}");
+    for type_ in ["lbstack.dev/Allocated", "lbstack.dev/Announced"] {
+        let condition = format!("--for=condition={type_}");
+        lab.kubectl(&["wait", "-n", "shop", "service/web", &condition, "--timeout=300s"])?;
+    }
+    lab.observers().declare(|declared| {
+        declared.changes.insert("shop/web".to_owned());
+    });
+    lab.remove_namespace("shop")
+}
+
+fn speaker_and_operator_stay_small(lab: &Lab) -> Result<()> {
+    crate::installed(lab)?;
+    for (component, bound) in [("speaker", 20_u64), ("operator", 40)] {
+        let sizes = e2e::platform::resident_mebibytes(component)?;
+        lab.log(format_args!("{component}: {sizes:?} MiB resident"));
+        ensure!(
+            !sizes.is_empty() && sizes.iter().all(|size| *size <= bound),
+            "{component}: {sizes:?} MiB, not {bound}"
+        );
+    }
+    Ok(())
+}
