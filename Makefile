@@ -32,6 +32,8 @@ INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests
 LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
 # The lab test binaries in two lanes that run side by side.
 LANES := "stack reconfiguration install lab upgrade" "layer2 allocation bgp api_server single_node"
+# The long tests mostly wait, and the release image needs less CPU, so they run in three lanes.
+LONG_LANES := "stack install upgrade lab" "layer2 allocation reconfiguration" "bgp api_server single_node"
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
 # that is configured by its link-local address.
 CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
@@ -154,7 +156,7 @@ e2e-all: ## Run all lab tests against the release image (needs `make tools debug
 	@tests/e2e/tools/setup chromium:chromium
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
 	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
-	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LANES) -- --skip busy::
+	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LONG_LANES) -- --skip busy::
 
 e2e-current-routers: ## Run the main BGP tests against FRR 10.3 and BIRD 3.1 (needs `make tools debug-image`)
 	@LBSTACK_ROUTERS=current $(CARGO) test $(LOCKED) --workspace --test bgp -- $(CURRENT_ROUTER_TESTS)
