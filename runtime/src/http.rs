@@ -116,17 +116,15 @@ pub async fn bind_when_free(
     stop: &CancellationToken,
     on_error: impl FnOnce(BindError),
 ) -> Option<TcpListener> {
-    let mut on_error = Some(on_error);
+    match bind(address, setting).await {
+        Ok(listener) => return Some(listener),
+        Err(error) => on_error(error),
+    }
     loop {
-        match bind(address, setting).await {
-            Ok(listener) => return Some(listener),
-            Err(error) => {
-                if let Some(report) = on_error.take() {
-                    report(error);
-                }
-            }
-        }
         tokio::select! { () = stop.cancelled() => return None, () = time::sleep(RETRY) => {} }
+        if let Ok(listener) = bind(address, setting).await {
+            return Some(listener);
+        }
     }
 }
 

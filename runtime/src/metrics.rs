@@ -5,7 +5,8 @@
 
 use std::fmt;
 
-use prometheus_client::{encoding::text, metrics::info::Info, registry::Registry};
+use prometheus_client::registry::{Metric, Registry};
+use prometheus_client::{encoding::text, metrics::info::Info};
 
 mod process;
 
@@ -43,6 +44,13 @@ impl Metrics {
         text::encode(&mut text, &self.root)?;
         Ok(text)
     }
+}
+
+/// Creates a counter, a gauge or a family of them, and registers it.
+pub fn register<M: Metric + Default + Clone>(registry: &mut Registry, name: &str, help: &str) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
 }
 
 #[cfg(test)]

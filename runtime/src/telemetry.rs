@@ -202,12 +202,12 @@ where
     let layer = tracing_subscriber::fmt::layer().with_writer(writer);
     Ok(match args.log_format {
         LogFormat::Json => {
-            let line = tracing_subscriber::fmt::format().json().flatten_event(true).with_current_span(false);
-            layer.fmt_fields(JsonFields::new()).event_format(LogLine::json(line)).with_filter(filter).boxed()
+            let inner = tracing_subscriber::fmt::format().json().flatten_event(true).with_current_span(false);
+            layer.fmt_fields(JsonFields::new()).event_format(LogLine { inner, json: true }).with_filter(filter).boxed()
         }
         LogFormat::Human => {
-            let line = tracing_subscriber::fmt::format();
-            layer.with_ansi(false).event_format(LogLine::human(line)).with_filter(filter).boxed()
+            let inner = tracing_subscriber::fmt::format();
+            layer.with_ansi(false).event_format(LogLine { inner, json: false }).with_filter(filter).boxed()
         }
     })
 }

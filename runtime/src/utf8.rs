@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use http::Response;
-use http_body::{Body, Frame, SizeHint};
+use http_body::{Body, Frame};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tower::util::MapResponseLayer;
@@ -20,7 +20,7 @@ pub fn layer<B>() -> MapResponseLayer<Sanitize<B>> {
     MapResponseLayer::new(|response| response.map(|body| ValidUtf8 { body, partial: Vec::new() }))
 }
 
-/// A response body whose invalid UTF-8 is replaced.
+/// A response body whose invalid UTF-8 is replaced. Its size is unknown, because a partial character may be held back.
 #[derive(Debug)]
 pub struct ValidUtf8<B> {
     body: B,
@@ -39,11 +39,6 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ValidUtf8<B> {
 
     fn is_end_stream(&self) -> bool {
         self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        // The size is unknown, because a partial character may be held back.
-        SizeHint::default()
     }
 }
 

@@ -5,7 +5,6 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -29,8 +28,7 @@ pub(super) struct Bounded {
 /// A connection that can be evicted.
 pub(super) struct Connection {
     stream: TcpStream,
-    /// `None` once it has been evicted.
-    eviction: Option<oneshot::Receiver<Infallible>>,
+    eviction: oneshot::Receiver<Infallible>,
 }
 
 impl Bounded {
@@ -51,7 +49,7 @@ impl Listener for Bounded {
         }
         let (evict, eviction) = oneshot::channel();
         self.open.push_back(evict);
-        (Connection { stream, eviction: Some(eviction) }, peer)
+        (Connection { stream, eviction }, peer)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -63,10 +61,7 @@ impl Connection {
     /// Reads and writes both check this, because the server stops reading from a client that does not read its
     /// responses.
     fn is_evicted(&mut self, context: &mut Context<'_>) -> bool {
-        if self.eviction.as_mut().is_some_and(|eviction| Pin::new(eviction).poll(context).is_ready()) {
-            self.eviction = None;
-        }
-        self.eviction.is_none()
+        self.eviction.is_terminated() || Pin::new(&mut self.eviction).poll(context).is_ready()
     }
 }
 

@@ -6,9 +6,9 @@ use std::{fmt, fs};
 
 use prometheus_client::{
     collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric},
+    encoding::DescriptorEncoder,
     metrics::{counter::ConstCounter, gauge::ConstGauge},
-    registry::Unit,
+    registry::{Metric, Unit},
 };
 
 /// Linux reports processor time in units of 1/100 s to every program (`USER_HZ`, fixed by the kernel's ABI).
@@ -20,38 +20,25 @@ pub(super) struct ProcessMetrics;
 impl Collector for ProcessMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), fmt::Error> {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-        if let Some(bytes) = status_bytes(&status, "VmRSS:") {
-            gauge(&mut encoder, "process_resident_memory", "Resident memory size", Some(Unit::Bytes), bytes)?;
+        if let Some(bytes) = status_bytes(&status, "VmRSS:").map(ConstGauge::new) {
+            encode(&mut encoder, "process_resident_memory", "Resident memory size", Some(Unit::Bytes), bytes)?;
         }
-        if let Some(bytes) = status_bytes(&status, "VmHWM:") {
-            gauge(&mut encoder, "process_resident_memory_peak", "Peak resident memory size", Some(Unit::Bytes), bytes)?;
+        if let Some(peak) = status_bytes(&status, "VmHWM:").map(ConstGauge::new) {
+            encode(&mut encoder, "process_resident_memory_peak", "Peak resident memory size", Some(Unit::Bytes), peak)?;
         }
-        if let Ok(entries) = fs::read_dir("/proc/self/fd") {
-            gauge(&mut encoder, "process_open_fds", "Open file descriptors", None, entries.count() as i64)?;
+        if let Ok(open) = fs::read_dir("/proc/self/fd").map(|entries| ConstGauge::new(entries.count() as i64)) {
+            encode(&mut encoder, "process_open_fds", "Open file descriptors", None, open)?;
         }
-        if let Some(seconds) = fs::read_to_string("/proc/self/stat").ok().and_then(|stat| cpu_seconds(&stat)) {
-            let counter = ConstCounter::new(seconds);
-            let help = "Total user and system CPU time";
-            counter.encode(encoder.encode_descriptor(
-                "process_cpu",
-                help,
-                Some(&Unit::Seconds),
-                prometheus_client::metrics::MetricType::Counter,
-            )?)?;
+        let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+        if let Some(seconds) = cpu_seconds(&stat).map(ConstCounter::new) {
+            encode(&mut encoder, "process_cpu", "Total user and system CPU time", Some(Unit::Seconds), seconds)?;
         }
         Ok(())
     }
 }
 
-fn gauge(
-    encoder: &mut DescriptorEncoder,
-    name: &str,
-    help: &str,
-    unit: Option<Unit>,
-    value: i64,
-) -> Result<(), fmt::Error> {
-    let gauge = ConstGauge::new(value);
-    gauge.encode(encoder.encode_descriptor(name, help, unit.as_ref(), gauge.metric_type())?)
+fn encode(to: &mut DescriptorEncoder, name: &str, help: &str, unit: Option<Unit>, metric: impl Metric) -> fmt::Result {
+    metric.encode(to.encode_descriptor(name, help, unit.as_ref(), metric.metric_type())?)
 }
 
 /// The value of a line such as `VmRSS:     5120 kB` of `/proc/self/status`, in bytes.

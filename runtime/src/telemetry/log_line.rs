@@ -11,18 +11,8 @@ use tracing_subscriber::{
 
 /// Wraps a formatter; adds `trace_id` and `span_id` at the end of the line.
 pub(super) struct LogLine<F> {
-    inner: F,
-    json: bool,
-}
-
-impl<F> LogLine<F> {
-    pub(super) fn json(inner: F) -> Self {
-        Self { inner, json: true }
-    }
-
-    pub(super) fn human(inner: F) -> Self {
-        Self { inner, json: false }
-    }
+    pub(super) inner: F,
+    pub(super) json: bool,
 }
 
 impl<S, N, F> FormatEvent<S, N> for LogLine<F>

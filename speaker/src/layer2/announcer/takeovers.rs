@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
+use runtime::metrics::register;
 use speaker_core::layer2::announcer::TakeoverCause;
 
 /// Counts the addresses that this node has taken over, by cause.
@@ -14,8 +15,7 @@ pub(crate) struct Takeovers(Family<[(&'static str, &'static str); 1], Counter>);
 impl Takeovers {
     /// Registers the counters. The registry already has the prefix `speaker`.
     pub(crate) fn new(registry: &mut Registry) -> Self {
-        let takeovers = Self(Family::default());
-        registry.register("takeovers", "Addresses that this node has taken over, by cause", takeovers.0.clone());
+        let takeovers = Self(register(registry, "takeovers", "Addresses that this node has taken over, by cause"));
         takeovers.add(&TakeoverCause::ALL.map(|cause| (cause, 0)).into());
         takeovers
     }

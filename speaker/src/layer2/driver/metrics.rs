@@ -16,6 +16,7 @@ use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
+use runtime::metrics::register;
 use speaker_core::layer2::{DropReason, FrameKind};
 
 /// Counts the frames that the responders send and drop.
@@ -39,27 +40,16 @@ struct Frames {
 impl Layer2Metrics {
     /// Registers the metrics. `registry` must have the prefix `layer2`.
     pub(crate) fn new(registry: &mut Registry) -> Self {
-        let drops = Family::<[(&'static str, &'static str); 1], Counter>::default();
-        registry.register("dropped", "Received frames that were ignored, by reason", drops.clone());
-        let send_errors = Counter::default();
-        registry.register("send_errors", "Frames that could not be sent", send_errors.clone());
-        let events_dropped = Counter::default();
-        registry.register(
-            "events_dropped",
-            "Handover and conflict events dropped because the queue was full",
-            events_dropped.clone(),
-        );
+        let drops: Family<[(&'static str, &'static str); 1], Counter> =
+            register(registry, "dropped", "Received frames that were ignored, by reason");
+        let send_errors = register(registry, "send_errors", "Frames that could not be sent");
+        let help = "Handover and conflict events dropped because the queue was full";
+        let events_dropped = register(registry, "events_dropped", help);
         let takeovers = Histogram::new([0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0]);
-        registry.register_with_unit(
-            "takeover",
-            "Time from a watch event to the first gratuitous announcement",
-            Unit::Seconds,
-            takeovers.clone(),
-        );
-        let drops = DropReason::ALL
-            .into_iter()
-            .map(|reason| (reason, drops.get_or_create(&[("reason", reason.as_str())]).clone()))
-            .collect();
+        let help = "Time from a watch event to the first gratuitous announcement";
+        registry.register_with_unit("takeover", help, Unit::Seconds, takeovers.clone());
+        let counter = |reason: DropReason| (reason, drops.get_or_create(&[("reason", reason.as_str())]).clone());
+        let drops = DropReason::ALL.into_iter().map(counter).collect();
         Self { by_address: Mutex::default(), drops, send_errors, events_dropped, takeovers }
     }
 

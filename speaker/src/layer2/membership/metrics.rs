@@ -7,9 +7,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
+use runtime::metrics::register;
 use speaker_core::layer2::membership::{Liveness, MembershipSnapshot};
 
-type Labels<const N: usize> = [(&'static str, String); N];
+type Label = [(&'static str, &'static str); 1];
 
 /// Histogram buckets around the heartbeat interval (100 ms) and the three intervals after which a node is suspected.
 const GAPS: [f64; 8] = [0.08, 0.1, 0.12, 0.15, 0.2, 0.25, 0.3, 0.4];
@@ -20,44 +21,28 @@ pub(crate) struct MembershipMetrics {
     sent: Counter,
     sent_bytes: Counter,
     send_errors: Counter,
-    drops: Family<Labels<1>, Counter>,
-    events: Family<Labels<1>, Counter>,
+    drops: Family<Label, Counter>,
+    events: Family<Label, Counter>,
     sleeps: Counter,
     holding: Gauge,
-    members: Family<Labels<1>, Gauge>,
+    members: Family<Label, Gauge>,
     gaps: Histogram,
 }
 
 impl MembershipMetrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
+        let holding = "1 while this node is in hold-down after a return, and takes no addresses";
         let metrics = Self {
-            sent: Counter::default(),
-            sent_bytes: Counter::default(),
-            send_errors: Counter::default(),
-            drops: Family::default(),
-            events: Family::default(),
-            sleeps: Counter::default(),
-            holding: Gauge::default(),
-            members: Family::default(),
+            sent: register(registry, "datagrams_sent", "Datagrams sent to other speakers"),
+            sent_bytes: register(registry, "octets_sent", "Bytes sent to other speakers"),
+            send_errors: register(registry, "send_errors", "Datagrams that could not be sent"),
+            drops: register(registry, "drops", "Received datagrams and messages that were dropped, by reason"),
+            events: register(registry, "events", "State changes of this speaker and of other members, by event"),
+            sleeps: register(registry, "sleeps", "Stalls of this process longer than 300 ms"),
+            holding: register(registry, "holding_bool", holding),
+            members: register(registry, "members", "Other speakers, by liveness"),
             gaps: Histogram::new(GAPS),
         };
-        registry.register("datagrams_sent", "Datagrams sent to other speakers", metrics.sent.clone());
-        registry.register("octets_sent", "Bytes sent to other speakers", metrics.sent_bytes.clone());
-        registry.register("send_errors", "Datagrams that could not be sent", metrics.send_errors.clone());
-        registry.register(
-            "drops",
-            "Received datagrams and messages that were dropped, by reason",
-            metrics.drops.clone(),
-        );
-        registry.register(
-            "events",
-            "State changes of this speaker and of other members, by event",
-            metrics.events.clone(),
-        );
-        registry.register("sleeps", "Stalls of this process longer than 300 ms", metrics.sleeps.clone());
-        let holding = "1 while this node is in hold-down after a return, and takes no addresses";
-        registry.register("holding_bool", holding, metrics.holding.clone());
-        registry.register("members", "Other speakers, by liveness", metrics.members.clone());
         let gaps = "Time between two heartbeats of a monitored speaker";
         registry.register_with_unit("heartbeat_gap", gaps, Unit::Seconds, metrics.gaps.clone());
         metrics.set_snapshot(&MembershipSnapshot::default());
@@ -78,7 +63,7 @@ impl MembershipMetrics {
         }
         for (liveness, count) in [("Alive", alive), ("Unheard", unreachable), ("Lost", lost), ("Dead", dead)] {
             let count = i64::try_from(count).unwrap_or(i64::MAX);
-            self.members.get_or_create(&[("liveness", liveness.to_owned())]).set(count);
+            self.members.get_or_create(&[("liveness", liveness)]).set(count);
         }
     }
 
@@ -97,11 +82,11 @@ impl MembershipMetrics {
     }
 
     pub(crate) fn dropped(&self, reason: &'static str) {
-        self.drops.get_or_create(&[("reason", reason.to_owned())]).inc();
+        self.drops.get_or_create(&[("reason", reason)]).inc();
     }
 
     pub(crate) fn count_event(&self, event: &'static str) {
-        self.events.get_or_create(&[("event", event.to_owned())]).inc();
+        self.events.get_or_create(&[("event", event)]).inc();
     }
 
     pub(crate) fn count_stall(&self) {
