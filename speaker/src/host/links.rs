@@ -161,13 +161,29 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
     v4.retain(routes::is_default);
     v6.retain(routes::is_default);
     let through = &preferred(&v4, &answering) | &preferred(&v6, &answering);
-    let mut found = assemble(&links, one_per_subnet(&addresses, host), &through);
+    let mut in_subnets = one_per_subnet(&addresses, host);
     let bound = addresses.iter().filter_map(|message| Some((message.header.index, own_address(message)?)));
     let (bound, gateways): (Vec<_>, Vec<_>) = (bound.collect(), v4.iter().chain(&v6).flat_map(gateways).collect());
-    for link in &mut found {
-        (link.bound, link.gateways) = (routable_on(link.index, &bound), routable_on(link.index, &gateways));
-        link.routes = destinations.remove(&link.index).unwrap_or_default();
+    let mut found = Vec::new();
+    for message in &links {
+        let Some((name, mac)) = ethernet(message) else { continue };
+        let index = message.header.index;
+        let addresses = in_subnets.remove(&index).unwrap_or_default();
+        found.push(Link {
+            name,
+            index,
+            mac,
+            can_answer: can_answer(message),
+            carrier: message.header.flags.contains(LinkFlags::LowerUp),
+            subnets: addresses.iter().map(IpNet::trunc).collect(),
+            addresses,
+            default_route: through.contains(&index),
+            bound: routable_on(index, &bound),
+            gateways: routable_on(index, &gateways),
+            routes: destinations.remove(&index).unwrap_or_default(),
+        });
     }
+    found.sort_by(|left, right| left.name.cmp(&right.name));
     Ok((found.into(), all_addresses(&links, &addresses)))
 }
 
@@ -175,9 +191,9 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
 fn destinations<'a>(all: impl Iterator<Item = &'a RouteMessage>) -> BTreeMap<u32, BTreeSet<IpNet>> {
     let mut found: BTreeMap<u32, BTreeSet<IpNet>> = BTreeMap::new();
     for route in all {
-        outgoing(route)
-            .into_iter()
-            .for_each(|index| found.entry(index).or_default().extend(routes::destination(route)));
+        for index in outgoing(route) {
+            found.entry(index).or_default().extend(routes::destination(route));
+        }
     }
     found
 }
@@ -215,12 +231,7 @@ pub(crate) fn gateways(route: &RouteMessage) -> Vec<(u32, IpAddr)> {
 }
 
 fn all_addresses(links: &[LinkMessage], addresses: &[AddressMessage]) -> Addresses {
-    let names = links.iter().flat_map(|link| link.attributes.iter().map(|attribute| (link.header.index, attribute)));
-    let names: BTreeMap<u32, &String> = names
-        .filter_map(
-            |(index, attribute)| if let LinkAttribute::IfName(name) = attribute { Some((index, name)) } else { None },
-        )
-        .collect();
+    let names: BTreeMap<_, _> = links.iter().filter_map(|link| Some((link.header.index, name_of(link)?))).collect();
     let mut found: BTreeMap<IpAddr, BTreeSet<String>> = BTreeMap::new();
     for message in addresses {
         if let (Some(address), Some(name)) = (own_address(message), names.get(&message.header.index)) {
@@ -233,16 +244,9 @@ fn all_addresses(links: &[LinkMessage], addresses: &[AddressMessage]) -> Address
 /// The local address. On a point-to-point link that is `Local`, and `Address` is the remote end. On other links IPv6
 /// has only `Address`.
 pub(crate) fn own_address(message: &AddressMessage) -> Option<IpAddr> {
-    let mut found = None;
-    for attribute in &message.attributes {
-        if let AddressAttribute::Local(address) = attribute {
-            return Some(*address);
-        }
-        if let AddressAttribute::Address(address) = attribute {
-            found = Some(*address);
-        }
-    }
-    found
+    let mut attributes = message.attributes.iter();
+    let local = attributes.find_map(|it| if let AddressAttribute::Local(address) = it { Some(*address) } else { None });
+    local.or_else(|| on_link_address(message))
 }
 
 async fn collect<T>(
@@ -273,11 +277,8 @@ fn preferred(routes: &[RouteMessage], answering: &BTreeSet<u32>) -> BTreeSet<u32
 }
 
 pub(crate) fn metric(route: &RouteMessage) -> u32 {
-    let metrics = route
-        .attributes
-        .iter()
-        .filter_map(|attribute| if let RouteAttribute::Priority(metric) = attribute { Some(*metric) } else { None });
-    metrics.min().unwrap_or_default()
+    let priority = |it: &RouteAttribute| if let RouteAttribute::Priority(metric) = it { Some(*metric) } else { None };
+    route.attributes.iter().filter_map(priority).min().unwrap_or_default()
 }
 
 fn outgoing(route: &RouteMessage) -> Vec<u32> {
@@ -312,51 +313,19 @@ fn one_per_subnet(messages: &[AddressMessage], host: Option<IpAddr>) -> BTreeMap
     found
 }
 
-fn assemble(
-    links: &[LinkMessage],
-    mut addresses: BTreeMap<u32, Vec<IpNet>>,
-    default_routes: &BTreeSet<u32>,
-) -> Vec<Link> {
-    let mut found: Vec<Link> = links
-        .iter()
-        .filter_map(|message| {
-            let (name, mac) = ethernet(message)?;
-            let index = message.header.index;
-            let addresses = addresses.remove(&index).unwrap_or_default();
-            Some(Link {
-                name,
-                index,
-                mac,
-                can_answer: can_answer(message),
-                carrier: message.header.flags.contains(LinkFlags::LowerUp),
-                subnets: addresses.iter().map(IpNet::trunc).collect(),
-                addresses,
-                default_route: default_routes.contains(&index),
-                bound: BTreeSet::new(),
-                gateways: BTreeSet::new(),
-                routes: BTreeSet::new(),
-            })
-        })
-        .collect();
-    found.sort_by(|left, right| left.name.cmp(&right.name));
-    found
-}
-
 /// The name and MAC address of an Ethernet interface.
 pub(crate) fn ethernet(message: &LinkMessage) -> Option<(String, Mac)> {
     if message.header.link_layer_type != LinkLayerType::Ether {
         return None;
     }
-    let mut name = None;
-    let mut mac = None;
-    for attribute in &message.attributes {
-        if let LinkAttribute::IfName(text) = attribute {
-            name = Some(text.clone());
-        } else if let LinkAttribute::Address(bytes) = attribute {
-            mac = <[u8; 6]>::try_from(bytes.as_slice()).ok().map(Mac);
-        }
-    }
-    Some((name?, mac.filter(|mac| mac.is_station())?))
+    let mut attributes = message.attributes.iter();
+    let bytes = attributes.find_map(|it| if let LinkAttribute::Address(bytes) = it { Some(bytes) } else { None })?;
+    let mac = <[u8; 6]>::try_from(bytes.as_slice()).ok().map(Mac).filter(|mac| mac.is_station())?;
+    Some((name_of(message)?.clone(), mac))
+}
+
+fn name_of(message: &LinkMessage) -> Option<&String> {
+    message.attributes.iter().find_map(|it| if let LinkAttribute::IfName(name) = it { Some(name) } else { None })
 }
 
 fn can_answer(message: &LinkMessage) -> bool {
@@ -366,15 +335,9 @@ fn can_answer(message: &LinkMessage) -> bool {
 
 /// Whether the interface is a port of a bond, team or bridge. An interface in a VRF is not: it answers for itself.
 fn is_port(message: &LinkMessage) -> bool {
-    let mut has_master = false;
-    let mut in_vrf = false;
-    for attribute in &message.attributes {
-        if let LinkAttribute::Controller(index) = attribute {
-            has_master = *index != 0;
-        } else if let LinkAttribute::LinkInfo(infos) = attribute {
-            in_vrf |= infos.contains(&LinkInfo::PortKind(InfoPortKind::Vrf));
-        }
-    }
+    let vrf = LinkInfo::PortKind(InfoPortKind::Vrf);
+    let has_master = message.attributes.iter().any(|it| matches!(it, LinkAttribute::Controller(1..)));
+    let in_vrf = message.attributes.iter().any(|it| matches!(it, LinkAttribute::LinkInfo(all) if all.contains(&vrf)));
     has_master && !in_vrf
 }
 

@@ -41,7 +41,7 @@ pub(crate) fn set_minimum_ttl(socket: &Socket, peer: IpAddr, ttl: u8) -> io::Res
         IpAddr::V4(_) => (libc::IPPROTO_IP, libc::IP_MINTTL),
         IpAddr::V6(_) => (libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT),
     };
-    set(socket, level, name, &c_int::from(ttl).to_ne_bytes())
+    set(socket, level, name, &c_int::from(ttl))
 }
 
 /// Makes the kernel sign and check the segments exchanged with one peer (RFC 2385).
@@ -60,13 +60,14 @@ pub(crate) fn set_md5_password(socket: &Socket, peer: IpAddr, password: &[u8]) -
     option.extend([0; 4]);
     option.extend(password);
     option.resize(option.len() + libc::TCP_MD5SIG_MAXKEYLEN - password.len(), 0);
-    set(socket, libc::IPPROTO_TCP, libc::TCP_MD5SIG, &option)
+    set(socket, libc::IPPROTO_TCP, libc::TCP_MD5SIG, option.as_slice())
 }
 
+/// Sets an option that has no safe wrapper. `value` must have the layout that the kernel expects.
 #[allow(unsafe_code)]
-fn set(socket: &Socket, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
-    let length = value.len() as libc::socklen_t;
-    // SAFETY: the descriptor is open, and the kernel reads at most `length` bytes, which the slice has.
-    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value.as_ptr().cast(), length) };
+pub(super) fn set<T: ?Sized>(socket: &Socket, level: c_int, name: c_int, value: &T) -> io::Result<()> {
+    let (pointer, length) = (std::ptr::from_ref(value).cast::<libc::c_void>(), size_of_val(value) as libc::socklen_t);
+    // SAFETY: the descriptor is open, and the kernel reads at most `length` bytes, which the value has.
+    let result = unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, pointer, length) };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }

@@ -3,14 +3,13 @@
 //! The filter is attached before the socket is bound to its protocol, so that no unfiltered frame is queued.
 
 use std::io::{self, Read};
-use std::os::fd::AsRawFd;
 
 use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, SockFilter, Socket, Type};
 use speaker_core::Mac;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-use crate::host::readable;
+use crate::host::{readable, socket_options};
 
 /// A socket that is bound and filtered.
 #[derive(Debug)]
@@ -78,19 +77,7 @@ impl Tap {
             mr_alen: length,
             mr_address: [a, b, c, d, e, f, 0, 0],
         };
-        let descriptor = self.socket.get_ref().as_raw_fd();
-        // SAFETY: the descriptor is open, and the option's value is a packet_mreq of exactly this length (packet(7)), which
-        // the kernel copies before the call returns.
-        let result = unsafe {
-            libc::setsockopt(
-                descriptor,
-                libc::SOL_PACKET,
-                option,
-                (&raw const request).cast(),
-                size_of::<libc::packet_mreq>() as libc::socklen_t,
-            )
-        };
-        if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+        socket_options::set(self.socket.get_ref(), libc::SOL_PACKET, option, &request)
     }
 }
 
