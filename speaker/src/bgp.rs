@@ -64,20 +64,19 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, metrics } =
-        setup;
+    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, .. } = setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
     let namespace = args.namespace.clone();
-    let settings = Settings { node: args.node(), namespace: namespace.clone(), host_ip: args.host_ip, metrics };
-    let driver = Driver::start(settings, desired).context("cannot start the BGP driver")?;
+    let driver = Driver::start(args.node(), &namespace, args.host_ip, setup.metrics, desired)
+        .context("cannot start the BGP driver")?;
 
     let inputs = advertiser::Inputs {
         snapshots: snapshots.clone(),
         links,
         kube_proxy_answers,
-        sessions: driver.sessions(),
+        sessions: driver.sessions.clone(),
         ending,
         med,
         api_servers_not_ready,
@@ -113,39 +112,31 @@ impl Bgp {
     }
 }
 
-#[derive(Debug)]
-pub(crate) struct Settings {
-    pub(crate) node: NodeName,
-    /// Speakers hand their sessions over only within one namespace.
-    pub(crate) namespace: String,
-    pub(crate) host_ip: Option<IpAddr>,
-    pub(crate) metrics: Metrics,
-}
-
 /// The running BGP and BFD threads.
 #[derive(Debug)]
 pub(crate) struct Driver {
+    /// One status for each desired peer, sorted by name. The list is empty until the handover has been tried.
     sessions: watch::Receiver<Vec<SessionStatus>>,
     stop: watch::Sender<Option<Stop>>,
 }
 
 impl Driver {
-    /// Starts the threads. They touch nothing until `desired` is known.
-    pub(crate) fn start(settings: Settings, desired: watch::Receiver<Desired>) -> io::Result<Self> {
-        let Settings { node, namespace, host_ip, metrics } = settings;
+    /// Starts the threads, which touch nothing until `desired` is known. A handover stays within one `namespace`.
+    fn start(
+        node: NodeName,
+        namespace: &str,
+        host_ip: Option<IpAddr>,
+        metrics: Metrics,
+        desired: watch::Receiver<Desired>,
+    ) -> io::Result<Self> {
         let (statuses, sessions) = watch::channel(Vec::new());
         let (stop, stop_receiver) = watch::channel(None);
         let (bfd, claims) = (bfd::Handle::start()?, claims::Claims::default());
         let shared = session::Shared { node, host_ip, bfd, reports: metrics.0, claims };
-        let supervisor = Supervisor::new(&namespace, shared, desired, stop_receiver, statuses);
+        let supervisor = Supervisor::new(namespace, shared, desired, stop_receiver, statuses);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::Builder::new().name("bgp".to_owned()).spawn(move || runtime.block_on(supervisor.run()))?;
         Ok(Self { sessions, stop })
-    }
-
-    /// One status for each desired peer, sorted by name. The list is empty until the handover has been tried.
-    pub(crate) fn sessions(&self) -> watch::Receiver<Vec<SessionStatus>> {
-        self.sessions.clone()
     }
 
     /// Ends the sessions or leaves them to the next speaker, and waits until that is done.

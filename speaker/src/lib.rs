@@ -115,8 +115,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let layer2::Layer2 { announcer, membership, decisions, released } = layer2::start(&mut tasks, args, setup)?;
 
     // Reports.
-    let status = status_writer(args, client, &metrics).run(decisions.clone(), bgp.reports.clone());
-    tasks.spawn(async move { match status.await {} });
+    tasks.spawn(status_writer(args, client, &metrics).run(decisions.clone(), bgp.reports.clone()));
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {

@@ -65,13 +65,8 @@ pub(crate) fn link(byte: u8) -> Link {
 
 /// The record that a node with this interface publishes.
 pub(crate) fn record_of(link: &Link) -> crds::speaker::MemberRecord {
-    observe::own_record(&observe::OwnFacts {
-        api_server_not_ready: false,
-        links: std::slice::from_ref(link),
-        filter: &view::InterfaceFilter::default(),
-        draining: false,
-        kube_proxy: crds::speaker::KubeProxyHealth::Unknown,
-    })
+    let own = view::MemberRecord { kube_proxy: view::KubeProxy::Unknown, ..view::MemberRecord::default() };
+    observe::own_record(std::slice::from_ref(link), &view::InterfaceFilter::default(), &own)
 }
 
 /// A `Speaker` object with this member record, and a session with the peer `tor`.

@@ -62,13 +62,12 @@ impl Speaker {
     fn start(first: Desired) -> Self {
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
-        let settings = Settings { node: "a".into(), namespace: "lbstack".into(), host_ip: None, metrics };
         let (desired, receiver) = watch::channel(first);
-        Self { driver: Driver::start(settings, receiver).unwrap(), desired, registry }
+        Self { driver: Driver::start("a".into(), "lbstack", None, metrics, receiver).unwrap(), desired, registry }
     }
 
     async fn status(&self, condition: impl Fn(&SessionStatus) -> bool) -> SessionStatus {
-        self.driver.sessions().wait_for(|all| all.first().is_some_and(&condition)).await.unwrap()[0].clone()
+        self.driver.sessions.clone().wait_for(|all| all.first().is_some_and(&condition)).await.unwrap()[0].clone()
     }
 
     async fn error(&self) -> String {
@@ -134,7 +133,7 @@ fn session_connects_from_the_source_address_follows_routes_and_ends_with_cease()
 
         speaker.desired.send_replace(Some([].into()));
         assert_eq!(router.next().await, Some((NOTIFICATION, vec![6, 3])));
-        speaker.driver.sessions().wait_for(Vec::is_empty).await.unwrap();
+        speaker.driver.sessions.clone().wait_for(Vec::is_empty).await.unwrap();
     });
 }
 

@@ -212,42 +212,31 @@ impl<'de> Visitor<'de> for KnownAnnotations {
 }
 
 pub(super) fn lean<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    let meta = LeanMeta::deserialize(deserializer)?;
-    Ok(ObjectMeta {
-        name: meta.name,
-        namespace: meta.namespace,
-        uid: meta.uid,
-        resource_version: meta.resource_version,
-        generation: meta.generation,
-        labels: meta.labels,
-        annotations: meta.annotations.map(|known| known.0).filter(|known| !known.is_empty()),
-        ..ObjectMeta::default()
-    })
+    LeanMeta::<KnownAnnotations>::deserialize(deserializer).map(|meta| meta.complete(|known| known.0))
 }
 
 fn lean_with_annotations<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct AnnotatedMeta {
-        name: Option<String>,
-        resource_version: Option<String>,
-        labels: Option<BTreeMap<String, String>>,
-        annotations: Option<BTreeMap<String, String>>,
-    }
-    let AnnotatedMeta { name, resource_version, labels, annotations } = AnnotatedMeta::deserialize(deserializer)?;
-    Ok(ObjectMeta { name, resource_version, labels, annotations, ..ObjectMeta::default() })
+    LeanMeta::<BTreeMap<String, String>>::deserialize(deserializer).map(|meta| meta.complete(|all| all))
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct LeanMeta {
+struct LeanMeta<A> {
     name: Option<String>,
     namespace: Option<String>,
     uid: Option<String>,
     resource_version: Option<String>,
     generation: Option<i64>,
     labels: Option<BTreeMap<String, String>>,
-    annotations: Option<KnownAnnotations>,
+    annotations: Option<A>,
+}
+
+impl<A> LeanMeta<A> {
+    fn complete(self, to_map: fn(A) -> BTreeMap<String, String>) -> ObjectMeta {
+        let Self { name, namespace, uid, resource_version, generation, labels, annotations } = self;
+        let annotations = annotations.map(to_map).filter(|kept| !kept.is_empty());
+        ObjectMeta { name, namespace, uid, resource_version, generation, labels, annotations, ..ObjectMeta::default() }
+    }
 }
 
 #[cfg(test)]

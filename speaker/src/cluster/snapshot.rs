@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crds::speaker::NodeAddress;
 use crds::stack::DrainOn;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use speaker_core::bgp::routes::{ConfiguredPeer, Established};
 use speaker_core::view::{self, MemberRecord, NodeName, Service};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
@@ -107,4 +108,11 @@ pub(crate) struct Identity {
     /// `metadata.resourceVersion`; `None` if it is not a number. KEP-5504 makes versions comparable since Kubernetes
     /// 1.35. Before that, they are comparable in every cluster that uses etcd.
     pub(crate) version: Option<u64>,
+}
+
+impl From<ObjectMeta> for Identity {
+    fn from(metadata: ObjectMeta) -> Self {
+        let version = metadata.resource_version.and_then(|version| version.parse().ok());
+        Self { uid: metadata.uid.unwrap_or_default(), generation: metadata.generation, version }
+    }
 }

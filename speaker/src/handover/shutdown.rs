@@ -89,11 +89,7 @@ impl Shutdown {
     }
 
     async fn sibling_is_ready(&mut self) {
-        while self.sibling() != Sibling::Ready {
-            if self.snapshots.changed().await.is_err() {
-                return;
-            }
-        }
+        while self.sibling() != Sibling::Ready && self.snapshots.changed().await.is_ok() {}
     }
 }
 

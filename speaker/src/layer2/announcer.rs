@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};
 
 use crate::api_server::LocalServer;
-use crate::cluster::observe::{self, OwnFacts};
+use crate::cluster::observe;
 use crate::cluster::snapshot::Snapshot;
 use crate::host::alarm::now;
 use crate::host::links::{Link, Links};
@@ -223,13 +223,7 @@ impl Announcer {
             explanations: report.explanations,
             node_addresses: observe::own_addresses(&links),
             foreign_hosts: report.foreign_hosts,
-            record: observe::own_record(&OwnFacts {
-                links: &links,
-                filter: &configuration.settings.interface_filter,
-                draining: report.record.draining,
-                kube_proxy: observe::kube_proxy_health(report.record.kube_proxy),
-                api_server_not_ready: report.record.api_server_not_ready,
-            }),
+            record: observe::own_record(&links, &configuration.settings.interface_filter, &report.record),
             configuration: snapshot.configuration.as_ref().map(|accepted| accepted.facts.number),
             configuration_error: snapshot.configuration_error.clone(),
             findings: host.map(|host| preflight::findings(&host, &planned, &report.elected)),

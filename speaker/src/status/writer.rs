@@ -3,7 +3,6 @@
 //! An unchanged status is not written. The first change is written at once, and later ones are rate-limited by `pace`;
 //! each write carries the latest state. The operator creates the object, and the writer waits until it exists.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use crds::names::field_manager;
 use crds::speaker::SpeakerStatus;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, Resource};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use speaker_core::view::NodeName;
@@ -80,11 +79,7 @@ impl Writer {
     }
 
     /// Writes for as long as the process runs.
-    pub(crate) async fn run(
-        mut self,
-        mut decisions: watch::Receiver<Arc<Decision>>,
-        mut reports: Reports,
-    ) -> Infallible {
+    pub(crate) async fn run(mut self, mut decisions: watch::Receiver<Arc<Decision>>, mut reports: Reports) {
         let mut wait = SHORTEST_WAIT;
         let mut failing = false;
         loop {
@@ -213,12 +208,7 @@ impl Known {
 
 impl From<crds::Speaker> for Known {
     fn from(speaker: crds::Speaker) -> Self {
-        let identity = Identity {
-            uid: speaker.uid().unwrap_or_default(),
-            generation: speaker.meta().generation,
-            version: speaker.resource_version().and_then(|version| version.parse().ok()),
-        };
-        Self { identity, status: speaker.status.unwrap_or_default() }
+        Self { identity: speaker.metadata.into(), status: speaker.status.unwrap_or_default() }
     }
 }
 

@@ -93,24 +93,20 @@ pub(crate) fn speaker_endpoints(
     object: &SliceObject,
     mut intern: impl FnMut(&str) -> NodeName,
 ) -> Vec<SpeakerEndpoint> {
-    let mut found: Vec<_> = object
-        .endpoints
-        .iter()
-        .flatten()
-        .filter_map(|endpoint| {
-            let conditions = endpoint.conditions;
-            // `ready` defaults to true, and `serving` defaults to `ready` (discovery.k8s.io/v1).
-            let ready = conditions.ready.unwrap_or(true);
-            let terminating = conditions.terminating.unwrap_or(false);
-            Some(SpeakerEndpoint {
-                node: intern(endpoint.node_name.as_deref()?),
-                address: endpoint.addresses.first().and_then(|address| address.parse().ok()),
-                pod: endpoint.target_ref.as_ref().and_then(|pod| pod.name.as_deref()).map(Into::into),
-                ready: ready && !terminating,
-                leaving: terminating && conditions.serving.unwrap_or(ready),
-            })
+    let pods = object.endpoints.iter().flatten().filter_map(|endpoint| {
+        let conditions = endpoint.conditions;
+        // `ready` defaults to true, and `serving` defaults to `ready` (discovery.k8s.io/v1).
+        let ready = conditions.ready.unwrap_or(true);
+        let terminating = conditions.terminating.unwrap_or(false);
+        Some(SpeakerEndpoint {
+            node: intern(endpoint.node_name.as_deref()?),
+            address: endpoint.addresses.first().and_then(|address| address.parse().ok()),
+            pod: endpoint.target_ref.as_ref().and_then(|pod| pod.name.as_deref()).map(Into::into),
+            ready: ready && !terminating,
+            leaving: terminating && conditions.serving.unwrap_or(ready),
         })
-        .collect();
+    });
+    let mut found: Vec<_> = pods.collect();
     found.sort();
     found
 }
@@ -134,11 +130,8 @@ pub(crate) fn node(object: &NodeObject) -> NodeFacts {
 }
 
 fn network_outage(object: &NodeObject) -> Option<&NodeCondition> {
-    object
-        .status
-        .conditions
-        .iter()
-        .find(|condition| condition.type_ == "NetworkUnavailable" && condition.status == "True")
+    let mut conditions = object.status.conditions.iter();
+    conditions.find(|condition| condition.type_ == "NetworkUnavailable" && condition.status == "True")
 }
 
 /// For how much longer the Node's `NetworkUnavailable` is ignored. The time counts from the condition's own timestamp,
@@ -157,21 +150,13 @@ pub(super) fn is_drained(signals: &DrainSignals, drain_on: &DrainOn) -> bool {
 }
 
 pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
-    let metadata = object.metadata;
-    let established = object.status.bgp.sessions.iter().filter(|it| it.state == SessionState::Established);
+    let status = object.status;
+    let established = status.bgp.sessions.iter().filter(|it| it.state == SessionState::Established);
     PublishedSpeaker {
-        identity: Identity {
-            uid: metadata.uid.unwrap_or_default(),
-            generation: metadata.generation,
-            version: metadata.resource_version.and_then(|version| version.parse().ok()),
-        },
-        record: object
-            .status
-            .member
-            .as_ref()
-            .map(|written| Arc::new(record::record(written, object.status.configuration))),
-        written: object.status.member,
-        node_addresses: object.status.node_addresses,
+        identity: Identity::from(object.metadata),
+        record: status.member.as_ref().map(|written| Arc::new(record::record(written, status.configuration))),
+        written: status.member,
+        node_addresses: status.node_addresses,
         established: established.map(|session| (session.peer.clone(), families(session))).collect(),
     }
 }

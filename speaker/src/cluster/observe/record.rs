@@ -8,21 +8,9 @@ use speaker_core::view::{Interface, InterfaceFilter, InterfaceName, KubeProxy, M
 
 use crate::host::links::Link;
 
-/// The current state of this node.
-#[derive(Debug)]
-pub(crate) struct OwnFacts<'a> {
-    pub(crate) links: &'a [Link],
-    /// Excludes interfaces by name.
-    pub(crate) filter: &'a InterfaceFilter,
-    /// Whether it asks other nodes to take its addresses.
-    pub(crate) draining: bool,
-    pub(crate) kube_proxy: KubeProxyHealth,
-    pub(crate) api_server_not_ready: bool,
-}
-
-/// This node's record for the status of its `Speaker`.
-pub(crate) fn own_record(facts: &OwnFacts<'_>) -> Written {
-    let usable = facts.links.iter().filter(|link| link.can_answer && facts.filter.admits(&link.name));
+/// This node's record for the status of its `Speaker`: the links that `filter` admits, and the flags of `own`.
+pub(crate) fn own_record(links: &[Link], filter: &InterfaceFilter, own: &MemberRecord) -> Written {
+    let usable = links.iter().filter(|link| link.can_answer && filter.admits(&link.name));
     let interfaces = usable.map(|link| MemberInterface {
         name: link.name.clone(),
         mac: link.mac.to_string(),
@@ -32,9 +20,13 @@ pub(crate) fn own_record(facts: &OwnFacts<'_>) -> Written {
     });
     Written {
         rule: ELECTION_RULE,
-        draining: facts.draining,
-        kube_proxy: facts.kube_proxy,
-        api_server_not_ready: facts.api_server_not_ready,
+        draining: own.draining,
+        kube_proxy: match own.kube_proxy {
+            KubeProxy::Unknown => KubeProxyHealth::Unknown,
+            KubeProxy::Healthy => KubeProxyHealth::Healthy,
+            KubeProxy::Unhealthy => KubeProxyHealth::Unhealthy,
+        },
+        api_server_not_ready: own.api_server_not_ready,
         interfaces: interfaces.collect(),
     }
 }
@@ -80,15 +72,6 @@ pub(crate) fn kube_proxy(health: KubeProxyHealth) -> KubeProxy {
         KubeProxyHealth::Unknown => KubeProxy::Unknown,
         KubeProxyHealth::Healthy => KubeProxy::Healthy,
         KubeProxyHealth::Unhealthy => KubeProxy::Unhealthy,
-    }
-}
-
-/// The status's form of a kube-proxy health.
-pub(crate) fn kube_proxy_health(health: KubeProxy) -> KubeProxyHealth {
-    match health {
-        KubeProxy::Unknown => KubeProxyHealth::Unknown,
-        KubeProxy::Healthy => KubeProxyHealth::Healthy,
-        KubeProxy::Unhealthy => KubeProxyHealth::Unhealthy,
     }
 }
 

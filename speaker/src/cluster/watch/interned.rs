@@ -24,11 +24,13 @@ pub(super) trait Shared: Ord + Clone {
     fn is_shared(&self) -> bool;
 }
 
-impl<T: Shared> Interned<T> {
-    pub(super) fn new() -> Self {
+impl<T> Default for Interned<T> {
+    fn default() -> Self {
         Self { known: BTreeSet::new(), prune_at: MIN_PRUNE_SIZE }
     }
+}
 
+impl<T: Shared> Interned<T> {
     /// Returns the shared copy of a borrowed value, creating it if needed.
     pub(super) fn get<Q>(&mut self, value: &Q) -> T
     where
@@ -98,7 +100,7 @@ mod tests {
 
     #[test]
     fn equal_values_are_shared_and_unused_ones_are_pruned() {
-        let mut names = Interned::<Arc<str>>::new();
+        let mut names = Interned::<Arc<str>>::default();
         let kept = names.get("kept");
         assert!(Arc::ptr_eq(&kept, &names.get("kept")));
         (0..5 * MIN_PRUNE_SIZE).for_each(|number| _ = names.get(number.to_string().as_str()));

@@ -14,11 +14,13 @@ pub(super) struct Listed<K, V> {
     listing: bool,
 }
 
-impl<K: Ord + Clone, V: PartialEq> Listed<K, V> {
-    pub(super) fn new() -> Self {
+impl<K, V> Default for Listed<K, V> {
+    fn default() -> Self {
         Self { entries: BTreeMap::new(), list: 0, listing: false }
     }
+}
 
+impl<K: Ord + Clone, V: PartialEq> Listed<K, V> {
     /// Starts a list.
     pub(super) fn begin(&mut self) {
         self.list = self.list.wrapping_add(1);
@@ -60,14 +62,6 @@ impl<K: Ord + Clone, V: PartialEq> Listed<K, V> {
 
     pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.get_mut(key).map(|(_, value)| value)
-    }
-
-    pub(super) fn contains(&self, key: &K) -> bool {
-        self.entries.contains_key(key)
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.entries.len()
     }
 
     /// All objects, sorted by key.

@@ -20,9 +20,9 @@ use crate::cluster::snapshot::HeldService;
 type SliceKey = (ServiceName, u64);
 
 /// The join of Services and EndpointSlices.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Services {
-    held: Listed<ServiceName, Entry>,
+    held: Listed<ServiceName, HeldService>,
     slices: Listed<SliceKey, Endpoints>,
     /// Randomly keyed, so that nobody can choose two slice names that collide.
     slice_names: RandomState,
@@ -34,14 +34,11 @@ pub(super) struct Services {
     allocation: u32,
 }
 
-#[derive(Debug)]
-struct Entry(HeldService);
-
 /// Compares the fields that affect announcements.
-impl PartialEq for Entry {
+impl PartialEq for HeldService {
     fn eq(&self, other: &Self) -> bool {
-        let (left, right) = (&self.0.service, &other.0.service);
-        self.0.class == other.0.class
+        let (left, right) = (&self.service, &other.service);
+        self.class == other.class
             && left.addresses == right.addresses
             && left.traffic_policy == right.traffic_policy
             && left.endpoints == right.endpoints
@@ -53,18 +50,6 @@ impl PartialEq for Entry {
 }
 
 impl Services {
-    pub(super) fn new() -> Self {
-        Self {
-            held: Listed::new(),
-            slices: Listed::new(),
-            slice_names: RandomState::new(),
-            nodes: Interned::new(),
-            endpoints: Interned::new(),
-            classes: Interned::new(),
-            allocation: 0,
-        }
-    }
-
     /// Returns the shared copy of a node name: 30,000 endpoints name the same hundred nodes.
     pub(super) fn intern(&mut self, name: &str) -> NodeName {
         if self.nodes.is_full_for(name) {
@@ -105,23 +90,19 @@ impl Services {
             in_use,
             always_announce,
         };
-        self.held.put(name, Entry(HeldService { service: Arc::new(service), class }))
+        self.held.put(name, HeldService { service: Arc::new(service), class })
     }
 
     /// Returns the Service's allocation number, which is new if the Service gained an address. A list does not show
     /// when that happened, so a listed address counts as new only if no node announces it yet.
     fn allocation_of(&mut self, name: &ServiceName, addresses: &[IpAddr], in_service: bool) -> u32 {
-        let known = self.held.get(name).map(|entry| &entry.0.service);
+        let known = self.held.get(name).map(|entry| &entry.service);
         let had = known.map_or(&[][..], |service| &service.addresses);
         if (self.held.is_listing() && in_service) || addresses.iter().all(|address| had.contains(address)) {
             return known.map_or(0, |service| service.allocation);
         }
         self.allocation += 1;
         self.allocation
-    }
-
-    pub(super) fn remove_service(&mut self, name: &ServiceName) -> bool {
-        self.held.remove(name)
     }
 
     pub(super) fn finish_services(&mut self) -> bool {
@@ -134,7 +115,7 @@ impl Services {
         let endpoints = self.endpoints.share(endpoints);
         let key = (service.clone(), self.slice_names.hash_one(slice));
         // A list contains each slice once, and stale entries are removed when it completes.
-        let may_have_moved = !self.slices.is_listing() && !self.slices.contains(&key);
+        let may_have_moved = !self.slices.is_listing() && self.slices.get(&key).is_none();
         let moved = may_have_moved && self.forget_slice_elsewhere(&key);
         let changed = self.slices.put(key, endpoints);
         (changed && self.rejoin(&service)) || moved
@@ -151,19 +132,17 @@ impl Services {
 
     /// The Services that hold addresses, sorted by name.
     pub(super) fn snapshot(&self) -> Arc<[HeldService]> {
-        let mut all = Vec::with_capacity(self.held.len());
-        all.extend(self.held.iter().map(|(_, entry)| entry.0.clone()));
-        all.into()
+        self.held.iter().map(|(_, held)| held.clone()).collect()
     }
 
     /// Recomputes a Service's endpoints from its slices.
     fn rejoin(&mut self, name: &ServiceName) -> bool {
         let (endpoints, endpoints_v6) = self.endpoints_of(name);
         let Some(entry) = self.held.get_mut(name) else { return false };
-        if (&entry.0.service.endpoints, &entry.0.service.endpoints_v6) == (&endpoints, &endpoints_v6) {
+        if (&entry.service.endpoints, &entry.service.endpoints_v6) == (&endpoints, &endpoints_v6) {
             return false;
         }
-        entry.0.service = Arc::new(Service { endpoints, endpoints_v6, ..(*entry.0.service).clone() });
+        entry.service = Arc::new(Service { endpoints, endpoints_v6, ..(*entry.service).clone() });
         true
     }
 
@@ -191,7 +170,7 @@ impl Services {
     /// Returns the stored copy of this name, if there is one, to save memory.
     fn shared(&self, name: &ServiceName) -> ServiceName {
         if let Some(entry) = self.held.get(name) {
-            return entry.0.service.name.clone();
+            return entry.service.name.clone();
         }
         self.slices_of(name).next().map_or_else(|| name.clone(), |((known, _), _)| known.clone())
     }

@@ -39,7 +39,7 @@ impl Watched for ServiceObject {
     }
 
     fn delete(self, cluster: &mut Cluster, now: Instant) {
-        let changed = cluster.services.remove_service(&name(&self));
+        let changed = cluster.services.put_service(&name(&self), None);
         cluster.services_changed(changed, now);
     }
 
@@ -172,10 +172,8 @@ impl Watched for ConfigMapObject {
 }
 
 fn name(object: &impl ResourceExt) -> ServiceName {
-    ServiceName::new(
-        object.meta().namespace.as_deref().unwrap_or_default(),
-        object.meta().name.as_deref().unwrap_or_default(),
-    )
+    let metadata = object.meta();
+    ServiceName::new(metadata.namespace.as_deref().unwrap_or_default(), metadata.name.as_deref().unwrap_or_default())
 }
 
 /// The Service that a slice belongs to, if it has the label.

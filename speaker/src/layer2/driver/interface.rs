@@ -214,7 +214,7 @@ impl Interface {
         })?;
         self.awaited.retain(|address, _| own.wanted.answer.contains_key(address));
         let unannounced = plan.takeover.iter().filter(|takeover| takeover.span().is_some());
-        self.awaited.extend(unannounced.map(|takeover| (takeover.example(), Arc::clone(takeover))));
+        self.awaited.extend(unannounced.map(|takeover| (takeover.example, Arc::clone(takeover))));
         Ok(())
     }
 

@@ -13,7 +13,8 @@ use tracing::Span;
 pub(crate) struct Takeover {
     // The first frame takes and ends the span, so that it does not last as long as the plan.
     span: Mutex<Option<Span>>,
-    example: IpAddr,
+    /// One of the addresses being taken over.
+    pub(super) example: IpAddr,
     triggered: Instant,
 }
 
@@ -31,11 +32,6 @@ impl Takeover {
             interface = tracing::field::Empty,
         );
         Self { span: Mutex::new(Some(span)), example, triggered }
-    }
-
-    /// One of the addresses being taken over.
-    pub(crate) fn example(&self) -> IpAddr {
-        self.example
     }
 
     /// The span, until the first announcement is sent.

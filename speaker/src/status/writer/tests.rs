@@ -227,7 +227,7 @@ impl World {
         let metrics = StatusMetrics::default();
         let writer = Self::writer(&server, &metrics);
         let (decisions, decided) = watch::channel(Arc::new(Decision::nothing("a".into())));
-        tokio::spawn(async move { match writer.run(decided, watch::channel(None).1).await {} });
+        tokio::spawn(writer.run(decided, watch::channel(None).1));
         let decision = Decision {
             informed: true,
             record: record_of(&link(1)),

@@ -67,11 +67,5 @@ fn the_gossip_record_holds_the_hosts_addresses_which_name_its_segment() {
 }
 
 fn own(links: &[Link], filter: &InterfaceFilter) -> Written {
-    own_record(&OwnFacts {
-        links,
-        filter,
-        draining: false,
-        api_server_not_ready: false,
-        kube_proxy: KubeProxyHealth::Healthy,
-    })
+    own_record(links, filter, &MemberRecord { kube_proxy: KubeProxy::Healthy, ..MemberRecord::default() })
 }

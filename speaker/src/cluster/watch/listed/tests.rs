@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn equal_object_is_no_change() {
-    let mut listed = Listed::new();
+    let mut listed = Listed::default();
     assert!(listed.put("a", 1));
     assert!(!listed.put("a", 1));
     assert!(listed.put("a", 2));
@@ -10,7 +10,7 @@ fn equal_object_is_no_change() {
 
 #[test]
 fn relist_removes_missing_objects_only_when_it_completes() {
-    let mut listed = Listed::new();
+    let mut listed = Listed::default();
     listed.put("a", 1);
     listed.put("b", 1);
     listed.begin();
@@ -22,7 +22,7 @@ fn relist_removes_missing_objects_only_when_it_completes() {
 
 #[test]
 fn interrupted_list_removes_nothing() {
-    let mut listed = Listed::new();
+    let mut listed = Listed::default();
     listed.put("a", 1);
     listed.begin();
     listed.begin();
@@ -32,9 +32,9 @@ fn interrupted_list_removes_nothing() {
 
 #[test]
 fn removal_is_reported_once() {
-    let mut listed = Listed::new();
+    let mut listed = Listed::default();
     listed.put("a", 1);
     assert!(listed.remove(&"a"));
     assert!(!listed.remove(&"a"));
-    assert_eq!(listed.len(), 0);
+    assert_eq!(listed.iter().count(), 0);
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_service_is_joined_with_its_slices_whichever_came_first() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-2", on(&["b", "a"]));
@@ -16,7 +16,7 @@ fn a_service_is_joined_with_its_slices_whichever_came_first() {
 
 #[test]
 fn slices_of_a_service_without_an_address_are_stored_but_are_no_change() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     assert!(!services.put_slice(&name("x"), "x-1", on(&["a"])));
     assert!(services.put_service(&name("x"), facts("192.0.2.1")));
     assert_eq!(nodes(&services, "x"), ["a"]);
@@ -24,7 +24,7 @@ fn slices_of_a_service_without_an_address_are_stored_but_are_no_change() {
 
 #[test]
 fn equal_update_is_no_change() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     assert!(!services.put_service(&name("x"), facts("192.0.2.1")));
@@ -35,7 +35,7 @@ fn equal_update_is_no_change() {
 
 #[test]
 fn a_service_that_lost_its_address_is_gone_and_its_slices_wait() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     services.put_service(&name("x"), facts("192.0.2.1"));
     assert!(services.put_service(&name("x"), None));
@@ -46,7 +46,7 @@ fn a_service_that_lost_its_address_is_gone_and_its_slices_wait() {
 
 #[test]
 fn each_family_has_the_endpoints_of_its_own_slices() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-4", on(&["a", "b"]));
     services.put_slice(&name("x"), "x-6", on(&["b"]).for_ipv6());
@@ -63,7 +63,7 @@ fn each_family_has_the_endpoints_of_its_own_slices() {
 
 #[test]
 fn a_slice_that_now_names_another_service_leaves_the_former_one() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_service(&name("y"), facts("192.0.2.2"));
     services.put_slice(&name("x"), "s", on(&["a"]));
@@ -79,7 +79,7 @@ fn a_slice_that_now_names_another_service_leaves_the_former_one() {
 
 #[test]
 fn slices_that_a_relist_lacks_are_gone_from_their_services() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     services.put_slice(&name("x"), "x-2", on(&["b"]));
@@ -92,7 +92,7 @@ fn slices_that_a_relist_lacks_are_gone_from_their_services() {
 
 #[test]
 fn address_from_an_event_is_a_new_allocation_but_one_from_a_list_is_not() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     let number = |services: &Services, name: &str| {
         let all = services.snapshot();
         all.iter().find(|held| held.service.name.name() == name).unwrap().service.allocation
@@ -115,7 +115,7 @@ fn address_from_an_event_is_a_new_allocation_but_one_from_a_list_is_not() {
 
 #[test]
 fn an_endpoint_outside_the_cluster_keeps_a_service_alive_across_two_slices() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     let outside = Endpoints::new([(None, EndpointConditions::default())]);
     services.put_slice(&name("x"), "x-1", outside);
@@ -126,7 +126,7 @@ fn an_endpoint_outside_the_cluster_keeps_a_service_alive_across_two_slices() {
 
 #[test]
 fn last_endpoint_turning_unready_is_a_change_and_still_counts_as_an_endpoint() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
@@ -137,7 +137,7 @@ fn last_endpoint_turning_unready_is_a_change_and_still_counts_as_an_endpoint() {
 
 #[test]
 fn names_are_shared_between_services_and_slices() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     let held = services.snapshot();
@@ -174,7 +174,7 @@ fn nodes(services: &Services, name: &str) -> Vec<String> {
 
 #[test]
 fn unused_node_names_are_pruned_even_if_endpoint_sets_held_them() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     for number in 0..3_000 {
         let nodes = [0, 1].map(|other| services.intern(&format!("node-{number}-{other}")));
         services.put_slice(&name("x"), "x-1", nodes.into_iter().collect());
@@ -185,7 +185,7 @@ fn unused_node_names_are_pruned_even_if_endpoint_sets_held_them() {
 
 #[test]
 fn a_listed_address_that_was_never_announced_counts_as_newly_allocated() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.begin_services();
     services.put_service(&name("x"), facts("192.0.2.1").map(|facts| ServiceFacts { in_service: false, ..facts }));
     services.finish_services();
@@ -194,7 +194,7 @@ fn a_listed_address_that_was_never_announced_counts_as_newly_allocated() {
 
 #[test]
 fn ready_endpoints_on_this_node_are_summed_over_slices() {
-    let mut services = Services::new();
+    let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]).with_ready_here(2));
     assert!(services.put_slice(&name("x"), "x-2", on(&["a"]).with_ready_here(1)));
