@@ -83,10 +83,11 @@ fn kubeconfig_error(error: KubeconfigError) -> anyhow::Error {
 
 /// A connection to an API server.
 pub(crate) struct Cluster {
-    client: Client,
+    pub(crate) client: Client,
     /// The URL of the API server.
     pub(crate) server: String,
-    runtime: Runtime,
+    /// Drives the client.
+    pub(crate) runtime: Runtime,
 }
 
 #[derive(Deserialize)]
@@ -97,20 +98,6 @@ struct Page<T> {
 }
 
 impl Cluster {
-    /// The namespace of the kubeconfig's context.
-    pub(crate) fn default_namespace(&self) -> &str {
-        self.client.default_namespace()
-    }
-
-    pub(crate) fn client(&self) -> Client {
-        self.client.clone()
-    }
-
-    /// Runs `task` on the runtime that drives the client.
-    pub(crate) fn block_on<T>(&self, task: impl Future<Output = T>) -> T {
-        self.runtime.block_on(task)
-    }
-
     /// The version of the API server.
     pub(crate) fn version(&self) -> anyhow::Result<Info> {
         let version = self.wait("the version", self.client.apiserver_version())?;

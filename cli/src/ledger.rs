@@ -9,7 +9,7 @@ use operator_core::address::{Ledger, ServiceKey};
 use serde_json::json;
 
 use crate::cluster::ClusterArgs;
-use crate::live::Installation;
+use crate::live::{Installation, Source as _};
 use crate::output::{Format, list, table, warn};
 
 /// The key of the ConfigMap. It names no pool, so the operator's limit for one pool does not apply to its lines.
@@ -34,7 +34,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
     let live = Installation::find(&cluster, args.cluster.namespace.as_deref())?;
     let mut holders: BTreeMap<IpAddr, Vec<ServiceKey>> = BTreeMap::new();
-    for facts in live.services()?.iter().map(|view| view.facts()).filter(|facts| is_ours(facts, live.class())) {
+    for facts in cluster.services()?.iter().map(|view| view.facts()).filter(|facts| is_ours(facts, live.class())) {
         facts.status.addresses.iter().for_each(|address| holders.entry(*address).or_default().push(facts.key.clone()));
     }
     let lines: String = holders.iter().map(|(address, services)| format!("{address} {}\n", services[0])).collect();

@@ -66,15 +66,16 @@ impl<'a> Installation<'a> {
         Ok(Self { cluster, namespace, stack, configuration })
     }
 
-    /// Fails if the cluster has neither a stack nor a configuration.
-    pub(crate) fn ensure_exists(&self) -> anyhow::Result<()> {
+    /// Like [`Self::find`], but fails if the cluster has neither a stack nor a configuration.
+    pub(crate) fn existing(cluster: &'a dyn Source, namespace: Option<&str>) -> anyhow::Result<Self> {
+        let live = Self::find(cluster, namespace)?;
         ensure!(
-            self.stack.is_some() || self.configuration.is_some(),
+            live.stack.is_some() || live.configuration.is_some(),
             "{} has no LoadBalancerStack, and no configuration in namespace {}; commit a stack, or check --context and -n",
-            self.cluster.server(),
-            self.namespace
+            cluster.server(),
+            live.namespace
         );
-        Ok(())
+        Ok(live)
     }
 
     /// The class of the Services that are served; empty for those that name none.
@@ -89,10 +90,6 @@ impl<'a> Installation<'a> {
 
     pub(crate) fn config_map(&self, name: &str) -> anyhow::Result<Option<Value>> {
         self.cluster.config_map(&self.namespace, name)
-    }
-
-    pub(crate) fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
-        self.cluster.services()
     }
 
     pub(crate) fn speakers(&self) -> anyhow::Result<Vec<Speaker>> {

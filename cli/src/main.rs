@@ -3,11 +3,9 @@
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
-use runtime::{
-    memory,
-    probe::{self, Answer},
-    threads::{self, Threads},
-};
+use runtime::memory;
+use runtime::probe::{self, Answer};
+use runtime::threads::{self, Threads};
 
 use self::args::{Args, Command, Probe};
 

@@ -121,8 +121,7 @@ struct Waiting {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
-    let live = Installation::find(&cluster, args.cluster.namespace.as_deref())?;
-    live.ensure_exists()?;
+    let live = Installation::existing(&cluster, args.cluster.namespace.as_deref())?;
     args.output.print(&read(&live)?, |status| render::text(status, args.all))
 }
 
@@ -149,7 +148,7 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     let ready_nodes = live.ready_nodes()?;
     let speakers = live.speakers()?;
     let reports = speakers.iter().filter_map(|it| Some((it.metadata.name.as_deref()?, it.status.as_ref()?)));
-    let services = live.services()?;
+    let services = live.cluster.services()?;
     if let Some(active) = &live.configuration {
         status.pool_maps =
             pool_maps(&active.content, services.iter().map(ServiceView::facts), reports.clone(), &live.ledger()?);

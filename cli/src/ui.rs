@@ -43,15 +43,14 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
-    let live = Installation::find(&cluster, args.cluster.namespace.as_deref())?;
-    live.ensure_exists()?;
+    let live = Installation::existing(&cluster, args.cluster.namespace.as_deref())?;
     let checkout = Some(Checkout { path: args.path.clone(), vars: args.vars.load()? }).filter(Checkout::is_usable);
-    cluster.block_on(async {
+    cluster.runtime.block_on(async {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
         let listener =
             listener.with_context(|| format!("cannot listen on 127.0.0.1:{}; choose another --port", args.port))?;
         output::print(&format!("Open http://{}/ in a browser. Ctrl-C stops the server.\n", listener.local_addr()?))?;
-        let updates = watch::start(cluster.client(), cache::Cache::new(&cluster.server, &live.namespace));
+        let updates = watch::start(cluster.client.clone(), cache::Cache::new(&cluster.server, &live.namespace));
         Ok(axum::serve(listener, server::router(updates, checkout)).await?)
     })
 }

@@ -76,12 +76,11 @@ impl Checkout {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
-    let live = Installation::find(&cluster, None)?;
-    live.ensure_exists()?;
+    let live = Installation::existing(&cluster, None)?;
     let question = Question {
         subject: &args.subject,
         namespace: args.cluster.namespace.as_deref(),
-        default_namespace: cluster.default_namespace(),
+        default_namespace: cluster.client.default_namespace(),
         connect: args.connect,
     };
     let checkout = Checkout { path: args.path.clone(), vars: args.vars.load()? };
@@ -94,7 +93,7 @@ pub(crate) fn explain(
     checkout: Option<&Checkout>,
 ) -> anyhow::Result<Chain> {
     let &Question { subject, namespace, default_namespace, connect } = question;
-    let services = live.services()?;
+    let services = live.cluster.services()?;
     let ready = live.ready_nodes()?;
     let speakers = live.speakers()?.into_iter().map(|speaker| {
         let node = speaker.name_any();

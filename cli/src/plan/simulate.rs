@@ -41,7 +41,7 @@ pub(super) fn fill(
     let Matches { matched, unmatched } = live.map(|live| matching::adopt(&mut old, &mut new, live)).unwrap_or_default();
     plan.unknown.edited.extend(unmatched);
     plan.unknown.add_edits((&old, &new), live, &matched);
-    let active = world.active_configuration().cloned();
+    let active = world.inputs.configuration.clone();
     let mut simulation = world.start(&old, &new);
 
     // The operator keeps the last valid configuration, so an invalid base is not what the cluster runs.
@@ -71,10 +71,8 @@ pub(super) fn fill(
         if old.has_errors() {
             plan.notes.push(format!("The old version is invalid, so this plan starts from {start}."));
         } else if active.is_some() && offered(active.as_ref()) != offered(before.configuration.as_ref()) {
-            plan.notes.push(
-                "The cluster does not run the old version. This plan shows only what the new one adds to it."
-                    .to_owned(),
-            );
+            let note = "The cluster does not run the old version. This plan shows only what the new one adds to it.";
+            plan.notes.push(note.to_owned());
         }
         plan.compare(&before, &after, &world.nodes, (&old, &new));
         approval::add(plan, &before, &after, new.stack().is_some());

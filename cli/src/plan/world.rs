@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context as _, bail, ensure};
+use crds::Speaker;
 use crds::names::object;
-use crds::{Configuration, Speaker};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use operator_core::address::input::view::NodeView;
@@ -33,7 +33,7 @@ pub(super) struct World {
     pub(super) source: Source,
     /// Empty if the nodes are unknown.
     pub(super) nodes: Vec<Node>,
-    inputs: Inputs,
+    pub(super) inputs: Inputs,
     /// The lbstack objects that users have written, and the ConfigMaps with the stack's values.
     written: Vec<Document>,
     /// The operator's namespace, if lbstack runs in the cluster.
@@ -100,7 +100,7 @@ impl World {
         };
         let inputs = Inputs {
             configuration: live.configuration.clone(),
-            services: live.services()?.iter().map(|view| view.facts()).collect(),
+            services: live.cluster.services()?.iter().map(|view| view.facts()).collect(),
             namespaces: cluster.list("v1", "namespaces", None)?.into_iter().map(named).collect(),
             nodes: cluster.list_as("v1", "nodes")?,
             speakers: live.speakers()?,
@@ -123,10 +123,6 @@ impl World {
     /// The Services of a cluster or a file; `None` if they are those of the repository.
     pub(super) fn live_services(&self) -> Option<&[ServiceFacts]> {
         (self.source != Source::Repository).then_some(&self.inputs.services)
-    }
-
-    pub(super) fn active_configuration(&self) -> Option<&Configuration> {
-        self.inputs.configuration.as_ref()
     }
 
     /// Adds the cluster's objects that neither version defines to both: the commit leaves them as they are.

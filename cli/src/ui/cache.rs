@@ -11,7 +11,7 @@ use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
 use serde_json::{Value, json};
 
-use crate::live::{Installation, Source};
+use crate::live::Source;
 
 /// Copies share their objects, so a request can keep one while the watches go on.
 #[derive(Clone)]
@@ -56,12 +56,6 @@ impl Cache {
                 }
             }
         }
-    }
-
-    pub(super) fn installation(&self) -> anyhow::Result<Installation<'_>> {
-        let live = Installation::find(self, Some(&self.namespace))?;
-        live.ensure_exists()?;
-        Ok(live)
     }
 
     fn resource(&self, plural: &str) -> anyhow::Result<&BTreeMap<String, Arc<Value>>> {

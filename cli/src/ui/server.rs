@@ -111,7 +111,7 @@ impl Server {
         match self.updates.borrow().clone() {
             Update::Loading => Ok(None),
             Update::Current { cache, version } => Ok(Some((cache, version))),
-            Update::Failed { message } => Err((StatusCode::SERVICE_UNAVAILABLE, message)),
+            Update::Failed(message) => Err((StatusCode::SERVICE_UNAVAILABLE, message)),
         }
     }
 }
@@ -121,8 +121,8 @@ async fn answer(
     cache: Arc<Cache>,
     respond: impl FnOnce(&Installation<'_>) -> Result<Response, Failure> + Send + 'static,
 ) -> Result<Response, Failure> {
-    let task = tokio::task::spawn_blocking(move || respond(&cache.installation().map_err(unavailable)?));
-    task.await.map_err(|error| unavailable(error.into()))?
+    let task = move || respond(&Installation::existing(&*cache, Some(&cache.namespace)).map_err(unavailable)?);
+    tokio::task::spawn_blocking(task).await.map_err(|error| unavailable(error.into()))?
 }
 
 fn unavailable(error: anyhow::Error) -> Failure {

@@ -43,9 +43,7 @@ pub(super) enum Update {
         cache: Arc<Cache>,
         version: u64,
     },
-    Failed {
-        message: String,
-    },
+    Failed(String),
 }
 
 /// Starts to follow the cluster, beginning with an empty cache.
@@ -58,7 +56,7 @@ pub(super) fn start(client: Client, empty: Cache) -> Receiver<Update> {
                 ended = follow(&client, empty.clone(), &mut version, &sender) => ended,
                 ended = heartbeat(&client) => ended,
             };
-            sender.send_replace(Update::Failed { message: format!("{}: {error}", empty.server()) });
+            sender.send_replace(Update::Failed(format!("{}: {error}", empty.server())));
             let is_forbidden = error.downcast_ref().and_then(status_code) == Some(403);
             sleep(if is_forbidden { RETRY_FORBIDDEN } else { RETRY }).await;
         }

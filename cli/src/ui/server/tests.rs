@@ -164,7 +164,7 @@ async fn why_explains_a_service_or_an_address() {
 #[tokio::test]
 async fn no_data_is_served_while_the_cluster_cannot_be_read() {
     let fixture = Fixture::new();
-    let failed = Update::Failed { message: "no answer".to_owned() };
+    let failed = Update::Failed("no answer".to_owned());
     for (update, expected) in [(failed, (503, "no answer")), (Update::Loading, (204, ""))] {
         fixture.updates.send_replace(update);
         for path in ["/api/status", "/api/why/192.0.2.1"] {
