@@ -179,9 +179,7 @@ fn check(stack: &Value, notes: &Notes) -> Option<Value> {
     // Text that looks like a variable may be part of the password.
     unset.retain(|variable| !variable.field.ends_with(".password"));
     if !unset.is_empty() {
-        let mut names: Vec<_> = unset.iter().map(|variable| format!("${{{}}}", variable.name)).collect();
-        names.sort();
-        names.dedup();
+        let names: BTreeSet<_> = unset.iter().map(|variable| format!("${{{}}}", variable.name)).collect();
         notes.warn(format!(
             "the stack keeps {} and so cannot be checked yet; run `lbstack validate --var NAME=VALUE` on it",
             output::list(names)

@@ -140,7 +140,8 @@ impl Desired {
         for entry in entries {
             let document = &entry.document;
             if is_lbstack(document) {
-                desired.add_object(entry);
+                desired.findings.extend(text_errors(&entry, |_| true));
+                desired.add(Object::new(entry.document));
             } else if is_operator(document) {
                 desired.installations.push(document.place());
             } else if is_release(document, &charts) {
@@ -181,11 +182,8 @@ impl Desired {
         let specs = layers.filter_map(|layer| follow(&layer.document.value, layer.prefix).1);
         let texts =
             specs.flat_map(|spec| items(&spec["pools"]).chain([spec])).flat_map(|pool| items(&pool["addresses"]));
-        texts
-            .filter_map(Value::as_str)
-            .flat_map(|text| text.split(','))
-            .filter_map(|text| crds::resolve::range(text).ok())
-            .collect()
+        let entries = texts.filter_map(Value::as_str).flat_map(|text| text.split(','));
+        entries.filter_map(|text| crds::resolve::range(text).ok()).collect()
     }
 
     pub(crate) fn stack(&self) -> Option<&Object> {
@@ -228,25 +226,17 @@ impl Desired {
         Commit { stack: self.stack().map(|stack| Stack::read(&stack.document.value)), manifests, ..Commit::default() }
     }
 
-    fn add_object(&mut self, entry: Entry) {
-        self.findings.extend(text_errors(&entry, |_| true));
-        self.add(Object::new(entry.document));
-    }
-
     fn add_release(&mut self, release: Entry) {
         let mut findings = text_errors(&release, |field| field.starts_with("spec.values.stack"));
-        let mut used = Vec::new();
+        let mut used: Vec<&Entry> = Vec::new();
         let lookup = |kind: &str, name: &str| {
             let source = find(&self.sources, kind, name, release.document.namespace())?;
             used.push(source);
             Some(&source.document)
         };
         let stack = helm::stack_of(&release, lookup, &mut findings);
-        findings.extend(
-            used.into_iter()
-                .filter(|source| source.document.kind() != "Secret")
-                .flat_map(|source| text_errors(source, |_| true)),
-        );
+        used.retain(|source| source.document.kind() != "Secret");
+        findings.extend(used.into_iter().flat_map(|source| text_errors(source, |_| true)));
         self.findings.extend(findings);
         if let Some((document, layers)) = stack {
             self.add(Object { document, layers, is_unmanaged: false });
@@ -280,10 +270,8 @@ impl Desired {
         let document = &entry.document;
         let (place, has_namespace) = (document.place(), document.namespace().is_some());
         let unset = unset_errors(&entry, service::affects_address);
-        let left_out = entry
-            .left_out
-            .clone()
-            .or_else(|| unset.first().map(|finding| LeftOut::Unresolved(finding.message.clone())));
+        let unresolved = unset.first().map(|finding| LeftOut::Unresolved(finding.message.clone()));
+        let left_out = entry.left_out.clone().or(unresolved);
         let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
         if let Some(reason) = left_out.filter(|_| is_load_balancer(document) || has_variable_type) {
             self.apps.unset.extend(unset.into_iter().filter(|_| entry.left_out.is_none() && !has_variable_type));

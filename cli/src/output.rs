@@ -100,10 +100,9 @@ impl Tone {
 pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(header.to_vec());
+    let cell = |text: String| if text.is_empty() { "-".to_owned() } else { safe(&text).into_owned() };
     for row in rows {
-        table.add_row(
-            row.into_iter().map(|cell| if cell.is_empty() { "-".to_owned() } else { safe(&cell).into_owned() }),
-        );
+        table.add_row(row.into_iter().map(cell));
     }
     table.column_iter_mut().for_each(|column| _ = column.set_padding((0, 3)));
     let mut text = String::new();

@@ -13,7 +13,7 @@ use self::world::World;
 use crate::cluster::ClusterArgs;
 use crate::desired::Desired;
 use crate::input::vars::VarArgs;
-use crate::output::{self, Format};
+use crate::output::Format;
 use crate::repository::tree::discover;
 use crate::schema::Schemas;
 
@@ -84,12 +84,15 @@ enum Output {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let plans = plans(args)?;
-    let text = |_: &_| render::text(&plans, args.all);
-    match args.output {
-        Output::Table => output::print(&render::text(&plans, args.all))?,
-        Output::Json => Format::Json.print(&report::combined(&plans), text)?,
-        Output::Yaml => Format::Yaml.print(&report::combined(&plans), text)?,
-        Output::Markdown => output::print(&render::markdown(&plans, args.all))?,
+    let format = match args.output {
+        Output::Table | Output::Markdown => Format::Table,
+        Output::Json => Format::Json,
+        Output::Yaml => Format::Yaml,
+    };
+    let render = if matches!(args.output, Output::Markdown) { render::markdown } else { render::text };
+    match &plans[..] {
+        [only] => format.print(only, |_| render(&plans, args.all))?,
+        _ => format.print(&report::several(&plans), |_| render(&plans, args.all))?,
     }
     Ok(match report::worst(&plans) {
         Impact::Safe => ExitCode::SUCCESS,
@@ -122,9 +125,8 @@ fn plans(args: &Args) -> anyhow::Result<Vec<Plan>> {
         let world = live.take_if(|_| live_index == Some(change.index));
         let mut plan = Plan { cluster: change.name.clone(), ..blank() };
         if has_live && world.is_none() {
-            plan.notes.push(
-                "The live Services do not seem to be this cluster's. If they are, name it with --path.".to_owned(),
-            );
+            let note = "The live Services do not seem to be this cluster's. If they are, name it with --path.";
+            plan.notes.push(note.to_owned());
         }
         let world = world.unwrap_or_else(|| World::from_repository(&change.old));
         let history = History { base: &base, reader: &mut reader, layout: &layout };

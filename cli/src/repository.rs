@@ -88,5 +88,8 @@ impl Contents {
 
 /// Reads the file or directory at the absolute `path` as one cluster. A path that does not exist has no objects.
 pub(crate) fn read(tree: &Tree<'_>, path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
-    Ok(Survey::new(&files::Files::new(tree, &Cache::default()), path, vars)?.contents())
+    let survey = Survey::new(&files::Files::new(tree, &Cache::default()), path, vars)?;
+    let mut contents = Contents::default();
+    survey.branches.into_iter().for_each(|branch| contents.append(branch.contents));
+    Ok(contents)
 }

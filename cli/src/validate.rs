@@ -111,7 +111,7 @@ fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Branch>, Vec<Branch>)> 
     };
     let has_stack = Desired::has_stack(&contents, &contents.documents().collect::<Vec<_>>());
     let branch = Branch::new(&Tree::directory(path), &absolute(path), contents);
-    Ok((vec![branch.with_stack(has_stack)], Vec::new()))
+    Ok((vec![Branch { has_stack, ..branch }], Vec::new()))
 }
 
 /// One set of manifests for each stack, with the branch that has the stack. The other branches join the nearest stack.

@@ -172,9 +172,8 @@ pub(super) fn extra_objects(document: &Document) -> Vec<Document> {
     let mut objects: Vec<_> = lists.flatten().filter(|value| value["apiVersion"].is_string()).cloned().collect();
     if document.group() == FLUX_GROUP && is_config_chart(&json!([spec["chart"], spec["chartRef"]]).to_string()) {
         for (key, list) in values.as_object().into_iter().flatten() {
-            objects.extend(
-                listed_kind(key).into_iter().flat_map(|kind| items(list).map(move |item| listed_object(kind, item))),
-            );
+            let Some(kind) = listed_kind(key) else { continue };
+            objects.extend(items(list).map(|item| listed_object(kind, item)));
         }
     }
     objects.into_iter().map(|value| Document::new(&document.place().file, value)).collect()

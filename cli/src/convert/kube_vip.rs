@@ -183,9 +183,8 @@ fn nodes(pod: &Field<'_>) -> Vec<LabelSelector> {
     if expressions.is_empty() {
         expressions.push(None);
     }
-    selector::any_of(
-        expressions.into_iter().map(|each| selector::new(labels.clone(), each.unwrap_or_default())).collect(),
-    )
+    let selectors = expressions.into_iter().map(|each| selector::new(labels.clone(), each.unwrap_or_default()));
+    selector::any_of(selectors.collect())
 }
 
 impl Instance {

@@ -5,6 +5,8 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
+use crate::output::list;
+
 /// Longer values are cut in messages.
 const LONGEST_VALUE: usize = 160;
 const HIDDEN: &str = "(hidden)";
@@ -66,9 +68,7 @@ pub(super) fn show(value: &Value, is_secret: bool) -> String {
 
 fn flatten(value: &Value, is_secret: bool) -> String {
     match value {
-        Value::Array(items) => {
-            format!("[{}]", items.iter().map(|item| flatten(item, is_secret)).collect::<Vec<_>>().join(", "))
-        }
+        Value::Array(items) => format!("[{}]", list(items.iter().map(|item| flatten(item, is_secret)))),
         // YAML reads an unquoted password in braces as a key.
         Value::Object(_) if is_secret => HIDDEN.to_owned(),
         Value::Object(map) => {
@@ -76,7 +76,7 @@ fn flatten(value: &Value, is_secret: bool) -> String {
             let is_secret = value["name"].as_str().is_some_and(names_secret);
             let entry =
                 |(key, value): (&String, &Value)| format!("{key}: {}", flatten(value, is_secret || names_secret(key)));
-            format!("{{{}}}", map.iter().map(entry).collect::<Vec<_>>().join(", "))
+            format!("{{{}}}", list(map.iter().map(entry)))
         }
         Value::Null => "null".to_owned(),
         Value::Bool(_) | Value::Number(_) | Value::String(_) if is_secret => HIDDEN.to_owned(),

@@ -154,12 +154,8 @@ impl<'a> Field<'a> {
         let Some(items) = self.value.as_array() else {
             return self.is_set().then(|| self.clone()).into_iter().collect();
         };
-        let item = |(index, value): (usize, &'a Value)| Self {
-            object: self.object,
-            path: format!("{}[{index}]", self.path),
-            value,
-            is_secret: self.is_secret,
-        };
+        let item =
+            |(index, value): (usize, &'a Value)| Self { path: format!("{}[{index}]", self.path), value, ..*self };
         items.iter().enumerate().map(item).collect()
     }
 

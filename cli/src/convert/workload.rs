@@ -21,14 +21,12 @@ pub(super) fn find<'a>(object: &'a Object, is_wanted: fn(&str, &str) -> bool) ->
 /// A container's environment as a map. A variable that is filled from the pod's own fields is left out.
 pub(super) fn environment(container: &Field<'_>) -> Value {
     let variables = container.get("env").items().into_iter().filter_map(|variable| {
-        let name = variable.get("name").text()?;
-        let source = variable.get("valueFrom");
+        let (name, source) = (variable.get("name"), variable.get("valueFrom"));
+        let key = name.text()?;
         if source.is_set() && !source.get("fieldRef").is_set() {
-            variable
-                .get("name")
-                .warn("the value comes from another object and is left out; add it to the stack by hand");
+            name.warn("the value comes from another object and is left out; add it to the stack by hand");
         }
-        Some((name, variable.get("value").take()))
+        Some((key, variable.get("value").take()))
     });
     Value::Object(variables.collect())
 }

@@ -32,11 +32,9 @@ impl Desired {
         if let Some(stack) = self.stack() {
             // The operator refuses a spec or values file as a whole, and the schema check has already reported why.
             let is_reported = |error: &&ValidationError| self.has_errors() && !error.field.starts_with("spec.");
-            found
-                .extend(evaluation.errors.iter().filter(|error| !is_reported(error)).map(|error| locate(stack, error)));
-            found.extend(
-                evaluation.warnings.iter().map(|warning| stack.error("spec.valuesFrom", warning).into_warning()),
-            );
+            let errors = evaluation.errors.iter().filter(|error| !is_reported(error)).map(|error| locate(stack, error));
+            let warnings = evaluation.warnings.iter().map(|text| stack.error("spec.valuesFrom", text).into_warning());
+            found.extend(errors.chain(warnings));
         }
         for result in &evaluation.direct {
             let Some(object) = self.object(result.kind, &result.name) else { continue };
@@ -107,10 +105,8 @@ fn check_values(stack: &Object, schemas: &mut Schemas) -> Vec<Finding> {
             json!({"apiVersion": api_version, "kind": STACK, "metadata": {"name": "values"}, "spec": values.value});
         for Violation { field, message } in schemas.admit(&mut object, None) {
             let field = field.trim_start_matches("spec").trim_start_matches('.');
-            found.push(Finding {
-                object: format!("values of {}", stack.document.title()),
-                ..Finding::error(values, field, message)
-            });
+            let object = format!("values of {}", stack.document.title());
+            found.push(Finding { object, ..Finding::error(values, field, message) });
         }
     }
     found
@@ -118,12 +114,8 @@ fn check_values(stack: &Object, schemas: &mut Schemas) -> Vec<Finding> {
 
 fn check_namespace(object: &Object, operator: Option<&str>) -> Option<Finding> {
     let (its, operator) = object.document.namespace().zip(operator).filter(|(its, operator)| its != operator)?;
-    Some(
-        object.error(
-            "metadata.namespace",
-            format!("{its:?}: the operator reads only namespace {operator}; move it there"),
-        ),
-    )
+    let message = format!("{its:?}: the operator reads only namespace {operator}; move it there");
+    Some(object.error("metadata.namespace", message))
 }
 
 fn locate(object: &Object, error: &ValidationError) -> Finding {

@@ -1,4 +1,6 @@
 //! Stands in for the passwords that cannot be read: those that SOPS has encrypted, and those outside the repository.
+//!
+//! An encrypted password becomes its digest, which has a valid length and changes whenever the ciphertext does.
 
 use k8s_openapi::ByteString;
 use operator_core::digest::digest_of;
@@ -13,7 +15,7 @@ pub(super) fn stored(name: &str, source: Option<&Document>) -> Value {
     let encode = |text: &str| json!(ByteString(text.into()));
     let (type_, password) = match source.map(|source| (&source.value, source.is_encrypted())) {
         None => (json!(TYPE), encode("unknown")),
-        Some((secret, true)) => (json!(TYPE), encode(&stand_in(&json!([secret["data"], secret["stringData"]])))),
+        Some((secret, true)) => (json!(TYPE), encode(&digest_of(&json!([secret["data"], secret["stringData"]])))),
         Some((secret, false)) => {
             let password = secret["stringData"]["password"].as_str().map(encode);
             (secret["type"].clone(), password.unwrap_or_else(|| secret["data"]["password"].clone()))
@@ -28,15 +30,10 @@ pub(super) fn replace_encrypted(object: &mut Value) -> Vec<String> {
     field::for_each_string(object, "", &mut |path, value| {
         let is_encrypted = value.as_str().is_some_and(|text| text.starts_with("ENC["));
         if is_encrypted && path.ends_with(".password") {
-            *value = stand_in(value).into();
+            *value = digest_of(value).into();
         } else if is_encrypted {
             others.push(path.to_owned());
         }
     });
     others
-}
-
-/// A text of a valid length that changes whenever the ciphertext does.
-fn stand_in(encrypted: &Value) -> String {
-    digest_of(encrypted)
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::field::{self, Step};
 
 /// A line of a file.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Place {
     #[serde(serialize_with = "str::serialize")]
     pub(crate) file: Arc<str>,

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use crds::configuration::Content;
 use crds::ip_address_pool::Advertise;
@@ -81,9 +82,7 @@ pub(super) fn compare(
     (before, old): (&Decision, &Speakers<'_>),
     (after, new): (&Decision, &Speakers<'_>),
 ) -> Vec<Withdrawal> {
-    let none = Content::default();
-    let coverage = |decision| Coverage::new(content_of(decision).unwrap_or(&none));
-    let (coverage_before, coverage_after) = (coverage(before), coverage(after));
+    let (coverage_before, coverage_after) = (Coverage::new(content_of(before)), Coverage::new(content_of(after)));
     let (ways_before, ways_after) = (ways(before, &coverage_before, old), ways(after, &coverage_after, new));
     let peers: Vec<_> = coverage_after.content.bgp_peers.iter().map(|peer| Way::Peer(&peer.name)).collect();
     let (mut withdrawn, nothing) = (BTreeMap::new(), BTreeSet::new());
@@ -110,8 +109,10 @@ pub(super) fn compare(
     withdrawn.into_values().collect()
 }
 
-pub(super) fn content_of(decision: &Decision) -> Option<&Content> {
-    decision.configuration.as_ref().map(|configuration| &configuration.content)
+/// The content of the configuration; empty if there is none.
+pub(super) fn content_of(decision: &Decision) -> &Content {
+    static NONE: LazyLock<Content> = LazyLock::new(Content::default);
+    decision.configuration.as_ref().map_or(&*NONE, |configuration| &configuration.content)
 }
 
 fn name(way: &Way<'_>) -> String {
@@ -142,19 +143,13 @@ fn ways<'a>(
             let bgp = coverage.bgp(address, &outcome.labels).into_iter().flat_map(|found| {
                 let peers = coverage.peers(found, address).into_iter();
                 peers.map(move |peer| {
-                    (
-                        &found.name,
-                        Way::Peer(&peer.name),
-                        [&found.spec.node_selectors[..], &peer.spec.node_selectors[..]],
-                        &[][..],
-                    )
+                    let selectors = [&found.spec.node_selectors[..], &peer.spec.node_selectors[..]];
+                    (&found.name, Way::Peer(&peer.name), selectors, &[][..])
                 })
             });
             for (advertisement, way, selectors, interfaces) in layer2.chain(bgp) {
-                if *fitting
-                    .entry((advertisement, way, ignores_label))
-                    .or_insert_with(|| speakers.any(ignores_label, &selectors, interfaces))
-                {
+                let fits = || speakers.any(ignores_label, &selectors, interfaces);
+                if *fitting.entry((advertisement, way, ignores_label)).or_insert_with(fits) {
                     ways.entry(address).or_default().insert(way);
                 }
             }
@@ -164,16 +159,13 @@ fn ways<'a>(
 }
 
 fn reason(address: IpAddr, outcome: &Outcome, coverage: &Coverage<'_>, speakers: &Speakers<'_>) -> String {
-    let pool = coverage.pool(address);
-    match pool {
+    let labels = &outcome.labels;
+    match coverage.pool(address) {
         _ if !speakers.are_running => "there are no speakers without a stack".to_owned(),
         None => "it is in no pool".to_owned(),
         Some(_) if !is_served(outcome) => "lbstack no longer serves the Service's class".to_owned(),
         Some(pool) if pool.spec.advertise == Some(Advertise::None) => format!("pool {} has advertise: None", pool.name),
-        Some(pool)
-            if coverage.layer2(address, &outcome.labels).is_empty()
-                && coverage.bgp(address, &outcome.labels).is_empty() =>
-        {
+        Some(pool) if coverage.layer2(address, labels).is_empty() && coverage.bgp(address, labels).is_empty() => {
             format!("no advertisement selects pool {} and this Service", pool.name)
         }
         Some(pool) => format!("no advertisement of pool {} has a matching node, interface or peer", pool.name),

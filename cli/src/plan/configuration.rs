@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crds::configuration::Content;
 use operator_core::simulation::Decision;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::announcements::content_of;
 use crate::repository::kinds::items;
 
 /// The lists of a configuration, and what their items are called.
@@ -73,9 +73,7 @@ fn fields(before: &Value, after: &Value) -> Vec<FieldEdit> {
 
 /// The spec of each object by its title. What the operator keeps for draining addresses is left out.
 fn objects(decision: &Decision) -> BTreeMap<String, Value> {
-    let none = Content::default();
-    let content = decision.configuration.as_ref().map_or(&none, |configuration| &configuration.content);
-    let (mut settings, mut objects) = (json!(content), BTreeMap::new());
+    let (mut settings, mut objects) = (json!(content_of(decision)), BTreeMap::new());
     for (list, noun) in LISTS {
         for item in items(&settings[list].take()) {
             let name = item["name"].as_str().unwrap_or_default();

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::announcements::Withdrawal;
 use super::approval::Approval;
 use super::configuration::{self, Edit};
 use super::report::{Impact, Plan, worst};
@@ -46,8 +47,9 @@ pub(super) fn text(plans: &[Plan], all: bool) -> String {
     let mut text = format!("Comparing {} with {}\n", safe(&plans[0].base), safe(&plans[0].head));
     text.extend(plans.iter().map(|plan| cluster_text(plan, all)));
     if plans.len() > 1 {
-        let (tone, impact) = impact(worst(plans));
-        text += &format!("\n{} {}\n", tone.paint(&format!("{impact}:")), overall(plans));
+        let each =
+            |plan: &Plan| format!("{} is {}", safe(plan.cluster.as_deref().unwrap_or_default()), word(plan.result));
+        text += &format!("\n{} {}.\n", impact(worst(plans)), list(plans.iter().map(each)));
     }
     text
 }
@@ -65,8 +67,7 @@ fn cluster_text(plan: &Plan, all: bool) -> String {
     if !plan.findings.is_empty() || !plan.notes.is_empty() {
         text.push('\n');
     }
-    let (tone, impact) = impact(plan.result);
-    text + &format!("{} {}\n", tone.paint(&format!("{impact}:")), summary(plan))
+    text + &format!("{} {}\n", impact(plan.result), summary(plan))
 }
 
 pub(super) fn markdown(plans: &[Plan], all: bool) -> String {
@@ -95,12 +96,8 @@ fn cluster_markdown(plan: &Plan, all: bool) -> String {
         text += &format!("\n{}", section.more().replace('\n', "\n\n"));
     }
     text.extend(plan.notes.iter().map(|note| format!("> {note}\n\n")));
-    text + &format!(
-        "Compares {} with {}. Services are from {}.\n",
-        code(&plan.base),
-        code(&plan.head),
-        code(&plan.services_from.to_string())
-    )
+    let (base, head, source) = (code(&plan.base), code(&plan.head), code(&plan.services_from.to_string()));
+    text + &format!("Compares {base} with {head}. Services are from {source}.\n")
 }
 
 fn limit(all: bool) -> usize {
@@ -110,25 +107,14 @@ fn limit(all: bool) -> usize {
 fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
     let edits = plan.configuration.iter().flat_map(edit_rows);
     let services = plan.services.iter().map(|change| {
-        vec![
-            word(change.action),
-            change.service.clone(),
-            list(&change.before),
-            list(&change.after),
-            change.detail.clone()
-                + &change.inferred_from.as_ref().map(|it| format!("; inferred from {it}")).unwrap_or_default(),
-        ]
+        let origin = change.inferred_from.as_ref().map(|it| format!("; inferred from {it}")).unwrap_or_default();
+        let detail = change.detail.clone() + &origin;
+        vec![word(change.action), change.service.clone(), list(&change.before), list(&change.after), detail]
     });
     let changed = plan.services.iter().filter(|change| change.action != Action::Keep).count();
     let service_limit = if all { usize::MAX } else { MAX_ROWS.min(changed + MAX_UNCHANGED) };
-    let withdrawn = plan.withdrawn.iter().map(|found| {
-        vec![
-            found.address.to_string(),
-            list(&found.services),
-            list(&found.from),
-            list(&found.remaining),
-            found.reason.clone(),
-        ]
+    let withdrawn = plan.withdrawn.iter().map(|Withdrawal { address, services, from, remaining, reason }| {
+        vec![address.to_string(), list(services), list(from), list(remaining), reason.clone()]
     });
     let sessions = plan.sessions.iter().map(|change| {
         let nodes =
@@ -185,21 +171,13 @@ fn word(variant: impl Serialize) -> String {
     value(&json!(variant))
 }
 
-fn impact(result: Impact) -> (Tone, &'static str) {
+fn impact(result: Impact) -> String {
     match result {
-        Impact::Safe => (Tone::Good, "Safe"),
-        Impact::Unknown => (Tone::Warning, "Unknown"),
-        Impact::Disruptive => (Tone::Bad, "Disruptive"),
-        Impact::Invalid => (Tone::Bad, "Invalid"),
+        Impact::Safe => Tone::Good.paint("Safe:"),
+        Impact::Unknown => Tone::Warning.paint("Unknown:"),
+        Impact::Disruptive => Tone::Bad.paint("Disruptive:"),
+        Impact::Invalid => Tone::Bad.paint("Invalid:"),
     }
-}
-
-fn overall(plans: &[Plan]) -> String {
-    list(
-        plans
-            .iter()
-            .map(|plan| format!("{} is {}", safe(plan.cluster.as_deref().unwrap_or_default()), word(plan.result))),
-    ) + "."
 }
 
 fn summary(plan: &Plan) -> String {

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use crds::configuration::Content;
 use operator_core::simulation::Decision;
 use operator_core::stack::configuration::approval::api_server_losses;
 use serde::Serialize;
@@ -92,8 +91,7 @@ impl Plan {
         if !is_suspended {
             self.sessions = sessions::compare((before, &speakers_before), (after, &speakers_after));
         }
-        let none = Content::default();
-        let (former, next) = (content_of(before).unwrap_or(&none), content_of(after).unwrap_or(&none));
+        let (former, next) = (content_of(before), content_of(after));
         let api_server_losses = api_server_losses(former, next);
         self.notes.extend(api_server_losses.iter().map(|loss| format!("The change {loss}.")));
         let is_disruptive = !api_server_losses.is_empty()
@@ -168,23 +166,13 @@ pub(super) struct Several<'a> {
     clusters: &'a [Plan],
 }
 
-#[derive(Serialize)]
-#[serde(untagged)]
-pub(super) enum Combined<'a> {
-    One(&'a Plan),
-    Several(Box<Several<'a>>),
-}
-
-/// The JSON form of at least one plan.
-pub(super) fn combined(plans: &[Plan]) -> Combined<'_> {
+/// The JSON form of more than one plan.
+pub(super) fn several(plans: &[Plan]) -> Several<'_> {
     fn all<'a, T>(plans: &'a [Plan], list: impl Fn(&'a Plan) -> &'a Vec<T>) -> Vec<&'a T> {
         plans.iter().flat_map(list).collect()
     }
     let first = &plans[0];
-    if plans.len() == 1 {
-        return Combined::One(first);
-    }
-    Combined::Several(Box::new(Several {
+    Several {
         result: worst(plans),
         changed: plans.iter().any(|plan| plan.changed),
         base: &first.base,
@@ -197,5 +185,5 @@ pub(super) fn combined(plans: &[Plan]) -> Combined<'_> {
         findings: all(plans, |plan| &plan.findings),
         notes: all(plans, |plan| &plan.notes),
         clusters: plans,
-    }))
+    }
 }

@@ -69,7 +69,7 @@ pub(super) fn compare(before: State<'_>, after: State<'_>) -> Vec<SessionChange>
 
 /// The operator of this release has accepted the peers, so each of them resolves.
 fn peers((decision, speakers): State<'_>) -> BTreeMap<String, ConfiguredPeer> {
-    let peers = content_of(decision).filter(|_| speakers.are_running).and_then(|content| resolve::peers(content).ok());
+    let peers = resolve::peers(content_of(decision)).ok().filter(|_| speakers.are_running);
     peers.into_iter().flatten().map(|peer| (peer.config.name.clone(), peer)).collect()
 }
 

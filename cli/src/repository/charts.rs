@@ -66,16 +66,10 @@ pub(crate) fn of_kustomization(
     let charts = (0..count).filter_map(|index| kustomization.part(&format!("helmCharts[{index}]")));
     let read = |chart: Document| {
         let fields = &chart.value;
-        let paths = |names: Vec<&Value>| -> Vec<_> {
-            names.into_iter().filter_map(Value::as_str).map(|name| directory.join(name)).collect()
-        };
-        let mut values = read_values(files, paths(vec![&fields["valuesFile"]]).into_iter(), problems);
+        let path = |name: &Value| name.as_str().map(|name| directory.join(name));
+        let mut values = read_values(files, path(&fields["valuesFile"]).into_iter(), problems);
         values.extend(chart.part("valuesInline"));
-        values.extend(read_values(
-            files,
-            paths(items(&fields["additionalValuesFiles"]).collect()).into_iter(),
-            problems,
-        ));
+        values.extend(read_values(files, items(&fields["additionalValuesFiles"]).filter_map(path), problems));
         let name = fields.get("releaseName").unwrap_or(&fields["name"]);
         let metadata = json!({"name": name, "namespace": fields["namespace"]});
         release(&chart, metadata, (&fields["name"], &fields["version"]), values)

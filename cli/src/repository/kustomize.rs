@@ -10,9 +10,8 @@ use serde_json::Value;
 
 use super::files::Files;
 use super::kinds::{CHART, is_lbstack, items, may_matter};
-use super::patch::Candidate;
 use super::tree::{Tree, absolute, normalize};
-use super::{Contents, Entry, Unread, charts};
+use super::{Contents, Entry, Unread, charts, patch};
 use crate::finding::Finding;
 use crate::input::{Document, Place};
 
@@ -55,7 +54,7 @@ impl Resource {
     }
 
     fn is_selected_by(&self, target: &Value) -> bool {
-        Candidate { document: &self.entry.document, former: &self.former }.is_selected_by(target)
+        patch::is_target(target, &self.entry.document, &self.former)
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) struct Branch {
     /// Flux or Argo CD applies some of it.
     pub(crate) is_applied: bool,
     /// If the root is below a directory such as `clusters/prod`, the names of the other clusters there.
-    pub(super) other_sites: BTreeSet<PathBuf>,
+    pub(crate) other_sites: BTreeSet<PathBuf>,
     pub(crate) contents: Contents,
 }
 
@@ -46,10 +46,6 @@ impl Branch {
             siblings.iter().filter(|path| Some(path.as_path()) != own && site(path) == Some(path) && tree.is_dir(path));
         let other_sites = others.cloned().collect();
         Self { root: root.to_owned(), home, other_sites, contents, ..Self::default() }
-    }
-
-    pub(crate) fn with_stack(self, has_stack: bool) -> Self {
-        Self { has_stack, ..self }
     }
 
     /// Makes the home relative, so that it can be compared with that of a version in another directory.
@@ -91,8 +87,8 @@ pub(super) fn home(tree: &Tree<'_>, root: &Path, has_applier: bool) -> PathBuf {
 
 /// The innermost directory of a path that by convention belongs to one cluster, such as `clusters/prod`.
 pub(crate) fn site(path: &Path) -> Option<&Path> {
-    let is_one_of = |path: &Path, names: &[&str]| names.iter().any(|name| path.ends_with(name));
-    path.ancestors().find(|it| !is_shared(it) && it.parent().is_some_and(|parent| is_one_of(parent, &SITE_PARENTS)))
+    let holds_sites = |directory: &Path| SITE_PARENTS.iter().any(|name| directory.ends_with(name));
+    path.ancestors().find(|it| !is_shared(it) && it.parent().is_some_and(holds_sites))
 }
 
 pub(crate) fn is_shared(directory: &Path) -> bool {
@@ -130,13 +126,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn of(branch: &Branch) -> Self {
-        let Branch { home, destination, other_sites, has_stack, .. } = branch;
-        Self {
-            homes: vec![home.clone()],
-            destination: destination.clone(),
-            other_sites: other_sites.clone(),
-            has_stack: *has_stack,
-        }
+        let (homes, other_sites) = (vec![branch.home.clone()], branch.other_sites.clone());
+        Self { homes, destination: branch.destination.clone(), other_sites, has_stack: branch.has_stack }
     }
 
     fn starts_at(&self, branch: &Branch) -> bool {

@@ -9,29 +9,20 @@ use serde_json::{Value, json};
 
 use crate::input::Document;
 
-/// An object as a target sees it. `former` has the names and namespaces that it had in inner kustomizations.
-#[derive(Clone, Copy)]
-pub(super) struct Candidate<'a> {
-    pub(super) document: &'a Document,
-    pub(super) former: &'a [String],
-}
-
-impl Candidate<'_> {
-    /// Whether the `target` of a patch, or the `select` of a replacement, selects the object.
-    pub(super) fn is_selected_by(self, target: &Value) -> bool {
-        let document = self.document;
-        let fits = |field: &str, text: &str| matches(target[field].as_str().unwrap_or_default(), text);
-        let fits_once = |field: &str, text: &str| fits(field, text) || self.former.iter().any(|old| fits(field, old));
-        let selects = |field: &str, map: &str| {
-            target[field].as_str().is_none_or(|selector| selects(selector, &document.value["metadata"][map]))
-        };
-        fits("kind", document.kind())
-            && fits("group", document.group())
-            && fits_once("name", document.name())
-            && document.namespace().is_none_or(|namespace| fits_once("namespace", namespace))
-            && selects("labelSelector", "labels")
-            && selects("annotationSelector", "annotations")
-    }
+/// Whether the `target` of a patch, or the `select` of a replacement, selects an object. `former` has the names and
+/// namespaces that the object had in inner kustomizations.
+pub(super) fn is_target(target: &Value, document: &Document, former: &[String]) -> bool {
+    let fits = |field: &str, text: &str| matches(target[field].as_str().unwrap_or_default(), text);
+    let fits_once = |field: &str, text: &str| fits(field, text) || former.iter().any(|old| fits(field, old));
+    let selects = |field: &str, map: &str| {
+        target[field].as_str().is_none_or(|selector| selects(selector, &document.value["metadata"][map]))
+    };
+    fits("kind", document.kind())
+        && fits("group", document.group())
+        && fits_once("name", document.name())
+        && document.namespace().is_none_or(|namespace| fits_once("namespace", namespace))
+        && selects("labelSelector", "labels")
+        && selects("annotationSelector", "annotations")
 }
 
 /// The target of a patch that has none: the object that it names.

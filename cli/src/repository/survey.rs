@@ -107,13 +107,6 @@ impl Survey {
         let was_referenced = |path: &Path| former(path).is_ok_and(|path| before.referenced.contains(&path));
         self.branches.retain(|branch| self.referenced.contains(&branch.root) || !was_referenced(&branch.root));
     }
-
-    /// Everything, as one cluster.
-    pub(crate) fn contents(&self) -> Contents {
-        let mut contents = Contents::default();
-        self.branches.iter().for_each(|branch| contents.append(branch.contents.clone()));
-        contents
-    }
 }
 
 /// Follows appliers.

@@ -19,7 +19,7 @@ pub(crate) enum LeftOut {
 }
 
 /// A chart, a Gateway, a remote resource, or a file that cannot be parsed.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Unread {
     #[serde(flatten)]
     pub(crate) place: Place,
@@ -46,29 +46,14 @@ pub(crate) struct Unread {
 
 impl Unread {
     pub(crate) fn new(place: Place, object: impl Into<String>, reason: impl Into<String>) -> Self {
-        Self {
-            place,
-            object: object.into(),
-            reason: reason.into(),
-            makes_load_balancer: false,
-            shape: Value::Null,
-            service_values: Value::Null,
-            owner: Owner::default(),
-            service: None,
-            is_unapplied: false,
-        }
+        Self { place, object: object.into(), reason: reason.into(), ..Self::default() }
     }
 
     /// A `LoadBalancer` Service that is left out.
     pub(crate) fn service(place: Place, object: String, key: Option<ServiceKey>, why: &LeftOut, shape: Value) -> Self {
         let is_unapplied = !matches!(why, LeftOut::Unresolved(_));
-        Self {
-            makes_load_balancer: true,
-            shape,
-            service: key,
-            is_unapplied,
-            ..Self::new(place, object, why.to_string())
-        }
+        let unread = Self::new(place, object, why.to_string());
+        Self { makes_load_balancer: true, shape, service: key, is_unapplied, ..unread }
     }
 
     /// An object, named with its namespace.

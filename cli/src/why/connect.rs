@@ -54,15 +54,12 @@ fn connect_all(sockets: &[SocketAddr]) -> Vec<(SocketAddr, io::Result<IpAddr>)> 
 }
 
 fn link(facts: &Facts<'_>, target: &Target, socket: SocketAddr, result: io::Result<IpAddr>) -> Link {
-    match result {
-        Ok(local) => match facts.node_with(local) {
-            Some(node) => Link::new(
-                STEP,
-                State::Info,
-                format!("{socket} is open, but this machine is node {node}, so the network was not checked"),
-            ),
-            None => Link::new(STEP, State::Ok, format!("{socket} accepted a connection from this machine")),
-        },
+    match result.map(|local| facts.node_with(local)) {
+        Ok(Some(node)) => {
+            let message = format!("{socket} is open, but this machine is node {node}, so the network was not checked");
+            Link::new(STEP, State::Info, message)
+        }
+        Ok(None) => Link::new(STEP, State::Ok, format!("{socket} accepted a connection from this machine")),
         Err(error) => {
             let fix = likely_causes(error.kind(), &target.protocols);
             Link::broken(STEP, format!("{socket} from this machine: {error}"), Some(&fix))

@@ -51,11 +51,10 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
             if is_announced { Link::new("Node", State::Info, message) } else { Link::broken("Node", message, fix) }
         };
         links.push(match report {
-            Report::Announces { claimed_by: Some(mac), .. } => Link::broken(
-                "Node",
-                format!("{nodes}: answering, but the host {mac} answers too"),
-                AnnouncementReason::AddressConflict.fix(),
-            ),
+            Report::Announces { claimed_by: Some(mac), .. } => {
+                let fix = AnnouncementReason::AddressConflict.fix();
+                Link::broken("Node", format!("{nodes}: answering, but the host {mac} answers too"), fix)
+            }
             Report::Announces { .. } if protocol == Protocol::Bgp => {
                 Link::new("Node", State::Ok, format!("{nodes}: sending the route"))
             }
@@ -123,18 +122,13 @@ pub(super) fn add_peers<'a>(
     links: &mut Vec<Link>,
 ) {
     let peers: BTreeMap<_, _> = peers.map(|peer| (&peer.name, peer)).collect();
+    let no_peer = |message: &str| Link::broken("Peer", message, AnnouncementReason::NoPeer.fix());
     if peers.is_empty() {
-        links.push(Link::broken(
-            "Peer",
-            "no peer is selected that carries this address family",
-            AnnouncementReason::NoPeer.fix(),
-        ));
+        links.push(no_peer("no peer is selected that carries this address family"));
     }
     for (name, peer) in peers {
         let mut groups: BTreeMap<Option<String>, Vec<&str>> = BTreeMap::new();
-        for (node, bgp) in
-            facts.speakers.iter().filter_map(|(node, status)| Some((node, status.as_ref()?.bgp.as_ref()?)))
-        {
+        for (node, bgp) in facts.ready_speakers().filter_map(|(node, status)| Some((node, status.bgp.as_ref()?))) {
             for session in bgp.sessions.iter().filter(|session| session.peer == *name) {
                 let error = || session.last_error.clone().unwrap_or_else(|| format!("{:?}", session.state));
                 groups.entry((session.state != SessionState::Established).then(error)).or_default().push(node);
@@ -142,23 +136,16 @@ pub(super) fn add_peers<'a>(
         }
         let title =
             peer.spec.peer_address.as_ref().map_or_else(|| name.clone(), |address| format!("{name} ({address})"));
-        let mut own: Vec<_> = groups
-            .into_iter()
-            .map(|(error, nodes)| match error {
-                None => Link::new("Peer", State::Ok, format!("{title}: established with {}", named(&nodes))),
-                Some(error) => Link::broken(
-                    "Peer",
-                    format!("{title}: no session with {}: {error}", named(&nodes)),
-                    AnnouncementReason::NoSession.fix(),
-                ),
-            })
-            .collect();
+        let link = |(error, nodes): (Option<String>, Vec<&str>)| match error {
+            None => Link::new("Peer", State::Ok, format!("{title}: established with {}", named(&nodes))),
+            Some(error) => {
+                let message = format!("{title}: no session with {}: {error}", named(&nodes));
+                Link::broken("Peer", message, AnnouncementReason::NoSession.fix())
+            }
+        };
+        let mut own: Vec<_> = groups.into_iter().map(link).collect();
         if own.is_empty() {
-            own.push(Link::broken(
-                "Peer",
-                format!("{title}: no ready speaker has a session with it"),
-                AnnouncementReason::NoPeer.fix(),
-            ));
+            own.push(no_peer(&format!("{title}: no ready speaker has a session with it")));
         }
         own[0].rule = Some(Rule::object(PEER, name, peer.origin, ""));
         links.extend(own);

@@ -5,14 +5,14 @@ use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::WaitingReason;
-use crds::configuration::AcceptedPool;
+use crds::configuration::{AcceptedPool, Origin};
 use crds::ip_address_pool::Advertise;
 use crds::names::LOAD_BALANCER_CLASS;
 use crds::speaker::Protocol;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
 
-use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, Kind, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
+use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
 use super::{nodes, warnings};
 use crate::coverage::{self, Coverage};
 use crate::output::list;
@@ -113,15 +113,11 @@ fn announcement(
     }
     let (mut protocols, mut peers) = (BTreeSet::new(), Vec::new());
     if !layer2.is_empty() {
-        links.extend(layer2.iter().map(|found| {
-            advertisement_link(L2_ADVERTISEMENT, "layer 2", found.implicit.as_deref(), (&found.name, found.origin))
-        }));
+        links.extend(layer2.iter().map(|it| advertisement_link(Protocol::Layer2, &it.name, it.origin, &it.implicit)));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Layer2, links).then_some(Protocol::Layer2));
     }
     if !bgp.is_empty() {
-        links.extend(bgp.iter().map(|found| {
-            advertisement_link(BGP_ADVERTISEMENT, "BGP", found.implicit.as_deref(), (&found.name, found.origin))
-        }));
+        links.extend(bgp.iter().map(|it| advertisement_link(Protocol::Bgp, &it.name, it.origin, &it.implicit)));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Bgp, links).then_some(Protocol::Bgp));
         peers.extend(bgp.iter().flat_map(|found| coverage.peers(found, address)));
         nodes::add_peers(facts, peers.iter().copied(), links);
@@ -130,12 +126,9 @@ fn announcement(
     protocols
 }
 
-fn advertisement_link(
-    kind: Kind,
-    protocol: &str,
-    implicit: Option<&str>,
-    (name, origin): (&str, crds::configuration::Origin),
-) -> Link {
+fn advertisement_link(protocol: Protocol, name: &str, origin: Origin, implicit: &Option<String>) -> Link {
+    let (kind, protocol) =
+        if protocol == Protocol::Bgp { (BGP_ADVERTISEMENT, "BGP") } else { (L2_ADVERTISEMENT, "layer 2") };
     match implicit {
         Some(why) => Link::new("Advertisement", State::Ok, format!("{protocol}, implicit: {why}")),
         None => Link::new("Advertisement", State::Ok, format!("{protocol}, by {name}"))
@@ -145,15 +138,12 @@ fn advertisement_link(
 
 fn pool_link(pool: &AcceptedPool, address: IpAddr) -> Link {
     let name = &pool.name;
-    match coverage::entry(pool, address) {
-        Some(index) => Link::new("Pool", State::Ok, format!("{name} has {address} in {}", pool.spec.addresses[index]))
-            .by(Rule::object(POOL, name, pool.origin, &format!(".addresses[{index}]"))),
-        None => Link::new(
-            "Pool",
-            State::Info,
-            format!("{name} no longer offers {address}; it stays while a Service holds it"),
-        ),
-    }
+    let Some(index) = coverage::entry(pool, address) else {
+        let message = format!("{name} no longer offers {address}; it stays while a Service holds it");
+        return Link::new("Pool", State::Info, message);
+    };
+    let rule = Rule::object(POOL, name, pool.origin, &format!(".addresses[{index}]"));
+    Link::new("Pool", State::Ok, format!("{name} has {address} in {}", pool.spec.addresses[index])).by(rule)
 }
 
 fn no_pool(address: IpAddr) -> Link {
@@ -162,19 +152,12 @@ fn no_pool(address: IpAddr) -> Link {
 
 fn no_advertisement(pool: &AcceptedPool) -> Link {
     let name = &pool.name;
+    let broken = |message: String, reason: AnnouncementReason| Link::broken("Advertisement", message, reason.fix());
     if pool.spec.advertise == Some(Advertise::None) {
-        let link = Link::broken(
-            "Advertisement",
-            format!("pool {name} has advertise: None"),
-            AnnouncementReason::PoolSilenced.fix(),
-        );
-        return link.by(Rule::object(POOL, name, pool.origin, ".advertise"));
+        let rule = Rule::object(POOL, name, pool.origin, ".advertise");
+        return broken(format!("pool {name} has advertise: None"), AnnouncementReason::PoolSilenced).by(rule);
     }
-    Link::broken(
-        "Advertisement",
-        format!("none selects pool {name} and this Service"),
-        AnnouncementReason::NoAdvertisement.fix(),
-    )
+    broken(format!("none selects pool {name} and this Service"), AnnouncementReason::NoAdvertisement)
 }
 
 /// The links of an address that no Service holds.

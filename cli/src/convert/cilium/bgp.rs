@@ -104,15 +104,10 @@ fn endpoints(router: &Field<'_>, source: &Field<'_>) -> Value {
     // A peering policy writes the address as a CIDR.
     let address = source.get("peerAddress").text();
     let address = address.as_deref().map(|text| text.trim_end_matches("/32").trim_end_matches("/128"));
-    let mut peer = json!({
-        "peerAddress": address,
-        "peerASN": source.get("peerASN").number(),
-        "myASN": router.get("localASN").number(),
-    });
+    let asn = source.get("peerASN");
+    let mut peer = json!({"peerAddress": address, "peerASN": asn.number(), "myASN": router.get("localASN").number()});
     if peer["peerASN"].is_null() {
-        source
-            .get("peerASN")
-            .warn("Cilium accepted any AS number; `dynamicASN: external` accepts any but the nodes' own");
+        asn.warn("Cilium accepted any AS number; `dynamicASN: external` accepts any but the nodes' own");
         peer["dynamicASN"] = "external".into();
     }
     peer

@@ -36,9 +36,8 @@ fn generate(tree: &Tree<'_>, generator: &Value) -> Vec<Parameters> {
     found.extend(directories(tree, &generator["git"]["directories"]));
     if let [outer, inner] = items(&generator["matrix"]["generators"]).collect::<Vec<_>>()[..] {
         for first in generate(tree, outer) {
-            found.extend(
-                generate(tree, inner).into_iter().map(|second| first.clone().into_iter().chain(second).collect()),
-            );
+            let combine = |second: Parameters| first.clone().into_iter().chain(second).collect::<Parameters>();
+            found.extend(generate(tree, inner).into_iter().map(combine));
         }
     }
     if found.is_empty() { vec![Parameters::new()] } else { found }

@@ -24,13 +24,11 @@ impl Build {
                     resource.entry.document.kind() == kind && generator["name"] == resource.entry.document.name()
                 };
                 let extended = self.resources[first..].iter().position(is_same);
-                let index = extended.filter(|_| generator["behavior"].is_string()).map_or_else(
-                    || {
-                        self.extend([Entry::new(empty(owner, kind, generator))]);
-                        self.resources.len() - 1
-                    },
-                    |offset| first + offset,
-                );
+                let extended = extended.filter(|_| generator["behavior"].is_string());
+                let index = extended.map_or(self.resources.len(), |offset| first + offset);
+                if extended.is_none() {
+                    self.extend([Entry::new(empty(owner, kind, generator))]);
+                }
                 let Resource { entry: Entry { document, .. }, pending, .. } = &mut self.resources[index];
                 if generator["behavior"] == "replace" || !document.value[data_field].is_object() {
                     document.value[data_field] = json!({});
