@@ -54,8 +54,7 @@ impl Recorder {
     ) {
         let mut note: String = message.into();
         if note.len() > 1_024 {
-            let end = (0..=1_020).rev().find(|&i| note.is_char_boundary(i)).unwrap_or(0);
-            note.truncate(end);
+            note.truncate(note.floor_char_boundary(1_020));
             note.push('…');
         }
         let event =

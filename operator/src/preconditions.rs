@@ -24,14 +24,10 @@ pub(crate) const APPLY_STACK_CRD: &str = "with helm template, add --include-crds
 
 /// Fails if Kubernetes is too old for our CRDs and policies, or if the namespace does not exist.
 pub(crate) async fn check(client: &kube::Client, namespace: &str) -> anyhow::Result<()> {
-    check_version(client).await?;
-    check_namespace(client, namespace).await
-}
-
-async fn check_version(client: &kube::Client) -> anyhow::Result<()> {
     let info = retry(|| client.apiserver_version()).await;
     let info = info.map_err(|error| anyhow!("asking the API server for its version: {}", reason(&error)))?;
-    ensure_supported(&info)
+    ensure_supported(&info)?;
+    check_namespace(client, namespace).await
 }
 
 /// Checks the version of an API server.

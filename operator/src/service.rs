@@ -56,7 +56,7 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatch
                 }
             }
             ledger = &mut stored_ledger, if !controller.has_ledger() => controller.load_ledger(ledger),
-            (key, outcome) = controller.next_write() => controller.handle_write(key, outcome),
+            Some((key, outcome)) = controller.writer.next() => controller.handle_write(key, outcome),
             batch = watches.next() => match batch {
                 Some(batch) => {
                     batch.into_iter().for_each(|event| controller.handle_event(event));

@@ -11,7 +11,7 @@ use crds::{Speaker, SpeakerSpec};
 use futures::StreamExt as _;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::api::{ObjectMeta, Patch, PatchParams};
+use kube::api::{Patch, PatchParams};
 use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,16 +84,10 @@ fn wanted(node: &str, uid: &str) -> Speaker {
         uid: uid.to_owned(),
         ..OwnerReference::default()
     };
-    Speaker {
-        metadata: ObjectMeta {
-            name: Some(node.to_owned()),
-            labels: Some([(label::MANAGED_BY.to_owned(), label::MANAGED_BY_OPERATOR.to_owned())].into()),
-            owner_references: Some(vec![owner]),
-            ..ObjectMeta::default()
-        },
-        spec: SpeakerSpec { node_name: Some(node.to_owned()) },
-        status: None,
-    }
+    let mut speaker = Speaker::new(node, SpeakerSpec { node_name: Some(node.to_owned()) });
+    speaker.labels_mut().insert(label::MANAGED_BY.to_owned(), label::MANAGED_BY_OPERATOR.to_owned());
+    speaker.owner_references_mut().push(owner);
+    speaker
 }
 
 /// The names of the nodes with a serving speaker pod, for each EndpointSlice of the headless Service.

@@ -2,7 +2,6 @@
 
 use super::add;
 use operator_core::address::{Holdings, PoolCounters};
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -10,15 +9,8 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use std::collections::BTreeMap;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct PoolLabel {
-    pool: String,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ReasonLabel {
-    reason: String,
-}
+/// The name and value of a metric's only label.
+type Label = [(&'static str, String); 1];
 
 /// The name and help text of a gauge per pool, and the function that computes it.
 type PoolGauge = (&'static str, &'static str, fn(&PoolCounters) -> i64);
@@ -41,9 +33,9 @@ const POOL_GAUGES: [PoolGauge; 10] = [
 
 pub(crate) struct Metrics {
     /// One family for each of [`POOL_GAUGES`].
-    pools: [Family<PoolLabel, Gauge>; POOL_GAUGES.len()],
-    waiting: Family<ReasonLabel, Gauge>,
-    refusals: Family<ReasonLabel, Counter>,
+    pools: [Family<Label, Gauge>; POOL_GAUGES.len()],
+    waiting: Family<Label, Gauge>,
+    refusals: Family<Label, Counter>,
     pub(crate) updates: Counter,
     pub(crate) update_errors: Counter,
     pub(crate) conflicts: Counter,
@@ -68,7 +60,7 @@ impl Metrics {
     }
 
     pub(crate) fn refused(&self, reason: &str) {
-        self.refusals.get_or_create(&ReasonLabel { reason: reason.to_owned() }).inc();
+        self.refusals.get_or_create(&[("reason", reason.to_owned())]).inc();
     }
 
     /// Sets the number of waiting Services for each reason.
@@ -78,7 +70,7 @@ impl Metrics {
         reasons.for_each(|reason| *counts.entry(reason).or_default() += 1);
         self.waiting.clear();
         for (reason, count) in counts {
-            self.waiting.get_or_create(&ReasonLabel { reason: reason.to_owned() }).set(count);
+            self.waiting.get_or_create(&[("reason", reason.to_owned())]).set(count);
         }
     }
 
@@ -87,7 +79,7 @@ impl Metrics {
         for (family, (_, _, value)) in self.pools.iter().zip(POOL_GAUGES) {
             family.clear();
             for (pool, counters) in holdings.user_pools() {
-                family.get_or_create(&PoolLabel { pool: pool.clone() }).set(value(counters));
+                family.get_or_create(&[("pool", pool.clone())]).set(value(counters));
             }
         }
     }

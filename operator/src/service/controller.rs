@@ -44,7 +44,7 @@ pub(super) struct Controller {
     listings: Listings,
     sync: InitialSync,
     first_reports: FirstReports,
-    writer: StatusWriter,
+    pub(super) writer: StatusWriter,
     ledger: LedgerWriter,
     events: EventQueue,
     announcements: AnnouncementTracker,
@@ -199,14 +199,6 @@ impl Controller {
         self.records.remove(key);
         self.allocator.forget(key);
         self.schedule_holdings();
-    }
-
-    /// Waits for a write to end. Never returns while no write is in flight.
-    pub(super) async fn next_write(&mut self) -> (ServiceKey, Outcome) {
-        match self.writer.next().await {
-            Some(result) => result,
-            None => std::future::pending().await,
-        }
     }
 
     pub(super) fn handle_write(&mut self, key: ServiceKey, outcome: Outcome) {

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const WAIT_FOR_SPEAKERS: Duration = Duration::from_secs(3);
 
 /// Records which inputs have been read completely.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct InitialSync {
     pub(crate) services: bool,
     pub(crate) namespaces: bool,
@@ -24,30 +24,21 @@ pub(crate) struct InitialSync {
     pub(crate) ledger: bool,
     /// The number of the active configuration, or 0 if there is none.
     pub(crate) configuration: Option<u64>,
-    started: Instant,
+    /// The end of [`WAIT_FOR_SPEAKERS`].
+    speakers_deadline: Option<Instant>,
     done: bool,
 }
 
 impl InitialSync {
     pub(crate) fn new(now: Instant) -> Self {
-        Self {
-            services: false,
-            namespaces: false,
-            nodes: false,
-            speakers: false,
-            slices: false,
-            ledger: false,
-            configuration: None,
-            started: now,
-            done: false,
-        }
+        Self { speakers_deadline: Some(now + WAIT_FOR_SPEAKERS), ..Self::default() }
     }
 
     /// Completes the sync if all inputs are ready, and returns whether it is complete. It never becomes incomplete
     /// again.
     pub(crate) fn try_finish(&mut self, now: Instant) -> bool {
         let reported = self.speakers && self.slices;
-        let speakers = reported || self.configuration == Some(0) || now >= self.started + WAIT_FOR_SPEAKERS;
+        let speakers = reported || self.configuration == Some(0) || self.wake_at(now).is_none();
         let seen = self.services && self.namespaces && self.nodes && self.ledger && self.configuration.is_some();
         self.done = self.done || (seen && speakers);
         self.done
@@ -55,7 +46,7 @@ impl InitialSync {
 
     /// When the wait for the speakers times out, if that is still ahead.
     pub(crate) fn wake_at(&self, now: Instant) -> Option<Instant> {
-        Some(self.started + WAIT_FOR_SPEAKERS).filter(|at| !self.done && now < *at)
+        self.speakers_deadline.filter(|at| !self.done && now < *at)
     }
 
     pub(crate) const fn is_done(&self) -> bool {

@@ -12,8 +12,8 @@ use crds::schema;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::Api;
 use kube::api::{Patch, PatchParams};
+use kube::{Api, Resource as _};
 use operator_core::address::Ledger;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -150,14 +150,7 @@ fn object_of(data: &Data, owner: &OwnerReference) -> Value {
 /// Returns a reference to the stack's CRD, or `None` if the CRD cannot be read.
 async fn find_owner(context: &Context) -> Option<OwnerReference> {
     let api: Api<CustomResourceDefinition> = Api::all(context.client.clone());
-    let found = api.get_metadata(&schema::stack_crd_name()).await.ok()?;
-    Some(OwnerReference {
-        api_version: "apiextensions.k8s.io/v1".to_owned(),
-        kind: "CustomResourceDefinition".to_owned(),
-        name: found.metadata.name?,
-        uid: found.metadata.uid?,
-        ..OwnerReference::default()
-    })
+    api.get_metadata(&schema::stack_crd_name()).await.ok()?.owner_ref(&())
 }
 
 #[cfg(test)]

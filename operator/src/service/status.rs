@@ -9,27 +9,26 @@ use crds::condition::{ConditionType, condition, set};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::input::view::ObservedStatus;
-use operator_core::address::status::allocation::AllocatedCondition;
 use operator_core::address::status::announced::AnnouncedCondition;
 use operator_core::address::{Allocation, ServiceKey};
 use serde_json::{Map, Value, json};
 use std::net::IpAddr;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct DesiredStatus {
     /// `None` leaves the addresses as they are.
     pub(crate) addresses: Option<Vec<IpAddr>>,
-    pub(crate) allocated: Desired<AllocatedCondition>,
-    pub(crate) announced: Desired<AnnouncedCondition>,
+    pub(crate) allocated: Desired,
+    pub(crate) announced: Desired,
 }
 
 /// The desired state of one condition.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Desired<T> {
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Desired {
     /// Leave the condition as it is.
     Leave,
     Absent,
-    Is(T),
+    Is(Condition),
 }
 
 /// The difference between the desired and the observed status.
@@ -51,15 +50,16 @@ impl DesiredStatus {
         observed: &ObservedStatus,
     ) -> Self {
         let addresses = allocation.addresses();
-        let allocated = match allocation {
-            Allocation::LeaveAlone => Desired::Leave,
-            Allocation::Disown | Allocation::Release(_) => Desired::Absent,
-            Allocation::Keep(_) | Allocation::Assign(_) | Allocation::Waiting(_) => {
-                allocation.condition().map_or(Desired::Leave, Desired::Is)
-            }
+        let allocated = match allocation.condition() {
+            Some(it) => Desired::Is(condition(ConditionType::ServiceAllocated, it.allocated, it.reason, it.message)),
+            None if *allocation == Allocation::LeaveAlone => Desired::Leave,
+            None => Desired::Absent,
         };
+        let reported = announced.map_or(Desired::Leave, |it| {
+            Desired::Is(condition(ConditionType::ServiceAnnounced, it.announced, &it.reason, &it.message))
+        });
         let announced = match &addresses {
-            None if *allocation == Allocation::LeaveAlone => announced.cloned().map_or(Desired::Leave, Desired::Is),
+            None if *allocation == Allocation::LeaveAlone => reported,
             None => Desired::Absent,
             Some(addresses) if addresses.is_empty() => Desired::Absent,
             // The existing condition describes the previous addresses.
@@ -67,7 +67,7 @@ impl DesiredStatus {
                 Some(_) => Desired::Is(not_yet(addresses)),
                 None => Desired::Leave,
             },
-            Some(_) => announced.cloned().map_or(Desired::Leave, Desired::Is),
+            Some(_) => reported,
         };
         Self { addresses, allocated, announced }
     }
@@ -84,33 +84,17 @@ impl DesiredStatus {
             set: Vec::new(),
             removed: Vec::new(),
         };
-        let parts = |c: &AllocatedCondition| (c.allocated, c.reason.to_owned(), c.message.clone());
-        let allocated = map(&self.allocated, parts);
-        change.condition(ConditionType::ServiceAllocated, allocated, observed.allocated.as_ref(), now);
-        let parts = |c: &AnnouncedCondition| (c.announced, c.reason.clone(), c.message.clone());
-        let announced = map(&self.announced, parts);
-        change.condition(ConditionType::ServiceAnnounced, announced, observed.announced.as_ref(), now);
+        change.condition(ConditionType::ServiceAllocated, &self.allocated, observed.allocated.as_ref(), now);
+        change.condition(ConditionType::ServiceAnnounced, &self.announced, observed.announced.as_ref(), now);
         let empty = change.addresses.is_none() && change.set.is_empty() && change.removed.is_empty();
         (!empty).then_some(change)
     }
 }
 
-fn map<T, U>(desired: &Desired<T>, with: impl Fn(&T) -> U) -> Desired<U> {
-    match desired {
-        Desired::Leave => Desired::Leave,
-        Desired::Absent => Desired::Absent,
-        Desired::Is(value) => Desired::Is(with(value)),
-    }
-}
-
-fn not_yet(addresses: &[IpAddr]) -> AnnouncedCondition {
+fn not_yet(addresses: &[IpAddr]) -> Condition {
     let addresses = addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
-    AnnouncedCondition {
-        announced: false,
-        reason: AnnouncementReason::NotYetAnnounced.to_string(),
-        message: format!("{addresses}: no speaker has answered for it yet"),
-        is_handover: false,
-    }
+    let message = format!("{addresses}: no speaker has answered for it yet");
+    condition(ConditionType::ServiceAnnounced, false, AnnouncementReason::NotYetAnnounced.as_str(), message)
 }
 
 impl Change {
@@ -125,20 +109,14 @@ impl Change {
             && !self.removed.iter().any(|type_| present.iter().any(|condition| condition.type_ == type_.as_str()))
     }
 
-    fn condition(
-        &mut self,
-        type_: ConditionType,
-        desired: Desired<(bool, String, String)>,
-        observed: Option<&Condition>,
-        now: Timestamp,
-    ) {
+    fn condition(&mut self, type_: ConditionType, desired: &Desired, observed: Option<&Condition>, now: Timestamp) {
         match desired {
             Desired::Leave => {}
             Desired::Absent if observed.is_some() => self.removed.push(type_),
             Desired::Absent => {}
-            Desired::Is((status, reason, message)) => {
+            Desired::Is(desired) => {
                 let mut conditions: Vec<Condition> = observed.cloned().into_iter().collect();
-                if set(&mut conditions, condition(type_, status, &reason, message), now) {
+                if set(&mut conditions, desired.clone(), now) {
                     self.set.append(&mut conditions);
                 }
             }

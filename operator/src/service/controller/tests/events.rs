@@ -13,7 +13,7 @@ async fn events_of_a_burst_wait_until_its_addresses_are_written() {
     }
     world.sync();
     world.controller.reconcile();
-    let (key, outcome) = world.controller.next_write().await;
+    let (key, outcome) = world.controller.writer.next().await.unwrap();
     world.controller.handle_write(key, outcome);
     world.controller.reconcile();
     assert_eq!(world.controller.events.ready.len(), 1);

@@ -163,7 +163,7 @@ impl World {
             let idle = self.controller.writer.pending() == 0;
             tokio::select! {
                 biased;
-                (key, outcome) = self.controller.next_write() => {
+                Some((key, outcome)) = self.controller.writer.next() => {
                     self.controller.handle_write(key.clone(), outcome);
                     self.follow(&key);
                 }
