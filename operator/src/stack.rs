@@ -18,11 +18,13 @@ mod write;
 use crate::context::{Context, Links};
 use crate::stack::controller::Controller;
 use crate::stack::watch::Watches;
+use crate::wake::Wake;
 use crate::watch::SharedWatches;
 use anyhow::Context as _;
+use runtime::deadline::sleep_until;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use tracing::Instrument as _;
 
 /// The delay after a watch event, so that a burst of changes causes one reconcile.
@@ -30,13 +32,14 @@ const DEBOUNCE: Duration = Duration::from_millis(20);
 
 /// Runs until shutdown. Fails only if a watch ends.
 pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatches) -> anyhow::Result<()> {
-    let (watches, mut events) = Watches::start(context.client.clone(), context.namespace.clone(), shared);
+    let (watches, mut events) = Watches::start(&context, shared);
     let mut holdings = links.holdings.subscribe();
     let mut fast_failover = links.fast_failover.subscribe();
     let shutdown = context.shutdown.clone();
     let durations = context.metrics.stack.reconcile_seconds.clone();
     let mut controller = Controller::new(context, links, watches);
-    let mut schedule = Schedule::new(controller.interval());
+    let mut reconcile_at = Wake(Some(Instant::now()));
+    let mut resync_at = Wake(Some(Instant::now() + jittered(controller.interval())));
     // The span of the next reconcile. It starts with the first event that triggers it.
     let mut span = None;
     loop {
@@ -48,76 +51,40 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatch
             event = events.recv() => {
                 if controller.cache.update(event.context("the watches of the stack controller ended")?) {
                     span.get_or_insert_with(reconcile_span);
-                    schedule.debounce();
+                    reconcile_at.at(Instant::now() + DEBOUNCE);
                 }
                 continue;
             }
             changed = holdings.changed() => {
                 changed?;
                 span.get_or_insert_with(reconcile_span);
-                schedule.debounce();
+                reconcile_at.at(Instant::now() + DEBOUNCE);
                 continue;
             }
             changed = fast_failover.changed() => {
                 changed?;
-                schedule.debounce();
+                reconcile_at.at(Instant::now() + DEBOUNCE);
                 continue;
             }
-            () = sleep_until(schedule.next) => {}
+            () = sleep_until(reconcile_at.0) => reconcile_at = Wake::default(),
         }
-        if !controller.is_synced() {
-            schedule.idle(None, controller.interval());
-            continue;
+        if controller.is_synced() {
+            let started = Instant::now();
+            if resync_at.take_due(started) {
+                controller.forget();
+            }
+            reconcile_at = controller.reconcile().instrument(span.take().unwrap_or_else(reconcile_span)).await;
+            durations.observe(started.elapsed().as_secs_f64());
         }
-        if schedule.take_interval() {
-            controller.forget();
-        }
-        let started = Instant::now();
-        let wake = controller.reconcile().instrument(span.take().unwrap_or_else(reconcile_span)).await;
-        durations.observe(started.elapsed().as_secs_f64());
-        schedule.idle(wake.0, controller.interval());
+        // A shorter interval takes effect immediately.
+        resync_at.at(Instant::now() + jittered(controller.interval()));
+        reconcile_at.at(resync_at.0);
     }
 }
 
 /// Starts the trace of one reconcile. The field `stack` is set once the active stack is known.
 fn reconcile_span() -> tracing::Span {
     tracing::info_span!(target: runtime::telemetry::TRACED, parent: None, "reconcile", stack = tracing::field::Empty)
-}
-
-/// The times of the next reconcile and of the next full resync.
-struct Schedule {
-    next: Instant,
-    interval_ends: Instant,
-}
-
-impl Schedule {
-    fn new(interval: Duration) -> Self {
-        let now = Instant::now();
-        Self { next: now, interval_ends: now + jittered(interval) }
-    }
-
-    /// Schedules a reconcile within [`DEBOUNCE`].
-    fn debounce(&mut self) {
-        self.next = self.next.min(Instant::now() + DEBOUNCE);
-    }
-
-    /// Schedules the next reconcile for `wake` or for the end of the interval, whichever is earlier.
-    fn idle(&mut self, wake: Option<Instant>, interval: Duration) {
-        // A shorter interval takes effect immediately.
-        self.interval_ends = self.interval_ends.min(Instant::now() + jittered(interval));
-        self.next = wake.map_or(self.interval_ends, |wake| wake.min(self.interval_ends));
-    }
-
-    /// Returns true once when the interval has passed.
-    fn take_interval(&mut self) -> bool {
-        let now = Instant::now();
-        let has_passed = self.interval_ends <= now;
-        if has_passed {
-            // The next call of `idle` sets the real value.
-            self.interval_ends = now + Duration::from_secs(86_400 * 365);
-        }
-        has_passed
-    }
 }
 
 /// Adds up to 10%, so that many clusters do not resync at the same time.

@@ -6,6 +6,7 @@
 use crate::watch::{pick, trim_node};
 use crds::condition::ConditionType;
 use crds::names::object::BGP_PASSWORDS;
+use operator_core::json::{condition, text};
 use operator_core::stack::object::{Kind, ObjectId};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -62,9 +63,8 @@ impl Cache {
     pub(crate) fn update(&mut self, event: WatchEvent) -> bool {
         match event {
             WatchEvent::Listed(watched, objects) => {
-                let is_first = !self.kinds.contains_key(&watched);
+                let mut changed = !self.is_synced(watched);
                 let mut former = self.kinds.remove(&watched).unwrap_or_default();
-                let mut changed = is_first;
                 let mut all = BTreeMap::new();
                 for object in objects {
                     let object = reduce(watched, object);
@@ -127,8 +127,7 @@ impl Cache {
 }
 
 fn key(object: &Value) -> Key {
-    let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default().to_owned();
-    (text("namespace"), text("name"))
+    (text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]))
 }
 
 fn uid(object: &Value) -> &str {
@@ -145,17 +144,8 @@ fn differs(watched: Watched, was: &Value, is: &Value) -> bool {
     if watched == Watched::Definitions {
         return was != is;
     }
-    let status_is_ours = match watched {
-        Watched::Stacks | Watched::Elsewhere(_) => true,
-        Watched::Objects(kind) => kind.is_configuration(),
-        Watched::Definitions
-        | Watched::Speakers
-        | Watched::Nodes
-        | Watched::Slices
-        | Watched::ApiServers
-        | Watched::PasswordSources
-        | Watched::Passwords => false,
-    };
+    let status_is_ours = matches!(watched, Watched::Stacks | Watched::Elsewhere(_))
+        || matches!(watched, Watched::Objects(kind) if kind.is_configuration());
     let content = |object: &Value| {
         let mut object = object.clone();
         if let Some(metadata) = object["metadata"].as_object_mut() {
@@ -202,8 +192,7 @@ fn reduced_speaker(object: &Value) -> Value {
         status["bgp"] = json!({"sessions": sessions});
     }
     let partial = ConditionType::MembershipPartial.as_str();
-    let conditions = object["status"]["conditions"].as_array();
-    if conditions.is_some_and(|all| all.iter().any(|condition| condition["type"] == partial)) {
+    if !condition(object, partial).is_null() {
         status["conditions"] = json!([{"type": partial}]);
     }
     json!({"metadata": pick(&object["metadata"], &["name", "namespace", "uid", "resourceVersion"]), "status": status})

@@ -9,7 +9,6 @@ use crate::preconditions::APPLY_STACK_CRD;
 use crate::stack::apply::{self, Settled};
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::definitions::Definitions;
-use crate::stack::observe;
 use crate::stack::report::{Outcome, Reporter};
 use crate::stack::watch::{FROM_START, Watches};
 use crate::stack::write::Writer;
@@ -19,6 +18,7 @@ use crds::condition::Reason;
 use crds::configuration::Configuration;
 use crds::names::object::{CONFIGURATION, SPEAKER};
 use crds::{LoadBalancerStackSpec, schema};
+use operator_core::stack::children::custom_resources::CrdAction;
 use operator_core::stack::children::daemonset::OwnPod;
 use operator_core::stack::children::plan::StepName;
 use operator_core::stack::configuration::active::Stored;
@@ -150,6 +150,7 @@ impl Controller {
         }
         self.retry_later(&applied, &mut wake, now);
         let holdings = self.links.holdings.borrow().clone();
+        let own_and_stack = self.own.as_ref().zip(stack.as_ref());
         let outcome = Outcome {
             has_seen_all: may_configure && holdings.is_some(),
             applied,
@@ -157,11 +158,7 @@ impl Controller {
             planned: done.planned,
             active: self.active.as_ref(),
             has_written,
-            is_superseded: self
-                .own
-                .as_ref()
-                .zip(stack.as_ref())
-                .is_some_and(|(own, stack)| own.is_superseded(&stack.object)),
+            is_superseded: own_and_stack.is_some_and(|(own, stack)| own.is_superseded(&stack.object)),
             holdings,
             fast_failover: self.links.fast_failover.borrow().clone().unwrap_or(ConditionUpdate::Unchanged),
         };
@@ -196,9 +193,8 @@ impl Controller {
         let metrics = &self.context.metrics.stack;
         metrics.config_loaded.set(i64::from(self.active.is_some()));
         metrics.config_number.set(i64::try_from(configuration.number).unwrap_or(i64::MAX));
-        let stacks = observe::candidates(&self.cache);
-        let has_stack =
-            self.active.is_some() && stacks.iter().any(|(stack, _)| stack.namespace == self.context.namespace);
+        let mut stacks = self.cache.all(Watched::Stacks);
+        let has_stack = self.active.is_some() && stacks.any(|it| it["metadata"]["namespace"] == self.context.namespace);
         self.links.has_stack.store(has_stack, Ordering::Release);
         self.links.configuration.send_replace(Some(Arc::new(configuration)));
     }
@@ -212,10 +208,9 @@ impl Controller {
 
     /// Elects the active stack, and reports on each other stack why it is not active.
     async fn elect(&mut self, wake: &mut Wake, wall: k8s_openapi::jiff::Timestamp) -> Option<Stack> {
-        let all: Vec<_> = observe::candidates(&self.cache).into_iter().map(|(c, object)| (c, object.clone())).collect();
-        let candidates: Vec<_> = all.iter().map(|(candidate, _)| candidate.clone()).collect();
+        let stacks: Vec<_> = self.cache.all(Watched::Stacks).cloned().collect();
         let mut active = None;
-        for (role, (_, object)) in elect(&candidates, &self.context.namespace).into_iter().zip(&all) {
+        for (role, object) in elect(&stacks, &self.context.namespace).into_iter().zip(&stacks) {
             match role {
                 StackRole::Active => active = Some(Stack::read(object)),
                 StackRole::Leaving => {}
@@ -258,11 +253,12 @@ impl Controller {
 
     /// Reconciles the CRDs. Returns true if anything was written.
     async fn define(&mut self, ownership: &Ownership, applied: &mut ApplyResults) -> Result<bool, String> {
-        let todo = self.definitions.plan(&self.context.client, &self.cache, ownership).await?;
-        if todo.must_apply() && !apply::owner_exists(&self.context.client, &ownership.owner).await? {
+        let actions = self.definitions.plan(&self.context.client, &self.cache, ownership).await?;
+        let must_apply = actions.contains(&CrdAction::Apply);
+        if must_apply && !apply::owner_exists(&self.context.client, &ownership.owner).await? {
             return Ok(false);
         }
-        let has_written = self.definitions.settle(&self.writer, &todo, applied).await;
+        let has_written = self.definitions.settle(&self.writer, &actions, applied).await;
         if applied.runs.values().all(|run| run.is_done) {
             self.watches.add_own_kinds();
         }

@@ -19,21 +19,10 @@ use std::sync::Arc;
 /// The desired CRDs, and the last evaluation of each existing one by name.
 #[derive(Debug, Default)]
 pub(crate) struct Definitions {
-    wanted: Option<(Ownership, Arc<Vec<Child>>)>,
-    evaluated: BTreeMap<String, Evaluated>,
-}
-
-/// The desired CRDs and the action for each.
-pub(crate) struct Todo {
+    /// The ownership for which `wanted` was built.
+    ownership: Option<Ownership>,
     wanted: Arc<Vec<Child>>,
-    actions: Vec<CrdAction>,
-}
-
-impl Todo {
-    /// Whether any CRD must be applied.
-    pub(crate) fn must_apply(&self) -> bool {
-        self.actions.contains(&CrdAction::Apply)
-    }
+    evaluated: BTreeMap<String, Evaluated>,
 }
 
 #[derive(Clone, Debug)]
@@ -55,17 +44,18 @@ impl Definitions {
         client: &kube::Client,
         cache: &Cache,
         ownership: &Ownership,
-    ) -> Result<Todo, String> {
-        if self.wanted.as_ref().is_none_or(|(made_for, _)| made_for != ownership) {
-            self.wanted = Some((ownership.clone(), Arc::new(custom_resources::wanted(ownership))));
+    ) -> Result<Vec<CrdAction>, String> {
+        if self.ownership.as_ref() != Some(ownership) {
+            self.ownership = Some(ownership.clone());
+            self.wanted = Arc::new(custom_resources::wanted(ownership));
             self.evaluated.clear();
         }
-        let wanted = self.wanted.as_ref().map(|(_, wanted)| wanted.clone()).unwrap_or_default();
+        let wanted = self.wanted.clone();
         let mut actions = Vec::with_capacity(wanted.len());
         for child in wanted.iter() {
             actions.push(self.evaluate(client, cache, child).await?);
         }
-        Ok(Todo { wanted, actions })
+        Ok(actions)
     }
 
     async fn evaluate(&mut self, client: &kube::Client, cache: &Cache, child: &Child) -> Result<CrdAction, String> {
@@ -97,11 +87,12 @@ impl Definitions {
         self.evaluated.insert(name.to_owned(), evaluated);
     }
 
-    /// Performs the actions and records the result in `applied`. Returns true if anything was written.
-    pub(crate) async fn settle(&mut self, writer: &Writer, todo: &Todo, applied: &mut ApplyResults) -> bool {
-        let mut run = Run { objects: todo.wanted.len(), ..Run::default() };
+    /// Performs the actions of [`Self::plan`] and records the result in `applied`. Returns true if anything was written.
+    pub(crate) async fn settle(&mut self, writer: &Writer, actions: &[CrdAction], applied: &mut ApplyResults) -> bool {
+        let wanted = self.wanted.clone();
+        let mut run = Run { objects: wanted.len(), ..Run::default() };
         let mut has_written = false;
-        for (child, action) in todo.wanted.iter().zip(&todo.actions) {
+        for (child, action) in wanted.iter().zip(actions) {
             match self.settle_one(writer, child, action).await {
                 Ok(wrote) => has_written |= wrote,
                 Err(error) => {

@@ -3,11 +3,11 @@
 use crate::stack::cache::{Cache, Watched};
 use crds::condition::ConditionType;
 use crds::names::object;
+use operator_core::json::condition;
 use operator_core::stack::children::api_server::ApiServers;
 use operator_core::stack::children::diff::Observed;
-use operator_core::stack::input::election::Candidate;
 use operator_core::stack::input::manifests::Manifests;
-use operator_core::stack::object::{Kind, ObjectId, is_leaving};
+use operator_core::stack::object::{Kind, ObjectId};
 use operator_core::stack::status::sessions;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,22 +16,6 @@ impl Manifests for Cache {
     fn of_kind(&self, kind: Kind) -> impl Iterator<Item = &Value> {
         self.all(if kind == Kind::Secret { Watched::PasswordSources } else { Watched::Objects(kind) })
     }
-}
-
-/// All stacks of the cluster, each with its object.
-pub(crate) fn candidates(cache: &Cache) -> Vec<(Candidate, &Value)> {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let read = |object: &Value| {
-        let metadata = &object["metadata"];
-        Candidate {
-            namespace: text(&metadata["namespace"]),
-            name: text(&metadata["name"]),
-            created: text(&metadata["creationTimestamp"]),
-            uid: text(&metadata["uid"]),
-            is_leaving: is_leaving(object),
-        }
-    };
-    cache.all(Watched::Stacks).map(|object| (read(object), object)).collect()
 }
 
 /// The existing objects that may be children: all configuration objects, and objects of other kinds with our names.
@@ -95,12 +79,8 @@ pub(crate) fn sessions(cache: &Cache) -> sessions::Reported {
 
 /// The nodes whose speakers cannot reach all other speakers.
 pub(crate) fn partly_connected(cache: &Cache) -> BTreeSet<String> {
-    let is_partly_connected = |speaker: &&Value| {
-        let conditions = speaker["status"]["conditions"].as_array();
-        let partial = |condition: &Value| condition["type"] == ConditionType::MembershipPartial.as_str();
-        conditions.is_some_and(|all| all.iter().any(partial))
-    };
-    let names = cache.all(Watched::Speakers).filter(is_partly_connected);
+    let partial = ConditionType::MembershipPartial.as_str();
+    let names = cache.all(Watched::Speakers).filter(|speaker| !condition(speaker, partial).is_null());
     names.filter_map(|speaker| Some(speaker["metadata"]["name"].as_str()?.to_owned())).collect()
 }
 

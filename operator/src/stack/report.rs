@@ -116,8 +116,7 @@ impl Reporter {
 
     /// Reports on a stack that is not active, because another one is or because it is in the wrong namespace.
     pub(crate) async fn inactive_stack(&mut self, cache: &mut Cache, stack: &Stack, cause: Cause, now: Now) -> Wake {
-        let mut report = blank(stack, StackState::NotActive(cause));
-        report.inventory = Inventory::read(stack.status.inventory.as_ref());
+        let report = blank(stack, StackState::NotActive(cause));
         let (wanted, _) = report::status(&stack.status, &report, &mut Debouncer::default(), now);
         self.write(cache, stack, &wanted).await
     }
@@ -198,25 +197,13 @@ impl Reporter {
 
     /// Returns the time until which a change in progress stays unreported.
     fn hold_back(&mut self, stack_state: &StackState) -> Option<Instant> {
-        match stack_state {
-            StackState::Progressing(..) => {
-                let since = *self.progress_since.get_or_insert_with(Instant::now);
-                Some(since + PROGRESS_DELAY).filter(|until| *until > Instant::now())
-            }
-            StackState::Good(_) => {
-                self.progress_since = None;
-                self.active.is_working = false;
-                None
-            }
-            StackState::NotActive(_)
-            | StackState::Suspended(_)
-            | StackState::Invalid(..)
-            | StackState::Failed(_)
-            | StackState::Broken(_) => {
-                self.progress_since = None;
-                None
-            }
+        if let StackState::Progressing(..) = stack_state {
+            let since = *self.progress_since.get_or_insert_with(Instant::now);
+            return Some(since + PROGRESS_DELAY).filter(|until| *until > Instant::now());
         }
+        self.progress_since = None;
+        self.active.is_working &= !matches!(stack_state, StackState::Good(_));
+        None
     }
 
     async fn source(&mut self, stack: &Stack, wake: &mut Wake) -> Option<Source> {
@@ -406,13 +393,8 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     let mut condition_updates = conditions::condition_updates(&outcome.applied, observed_state);
     condition_updates.push((ConditionType::NotYetSupported, not_yet_supported(stack, outcome)));
     condition_updates.push((ConditionType::FastFailoverUnavailable, outcome.fast_failover.clone()));
-    condition_updates.push((
-        ConditionType::Suspended,
-        match stack.is_suspended {
-            true => ConditionUpdate::Is(true, Reason::Suspended, SUSPENDED.to_owned()),
-            false => ConditionUpdate::Absent,
-        },
-    ));
+    let suspended = stack.is_suspended.then(|| ConditionUpdate::Is(true, Reason::Suspended, SUSPENDED.to_owned()));
+    condition_updates.push((ConditionType::Suspended, suspended.unwrap_or(ConditionUpdate::Absent)));
     let has_planned = outcome.planned.is_some() && outcome.applied.errors.is_empty();
     let is_before_plan = outcome.evaluation.is_none() && !stack.is_suspended;
     Report {

@@ -2,6 +2,7 @@
 //!
 //! Our own kinds are watched only once their CRDs are established. A failed list never looks like an empty one.
 
+use crate::context::Context;
 use crate::stack::cache::{WatchEvent, Watched};
 use crate::watch::{self, MAX_BACKOFF, SharedWatches, Slim};
 use crds::names::label;
@@ -54,11 +55,8 @@ pub(crate) struct Watches {
 
 impl Watches {
     /// Starts the watches of the kinds that exist in every cluster that runs the operator.
-    pub(crate) fn start(
-        client: kube::Client,
-        namespace: String,
-        shared: SharedWatches,
-    ) -> (Self, mpsc::Receiver<WatchEvent>) {
+    pub(crate) fn start(context: &Context, shared: SharedWatches) -> (Self, mpsc::Receiver<WatchEvent>) {
+        let (client, namespace) = (context.client.clone(), context.namespace.clone());
         let (sender, receiver) = mpsc::channel(QUEUE);
         let mut watches = Self { client, namespace, shared, sender, started: BTreeSet::new(), tasks: JoinSet::new() };
         for watched in FROM_START {
@@ -90,7 +88,9 @@ impl Watches {
             return;
         }
         let everywhere = |resource| Api::<Slim>::all_with(self.client.clone(), &resource);
-        let own = |resource| Api::<Slim>::namespaced_with(self.client.clone(), &self.namespace, &resource);
+        let within =
+            |namespace: &str, resource| Api::<Slim>::namespaced_with(self.client.clone(), namespace, &resource);
+        let own = |kind| within(&self.namespace, resource_of(kind));
         let all = watch::config();
         let only = |fields: String| watch::config().fields(&fields);
         let of_service = |name: &str| watch::config().labels(&format!("{}={name}", label::SERVICE_NAME));
@@ -102,26 +102,20 @@ impl Watches {
                 events(api, all, watched)
             }
             Watched::Stacks => events(everywhere(stacks()), all, watched),
-            Watched::Speakers => events(own(ApiResource::erase::<Speaker>(&())), all, watched),
+            Watched::Speakers => events(within(&self.namespace, ApiResource::erase::<Speaker>(&())), all, watched),
             Watched::ApiServers => {
-                let api =
-                    Api::<Slim>::namespaced_with(self.client.clone(), "default", &resource_of(Kind::EndpointSlice));
-                events(api, of_service(KUBERNETES), watched)
+                events(within("default", resource_of(Kind::EndpointSlice)), of_service(KUBERNETES), watched)
             }
-            Watched::Objects(kind @ Kind::EndpointSlice) => {
-                events(own(resource_of(kind)), of_service(API_SERVER), watched)
-            }
-            Watched::Objects(kind) => events(own(resource_of(kind)), all, watched),
+            Watched::Objects(kind @ Kind::EndpointSlice) => events(own(kind), of_service(API_SERVER), watched),
+            Watched::Objects(kind) => events(own(kind), all, watched),
             Watched::Elsewhere(kind) => {
                 events(everywhere(resource_of(kind)), only(format!("metadata.namespace!={}", self.namespace)), watched)
             }
             // No other Secret of the namespace reaches the operator's memory.
             Watched::PasswordSources => {
-                events(own(resource_of(Kind::Secret)), only(format!("type={}", password::SECRET_TYPE)), watched)
+                events(own(Kind::Secret), only(format!("type={}", password::SECRET_TYPE)), watched)
             }
-            Watched::Passwords => {
-                events(own(resource_of(Kind::Secret)), only(format!("metadata.name={BGP_PASSWORDS}")), watched)
-            }
+            Watched::Passwords => events(own(Kind::Secret), only(format!("metadata.name={BGP_PASSWORDS}")), watched),
         };
         self.tasks.spawn(forward(events, watched, self.sender.clone()));
     }

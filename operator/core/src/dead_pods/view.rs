@@ -1,7 +1,7 @@
 //! The facts that the rules need, read from API objects. A missing or malformed field never makes a pod eligible.
 
 use super::REASON;
-use crate::json::items;
+use crate::json::{condition, items, text};
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use serde_json::Value;
@@ -232,13 +232,4 @@ impl Pod {
             containers: items(&pod["status"]["containerStatuses"]).map(|status| text(&status["containerID"])).collect(),
         }
     }
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
-}
-
-/// A condition of an object, or null.
-fn condition<'a>(object: &'a Value, type_: &str) -> &'a Value {
-    items(&object["status"]["conditions"]).find(|condition| condition["type"] == type_).unwrap_or(&Value::Null)
 }

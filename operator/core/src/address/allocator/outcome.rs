@@ -181,11 +181,8 @@ impl Decider<'_> {
     /// This runs only as part of a decision, which writes the pool to the status. Otherwise the state in memory could
     /// differ from the state after a restart.
     fn name_pools(&mut self, key: &ServiceKey) {
-        let (Some(pool_index), Some(record)) =
-            (&self.registry.addresses.pool_index, self.registry.records.get_mut(key))
-        else {
-            return;
-        };
+        let Some(pool_index) = &self.registry.addresses.pool_index else { return };
+        let Some(record) = self.registry.records.get_mut(key) else { return };
         let names_pool = request::names_pool(&record.facts.annotations);
         let retiring = record.retiring.iter_mut().map(|old| &mut old.held);
         for held in record.held.iter_mut().chain(retiring) {
@@ -199,11 +196,8 @@ impl Decider<'_> {
 
     /// With `onRemoval: Release`, removed addresses are released at once, even those that were retiring.
     fn release_retired(&mut self, key: &ServiceKey) {
-        let (Some(pool_index), Some(record)) =
-            (&self.registry.addresses.pool_index, self.registry.records.get_mut(key))
-        else {
-            return;
-        };
+        let Some(pool_index) = &self.registry.addresses.pool_index else { return };
+        let Some(record) = self.registry.records.get_mut(key) else { return };
         let is_offered = |old: &mut Retiring| pool_index.offering(old.held.address).is_some();
         let gone = record.retiring.extract_if(.., |old| !is_offered(old)).map(|old| old.held.address);
         let gone: Vec<IpAddr> = gone.collect();
@@ -221,10 +215,8 @@ impl Decider<'_> {
     }
 
     fn choose_and_apply(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
-        let (Some(pool_index), Some(record)) = (&self.registry.addresses.pool_index, self.registry.records.get(key))
-        else {
-            return Allocation::LeaveAlone;
-        };
+        let Some(pool_index) = &self.registry.addresses.pool_index else { return Allocation::LeaveAlone };
+        let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let is_new = record.holds_nothing()
             && (record.facts.status.addresses.is_empty() || has_leftover_status(self.registry, record));
         if is_new && !self.settings.namespaces.contains_key(key.namespace()) && pool_index.selects_namespaces() {

@@ -5,7 +5,7 @@
 //! CRDs are not pruned with a stack, because that would delete the users' direct objects; they are deleted with the
 //! stack's CRD, which owns them.
 
-use crate::json::items;
+use crate::json::{condition, items};
 use crate::stack::object::{Child, Kind, Ownership, flux_owner, is_leaving, is_ours};
 use crds::names::{annotation, field_manager, label};
 use crds::schema;
@@ -80,8 +80,7 @@ pub fn action_for(wanted: &Child, observed: Option<&Value>) -> CrdAction {
 /// Whether the CRD is served.
 #[must_use]
 pub fn is_established(observed: &Value) -> bool {
-    let conditions = observed["status"]["conditions"].as_array();
-    conditions.is_some_and(|all| all.iter().any(|c| c["type"] == "Established" && c["status"] == "True"))
+    condition(observed, "Established")["status"] == "True"
 }
 
 /// The schema number in a CRD's annotation.
@@ -116,9 +115,8 @@ pub fn giving_up(observed: &Value) -> Value {
 
 fn has_our_marks(observed: &Value) -> bool {
     let metadata = &observed["metadata"];
-    let managed = metadata["managedFields"].as_array().is_some_and(|all| {
-        all.iter().any(|entry| entry["manager"] == field_manager::OPERATOR && entry["subresource"].is_null())
-    });
+    let is_claim = |entry: &Value| entry["manager"] == field_manager::OPERATOR && entry["subresource"].is_null();
+    let managed = items(&metadata["managedFields"]).any(is_claim);
     managed || metadata["labels"][label::MANAGED_BY] == label::MANAGED_BY_OPERATOR
 }
 

@@ -59,12 +59,6 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The objects of a step.
-    #[must_use]
-    pub fn children(&self, step: StepName) -> &[Child] {
-        self.steps.iter().find(|(name, _)| *name == step).map_or(&[], |(_, children)| children)
-    }
-
     /// Adds the Secret with the peers' passwords. It is written just before the configuration that needs it.
     #[must_use]
     pub fn with_passwords(mut self, ownership: &Ownership, content: &Content, passwords: &Passwords) -> Self {

@@ -127,7 +127,7 @@ fn stack_part(input: &AcceptInput<'_>, passwords: &mut Passwords) -> (Content, V
         StackPart::Kept => (last_good(input.present), Vec::new()),
         StackPart::Wanted { object, spec } => {
             let mut errors = ErrorCollector::of(object);
-            errors.found = inline::validate(object, spec, input);
+            inline::validate(spec, input, &mut errors);
             let mut content = inline::content(spec);
             content.api_server = api_server::accept(spec, input, &mut errors);
             let collected = bgp::accept_inline(spec, input, &mut content, &mut errors);

@@ -2,22 +2,10 @@
 //!
 //! A cluster has one active stack: the oldest one in the operator's namespace that is not being deleted.
 
+use crate::json::text;
+use crate::stack::object::is_leaving;
 use crds::condition::Reason;
-
-/// The metadata of a stack.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Candidate {
-    /// Its namespace.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-    /// Its `creationTimestamp`. The API server writes RFC 3339 in UTC, which sorts as text.
-    pub created: String,
-    /// Its uid.
-    pub uid: String,
-    /// It is being deleted.
-    pub is_leaving: bool,
-}
+use serde_json::Value;
 
 /// The result of the election for one stack.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,37 +18,34 @@ pub enum StackRole {
     Leaving,
 }
 
-/// Returns the role of each candidate, in the same order.
+/// Returns the role of each stack, in the same order.
 #[must_use]
-pub fn elect(candidates: &[Candidate], namespace: &str) -> Vec<StackRole> {
-    let here = |c: &&Candidate| c.namespace == namespace && !c.is_leaving;
-    let oldest = candidates.iter().filter(here).min_by_key(|c| (&c.created, &c.name, &c.uid));
-    candidates.iter().map(|candidate| role(candidate, oldest, namespace)).collect()
+pub fn elect(stacks: &[Value], namespace: &str) -> Vec<StackRole> {
+    let here = stacks.iter().filter(|stack| stack["metadata"]["namespace"] == namespace && !is_leaving(stack));
+    // The API server writes times as RFC 3339 in UTC, which sorts as text.
+    let oldest = here.min_by_key(|stack| ["creationTimestamp", "name", "uid"].map(|key| text(&stack["metadata"][key])));
+    stacks.iter().map(|stack| role(stack, oldest, namespace)).collect()
 }
 
-fn role(candidate: &Candidate, oldest: Option<&Candidate>, namespace: &str) -> StackRole {
-    if candidate.is_leaving {
+fn role(stack: &Value, oldest: Option<&Value>, namespace: &str) -> StackRole {
+    if is_leaving(stack) {
         return StackRole::Leaving;
     }
-    if candidate.namespace != namespace {
+    let found = text(&stack["metadata"]["namespace"]);
+    if found != namespace {
         let message = format!(
-            "metadata.namespace: {:?}: the operator runs in namespace {namespace} and acts on a stack there only; \
-             move this stack to it",
-            candidate.namespace
+            "metadata.namespace: {found:?}: the operator runs in namespace {namespace} and acts on a stack there only; \
+             move this stack to it"
         );
         return StackRole::NotActive(Reason::WrongNamespace, message);
     }
-    match oldest {
-        Some(oldest) if oldest != candidate => {
-            let message = format!(
-                "metadata.name: {:?}: stack {} is older and active; a cluster has one stack: merge this one into it, \
-                 or delete one of the two",
-                candidate.name, oldest.name
-            );
-            StackRole::NotActive(Reason::NotActive, message)
-        }
-        Some(_) | None => StackRole::Active,
-    }
+    let Some(oldest) = oldest.filter(|oldest| *oldest != stack) else { return StackRole::Active };
+    let (name, older) = (text(&stack["metadata"]["name"]), text(&oldest["metadata"]["name"]));
+    let message = format!(
+        "metadata.name: {name:?}: stack {older} is older and active; a cluster has one stack: merge this one into it, \
+         or delete one of the two"
+    );
+    StackRole::NotActive(Reason::NotActive, message)
 }
 
 #[cfg(test)]

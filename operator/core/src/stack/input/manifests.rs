@@ -2,6 +2,7 @@
 
 use super::password::{self, Passwords};
 use super::values::Document;
+use crate::json::text;
 use crate::stack::error::ValidationError;
 use crate::stack::object::{Kind, is_ours, is_taken_over};
 use crds::condition::Reason;
@@ -54,7 +55,6 @@ impl Stack {
     /// Reads a stack.
     pub fn read(object: &Value) -> Self {
         let metadata = &object["metadata"];
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let name = text(&metadata["name"]);
         let spec: Result<LoadBalancerStackSpec, _> = typed(&object["spec"]).map_err(|error| unreadable(&name, &error));
         let is_disabled = metadata["annotations"][annotation::RECONCILE] == "disabled";

@@ -6,7 +6,7 @@
 //!
 //! Scheduling follows the DaemonSet controller: `nodeSelector`, required node affinity, taints and default tolerations.
 
-use crate::json::items;
+use crate::json::{condition, items, text};
 use crds::names::{annotation, label};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -50,20 +50,16 @@ impl Node {
     #[must_use]
     pub fn read(object: &Value) -> Self {
         let (metadata, spec) = (&object["metadata"], &object["spec"]);
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let labels = metadata["labels"].as_object().into_iter().flatten();
-        let taints = items(&spec["taints"]);
-        let conditions = object["status"]["conditions"].as_array();
-        let ready = conditions.and_then(|all| all.iter().find(|c| c["type"] == "Ready"));
+        let taint = |t: &Value| Taint { key: text(&t["key"]), value: text(&t["value"]), effect: text(&t["effect"]) };
+        let ready = condition(object, "Ready");
         let is_drained = |marks: &Value| marks[annotation::DRAIN].as_str().is_some_and(|value| value != "false");
         Self {
             name: text(&metadata["name"]),
             labels: labels.map(|(key, value)| (key.clone(), text(value))).collect(),
-            taints: taints
-                .map(|t| Taint { key: text(&t["key"]), value: text(&t["value"]), effect: text(&t["effect"]) })
-                .collect(),
-            is_ready: ready.is_some_and(|ready| ready["status"] == "True"),
-            since: ready.and_then(|ready| ready["lastTransitionTime"].as_str()?.parse().ok()),
+            taints: items(&spec["taints"]).map(taint).collect(),
+            is_ready: ready["status"] == "True",
+            since: ready["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
             is_cordoned: spec["unschedulable"] == true,
             is_leaving: metadata["deletionTimestamp"].is_string()
                 || is_drained(&metadata["annotations"])
@@ -108,19 +104,13 @@ impl Fleet {
     /// The numbers of ready and desired speakers, such as `2/3`.
     #[must_use]
     pub fn summary(&self) -> String {
-        format!("{}/{}", self.ready(), self.wanted.len())
+        format!("{}/{}", self.wanted.len() - self.missing.len(), self.wanted.len())
     }
 
     /// Whether there are speakers and each counted Node's is ready.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         !self.wanted.is_empty() && self.missing.is_empty()
-    }
-
-    /// How many counted Nodes have a ready speaker.
-    #[must_use]
-    pub fn ready(&self) -> usize {
-        self.wanted.len() - self.missing.len()
     }
 }
 

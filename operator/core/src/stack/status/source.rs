@@ -4,6 +4,7 @@
 //! `lastAttemptedRevision`, because `lastAppliedRevision` changes only after the stack is healthy. The result must
 //! never affect our conditions, because Flux waits for those.
 
+use crate::json::condition;
 use crds::names::label;
 use crds::stack_status::Source;
 use serde_json::Value;
@@ -51,9 +52,7 @@ pub fn source(flux_owner: &FluxOwner, kustomization: Option<&Value>, before: Opt
 fn revision(kustomization: &Value, recorded: Option<String>, is_new: bool) -> Option<String> {
     let status = &kustomization["status"];
     let text = |field: &str| status[field].as_str().map(str::to_owned);
-    let conditions = status["conditions"].as_array();
-    let is_ready = conditions.is_some_and(|all| all.iter().any(|c| c["type"] == "Ready" && c["status"] == "True"));
-    if is_ready {
+    if condition(kustomization, "Ready")["status"] == "True" {
         return text("lastAppliedRevision");
     }
     // A commit that is in progress or has failed is not the source of a stack that it did not change.

@@ -33,8 +33,12 @@ fn whole() -> Plan {
     plan(PlanInput { ownership: &ownership(), spec: Some(&spec()), configuration: Some(&configuration), own: &own() })
 }
 
+fn objects(plan: &Plan, step: StepName) -> &[Child] {
+    &plan.steps.iter().find(|(name, _)| *name == step).unwrap().1
+}
+
 fn ids(plan: &Plan, step: StepName) -> Vec<String> {
-    plan.children(step).iter().map(|child| child.id.to_string()).collect()
+    objects(plan, step).iter().map(|child| child.id.to_string()).collect()
 }
 
 #[test]
@@ -86,16 +90,16 @@ fn the_same_input_gives_the_same_objects() {
 #[test]
 fn an_inline_item_becomes_an_object_with_its_spec_and_nothing_added() {
     let plan = whole();
-    let pool = &plan.children(StepName::Objects)[2];
+    let pool = &objects(&plan, StepName::Objects)[2];
     assert_eq!(pool.object["spec"], json!({"addresses": ["192.0.2.0/28"]}));
-    let community = &plan.children(StepName::Objects)[1];
+    let community = &objects(&plan, StepName::Objects)[1];
     assert_eq!(community.object["spec"], json!({"communities": [{"name": "no-advertise", "value": "65535:65282"}]}));
 }
 
 #[test]
 fn the_configuration_is_in_its_config_map_and_belongs_to_no_stack() {
     let plan = whole();
-    let config_map = &plan.children(StepName::Configuration)[0];
+    let config_map = &objects(&plan, StepName::Configuration)[0];
     let text = config_map.object["data"][object::CONFIGURATION_KEY].as_str().unwrap();
     assert_eq!(serde_json::from_str::<Configuration>(text).unwrap().number, 7);
     assert!(config_map.object["metadata"]["labels"][label::STACK].is_null(), "a renamed stack must not touch it");
@@ -104,7 +108,7 @@ fn the_configuration_is_in_its_config_map_and_belongs_to_no_stack() {
 #[test]
 fn the_membership_secret_is_planned_without_its_key() {
     let plan = whole();
-    let secret = &plan.children(StepName::Membership)[0];
+    let secret = &objects(&plan, StepName::Membership)[0];
     assert!(secret.object["data"].is_null() && secret.object["stringData"].is_null());
 }
 
@@ -125,7 +129,7 @@ fn the_headless_service_selects_speakers_names_their_metrics_and_has_no_address(
         let speakers = serde_json::from_value(json!({"ports": ports})).unwrap();
         let spec = LoadBalancerStackSpec { speakers: Some(speakers), ..spec() };
         let plan = plan(PlanInput { ownership: &ownership(), spec: Some(&spec), configuration: None, own: &own() });
-        plan.children(StepName::Speakers)[0].object["spec"].clone()
+        objects(&plan, StepName::Speakers)[0].object["spec"].clone()
     };
     let port = |number: u16| json!([{"name": "metrics", "port": number}]);
     assert_eq!(service(json!({"metrics": 9000}))["ports"], port(9000));
@@ -143,7 +147,7 @@ fn renaming_a_stack_restarts_no_speaker() {
     let spec = spec();
     let one = plan(PlanInput { ownership: &ownership(), spec: Some(&spec), configuration: None, own: &own() });
     let two = plan(PlanInput { ownership: &renamed, spec: Some(&spec), configuration: None, own: &own() });
-    let template = |plan: &Plan| plan.children(StepName::Speakers)[1].object["spec"].clone();
+    let template = |plan: &Plan| objects(plan, StepName::Speakers)[1].object["spec"].clone();
     assert_eq!(template(&one), template(&two));
     assert_eq!(one.ids(), two.ids(), "everything is adopted");
 }

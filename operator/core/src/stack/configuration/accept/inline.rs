@@ -3,7 +3,7 @@
 use super::AcceptInput;
 use super::pools::{self, Claim};
 use crate::address::input::notation::canonical;
-use crate::stack::error::{ErrorCollector, ValidationError, one_of};
+use crate::stack::error::{ErrorCollector, one_of};
 use crate::stack::input::manifests::Direct;
 use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
@@ -16,14 +16,12 @@ use std::time::Duration;
 /// The maximum of `drainFor`. `onRemoval: Drain` is the better way to keep an old address for longer.
 const LONGEST_DRAIN: Duration = Duration::from_hours(24);
 
-/// Returns all errors outside the stack's BGP part.
-pub(super) fn validate(object: &str, spec: &LoadBalancerStackSpec, input: &AcceptInput<'_>) -> Vec<ValidationError> {
-    let mut errors = ErrorCollector::of(object);
-    validate_names(spec, &mut errors);
-    validate_pools(spec, input, &mut errors);
-    validate_pool_references(spec, input, &mut errors);
-    validate_settings(spec, &mut errors);
-    errors.found
+/// Reports all errors outside the stack's BGP part.
+pub(super) fn validate(spec: &LoadBalancerStackSpec, input: &AcceptInput<'_>, errors: &mut ErrorCollector<'_>) {
+    validate_names(spec, errors);
+    validate_pools(spec, input, errors);
+    validate_pool_references(spec, input, errors);
+    validate_settings(spec, errors);
 }
 
 fn validate_names(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'_>) {

@@ -1,13 +1,9 @@
 use super::*;
+use serde_json::json;
 
-fn stack(namespace: &str, name: &str, created: &str) -> Candidate {
-    Candidate {
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        created: created.to_owned(),
-        uid: format!("uid-{name}"),
-        is_leaving: false,
-    }
+fn stack(namespace: &str, name: &str, created: &str) -> Value {
+    let uid = format!("uid-{name}");
+    json!({"metadata": {"namespace": namespace, "name": name, "creationTimestamp": created, "uid": uid}})
 }
 
 fn reason(standing: &StackRole) -> Option<Reason> {
@@ -46,7 +42,8 @@ fn a_stack_in_another_namespace_is_reported_and_ignored() {
 
 #[test]
 fn a_terminating_stack_is_replaced_by_the_next() {
-    let leaving = Candidate { is_leaving: true, ..stack("lb", "old", "2020-01-01T00:00:00Z") };
+    let mut leaving = stack("lb", "old", "2020-01-01T00:00:00Z");
+    leaving["metadata"]["deletionTimestamp"] = json!("2026-01-02T00:00:00Z");
     let roles = elect(&[leaving, stack("lb", "new", "2026-01-01T00:00:00Z")], "lb");
     assert_eq!(roles, [StackRole::Leaving, StackRole::Active]);
 }
