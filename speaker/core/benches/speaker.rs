@@ -164,7 +164,7 @@ fn session(boot: BootId, keyring: &Keyring) -> Session {
     let envelope = Envelope { node: NodeId(2), incarnation: Incarnation(1), epoch: decryptor.epoch(), to: None };
     let mut datagram = Encryptor::new(boot).encrypt(keyring, &envelope, &Batch::default());
     let mut anyone = Decryptor::new(BootId::new(u64::MAX).expect("it is not zero"));
-    anyone.decrypt(keyring, &mut datagram).expect("any speaker can decrypt a first datagram").sender().session
+    anyone.decrypt(keyring, &mut datagram).expect("any speaker can decrypt a first datagram").sender.session
 }
 
 /// The record of a node with eight interfaces.

@@ -63,12 +63,6 @@ impl Batch {
         Ok(())
     }
 
-    /// Whether the batch has no messages.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.bytes.is_empty()
-    }
-
     /// The encoded messages, which [`messages`] decodes.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
@@ -188,11 +182,10 @@ fn read(bytes: &[u8]) -> Result<Message, DecodeError> {
         PROBE_REPLY => return read_probe_reply(&mut bytes),
         DEATH_NOTICE => read_death_notice(&mut bytes).map(Message::DeathNotice),
         JOIN_REQUEST => bytes.u64().map(SegmentId).map(Message::JoinRequest),
-        JOIN_ACK => bytes
-            .u64()
-            .map(SegmentId)
-            .zip(bytes.u64().map(Incarnation))
-            .map(|(segment, incarnation)| Message::JoinAck(segment, incarnation)),
+        JOIN_ACK => {
+            let words = bytes.u64().zip(bytes.u64());
+            words.map(|(segment, incarnation)| Message::JoinAck(SegmentId(segment), Incarnation(incarnation)))
+        }
         GOSSIP => bytes.counted().map(|payload| Message::Gossip(payload.into())),
         RECORDS => bytes.counted().map(|payload| Message::Records(payload.into())),
         tag => return Err(DecodeError::Unknown { tag }),

@@ -94,14 +94,6 @@ pub struct Session {
     epoch: Epoch,
 }
 
-impl Session {
-    /// The receiver's boot.
-    #[must_use]
-    pub fn boot(self) -> BootId {
-        self.boot
-    }
-}
-
 /// How often a receiver has evicted senders since it started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Epoch(u32);
@@ -115,7 +107,7 @@ pub struct Envelope {
     pub incarnation: Incarnation,
     /// The sender's [`Decryptor::epoch`], which replies must name.
     pub epoch: Epoch,
-    /// The receiver's session. With `None`, the receiver sees [`Decrypted::UnknownSender`].
+    /// The receiver's session. With `None`, the datagram is not [direct](Decrypted::is_direct).
     pub to: Option<Session>,
 }
 
@@ -159,7 +151,7 @@ impl Encryptor {
         head.extend(envelope.epoch.0.to_be_bytes());
         head.extend(envelope.to.map_or(0, |to| to.boot.number()).to_be_bytes());
         head.extend(envelope.to.map_or(0, |to| to.epoch.0).to_be_bytes());
-        head.extend(self.count(envelope.to.map(Session::boot)).to_be_bytes());
+        head.extend(self.count(envelope.to.map(|to| to.boot)).to_be_bytes());
         head
     }
 
@@ -199,11 +191,14 @@ pub struct Decryptor {
 
 /// A decrypted datagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Decrypted<'a> {
-    /// The datagram was addressed to this boot and is not a replay.
-    Direct(Sender, Contents<'a>),
-    /// The datagram names no receiver boot, so it may be a replay.
-    UnknownSender(Sender, Contents<'a>),
+pub struct Decrypted<'a> {
+    /// The sender of the datagram.
+    pub sender: Sender,
+    /// Whether the datagram was addressed to this boot and is not a replay. Otherwise its sender is unknown: it names
+    /// no receiver boot, so it may be a replay.
+    pub is_direct: bool,
+    /// The encoded messages. Only [`Decrypted::messages`] reads them, because it filters by kind of sender.
+    contents: &'a [u8],
 }
 
 /// The sender of a datagram.
@@ -216,10 +211,6 @@ pub struct Sender {
     /// The session for replies. From an unknown sender, use it for one reply and do not store it.
     pub session: Session,
 }
-
-/// The encoded messages. Only [`Decrypted::messages`] reads them, because it filters by kind of sender.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Contents<'a>(&'a [u8]);
 
 /// Why a datagram was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -284,18 +275,14 @@ impl Decryptor {
     /// Decrypts a datagram in place.
     pub fn decrypt<'a>(&mut self, keyring: &Keyring, datagram: &'a mut [u8]) -> Result<Decrypted<'a>, DecryptError> {
         let (head, contents) = decrypt_in_place(keyring, datagram)?;
-        let sender = Sender {
-            node: head.node,
-            incarnation: head.incarnation,
-            session: Session { boot: BootId::new(head.boot).ok_or(DecryptError::Malformed)?, epoch: head.epoch },
-        };
+        let sender = head.sender;
         let boot = sender.session.boot;
         if boot == self.boot {
             return Err(DecryptError::Own);
         }
-        let Some(receiver) = BootId::new(head.receiver) else {
+        let Some(receiver) = head.receiver else {
             self.unknown_senders.admit(boot, head.counter)?;
-            return Ok(Decrypted::UnknownSender(sender, contents));
+            return Ok(Decrypted { sender, is_direct: false, contents });
         };
         if receiver != self.boot {
             return Err(DecryptError::NotForThisBoot);
@@ -306,27 +293,16 @@ impl Decryptor {
         if self.direct.admit(boot, head.counter)? {
             self.epoch.0 += 1;
         }
-        Ok(Decrypted::Direct(sender, contents))
+        Ok(Decrypted { sender, is_direct: true, contents })
     }
 }
 
 impl<'a> Decrypted<'a> {
-    /// The sender of the datagram.
-    #[must_use]
-    pub fn sender(&self) -> &Sender {
-        match self {
-            Self::Direct(sender, _) | Self::UnknownSender(sender, _) => sender,
-        }
-    }
-
     /// The datagram's messages. From an unknown sender, all but [`Message::JoinRequest`] and [`Message::Gossip`] become
     /// [`DecodeError::UnknownSender`].
     pub fn messages(&self) -> impl Iterator<Item = Result<Message, DecodeError>> + use<'a> {
-        let (contents, is_unknown) = match self {
-            Self::Direct(_, contents) => (contents, false),
-            Self::UnknownSender(_, contents) => (contents, true),
-        };
-        codec::messages(contents.0).map(move |message| match message {
+        let is_unknown = !self.is_direct;
+        codec::messages(self.contents).map(move |message| match message {
             Ok(message) if is_unknown && !codec::is_replay_safe(&message) => Err(DecodeError::UnknownSender),
             read => read,
         })
@@ -335,31 +311,24 @@ impl<'a> Decrypted<'a> {
 
 /// The encrypted header.
 struct Head {
-    node: NodeId,
-    incarnation: Incarnation,
-    boot: u64,
-    epoch: Epoch,
-    receiver: u64,
+    sender: Sender,
+    receiver: Option<BootId>,
     receiver_epoch: Epoch,
     counter: u64,
 }
 
 impl Head {
+    /// Returns `None` if the bytes are too few or the sender's boot id is zero.
     fn read(bytes: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            node: NodeId(bytes.u64()?),
-            incarnation: Incarnation(bytes.u64()?),
-            boot: bytes.u64()?,
-            epoch: Epoch(bytes.u32()?),
-            receiver: bytes.u64()?,
-            receiver_epoch: Epoch(bytes.u32()?),
-            counter: bytes.u64()?,
-        })
+        let (node, incarnation) = (NodeId(bytes.u64()?), Incarnation(bytes.u64()?));
+        let session = Session { boot: BootId::new(bytes.u64()?)?, epoch: Epoch(bytes.u32()?) };
+        let (receiver, receiver_epoch) = (BootId::new(bytes.u64()?), Epoch(bytes.u32()?));
+        Some(Self { sender: Sender { node, incarnation, session }, receiver, receiver_epoch, counter: bytes.u64()? })
     }
 }
 
 /// Checks length, version and authentication tag, and decrypts.
-fn decrypt_in_place<'a>(keyring: &Keyring, datagram: &'a mut [u8]) -> Result<(Head, Contents<'a>), DecryptError> {
+fn decrypt_in_place<'a>(keyring: &Keyring, datagram: &'a mut [u8]) -> Result<(Head, &'a [u8]), DecryptError> {
     if datagram.len() > MAX_DATAGRAM {
         return Err(DecryptError::Overlong);
     }
@@ -376,8 +345,8 @@ fn decrypt_in_place<'a>(keyring: &Keyring, datagram: &'a mut [u8]) -> Result<(He
     let key = keyring.get(KeyId(id)).ok_or(DecryptError::UnknownKey)?;
     key.decrypt(nonce, associated, content, tag).ok_or(DecryptError::Forged)?;
     let (head, messages) = content.split_at_checked(HEAD).ok_or(DecryptError::Truncated)?;
-    let head = Head::read(&mut Reader::new(head)).ok_or(DecryptError::Truncated)?;
-    Ok((head, Contents(messages)))
+    let head = Head::read(&mut Reader::new(head)).ok_or(DecryptError::Malformed)?;
+    Ok((head, messages))
 }
 
 #[cfg(test)]

@@ -192,8 +192,8 @@ impl Gossip {
         if !self.has_left {
             self.has_left = true;
             self.with_foca(now, |foca, effects| foca.leave_cluster(effects));
-            self.shared.timers.clear();
-            self.shared.suspicions.clear();
+            self.shared.timers = timers::Timers::default();
+            self.shared.suspicions = suspicions::Suspicions::default();
             self.shared.retry = None;
         }
     }
@@ -386,7 +386,7 @@ impl Gossip {
 impl Gossip {
     /// Handles the payload of a [`Message::Gossip`].
     pub fn handle_gossip(&mut self, from: SocketAddr, bytes: &[u8], now: Instant) {
-        match self.admit(bytes) {
+        match self.open(bytes).and_then(Datagram::read) {
             Ok(datagram) => self.handle_datagram(from, &datagram, now),
             Err(reason) => self.shared.outputs.dropped(reason),
         }
@@ -395,12 +395,7 @@ impl Gossip {
 
     /// Handles the payload of a [`Message::Records`]. A reply holds at most one digest's worth of entries.
     pub fn handle_records(&mut self, from: SocketAddr, bytes: &[u8], now: Instant) {
-        let packet = if self.has_left {
-            Err(DropReason::Departed)
-        } else {
-            wire::open(bytes, self.shared.cluster).and_then(SyncPacket::read)
-        };
-        match packet {
+        match self.open(bytes).and_then(SyncPacket::read) {
             Ok(SyncPacket::Sums(sums)) => self.handle_sums(from, &sums),
             Ok(SyncPacket::Digest(parts)) => self.handle_digest(from, &parts, now),
             Ok(SyncPacket::Want(nodes)) => self.send_entries(from, self.shared.table.wanted(&nodes)),
@@ -413,11 +408,11 @@ impl Gossip {
         self.handle_timeout(now);
     }
 
-    fn admit<'a>(&self, bytes: &'a [u8]) -> Result<Datagram<'a>, DropReason> {
+    fn open<'a>(&self, bytes: &'a [u8]) -> Result<&'a [u8], DropReason> {
         if self.has_left {
             return Err(DropReason::Departed);
         }
-        Datagram::read(wire::open(bytes, self.shared.cluster)?)
+        wire::open(bytes, self.shared.cluster)
     }
 
     fn handle_datagram(&mut self, from: SocketAddr, datagram: &Datagram<'_>, now: Instant) {

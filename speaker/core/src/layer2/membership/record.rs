@@ -212,6 +212,7 @@ impl Record {
         let revision = [self.incarnation.0, self.version, self.boot.number()].map(u64::to_be_bytes);
         let keys: Vec<[u8; 8]> = self.keys.iter().map(|id| id.0).collect();
         let configuration = self.facts.configuration.to_be_bytes();
+        let election_rule = self.facts.election_rule.to_be_bytes();
         let mut out = vec![FORMAT];
         put_section(&mut out, NODE, self.node.as_str().as_bytes());
         put_section(&mut out, REVISION, revision.as_flattened());
@@ -222,11 +223,7 @@ impl Record {
             | flag(self.facts.api_server_not_ready, API_SERVER_NOT_READY)
             | holding;
         put_section(&mut out, STATUS, &[flags, kube_proxy, flaps]);
-        put_section(
-            &mut out,
-            CONFIGURATION,
-            &[configuration.as_slice(), &self.facts.election_rule.to_be_bytes()].concat(),
-        );
+        put_section(&mut out, CONFIGURATION, &[configuration.as_slice(), &election_rule].concat());
         for (tag, segments) in [(CONFIRMED, &self.confirmed_on), (HELD, &self.held_on)] {
             let ids: Vec<[u8; 8]> = segments.iter().take(MAX_SEGMENTS).map(|id| id.0.to_be_bytes()).collect();
             if !ids.is_empty() {
@@ -243,10 +240,7 @@ impl Record {
 /// Encodes the interfaces that fit into `room` bytes.
 fn fit(interfaces: &[Interface], mut room: usize) -> (Vec<u8>, Omitted) {
     let mut ranked: Vec<(usize, &Interface)> = interfaces.iter().enumerate().collect();
-    ranked.sort_by_key(|(_, interface)| {
-        let Interface { name: _, carrier, default_route, subnets, mac: _ } = interface;
-        (subnets.is_empty(), Reverse((*carrier, *default_route)))
-    });
+    ranked.sort_by_key(|(_, it)| (it.subnets.is_empty(), Reverse((it.carrier, it.default_route))));
     let mut omitted = Omitted::default();
     let mut written = Vec::new();
     for (place, interface) in ranked {
@@ -281,15 +275,17 @@ fn section(interface: &Interface, room: usize) -> Option<(Vec<u8>, usize)> {
     if written == 0 && !subnets.is_empty() {
         return None;
     }
-    let (mut v4, mut v6) = (Vec::new(), Vec::new());
-    for subnet in subnets.iter().take(written) {
-        match subnet {
-            IpNet::V4(net) => v4.push((net.addr().octets(), net.prefix_len())),
-            IpNet::V6(net) => v6.push((net.addr().octets(), net.prefix_len())),
+    let (v4, v6): (Vec<&IpNet>, Vec<&IpNet>) = subnets[..written].iter().partition(|it| matches!(it, IpNet::V4(_)));
+    for family in [v4, v6] {
+        contents.push(u8::try_from(family.len()).ok()?);
+        for subnet in family {
+            match subnet {
+                IpNet::V4(net) => contents.extend(net.addr().octets()),
+                IpNet::V6(net) => contents.extend(net.addr().octets()),
+            }
+            contents.push(subnet.prefix_len());
         }
     }
-    put_addresses(&mut contents, &v4)?;
-    put_addresses(&mut contents, &v6)?;
     let mut out = Vec::with_capacity(SECTION + contents.len());
     put_section(&mut out, INTERFACE, &contents);
     Some((out, subnets.len() - written))
@@ -313,15 +309,6 @@ fn how_many_fit(subnets: &[IpNet], room: usize) -> usize {
         Some(*total)
     });
     lengths.take_while(|total| *total <= room).count()
-}
-
-fn put_addresses<const LENGTH: usize>(out: &mut Vec<u8>, addresses: &[([u8; LENGTH], u8)]) -> Option<()> {
-    out.push(u8::try_from(addresses.len()).ok()?);
-    for (address, prefix) in addresses {
-        out.extend(address);
-        out.push(*prefix);
-    }
-    Some(())
 }
 
 fn put_section(out: &mut Vec<u8>, tag: u8, contents: &[u8]) {
@@ -401,21 +388,13 @@ struct Sections {
     revision: Option<(Incarnation, u64, BootId)>,
     protocols: Option<Protocols>,
     keys: Option<Vec<KeyId>>,
-    status: Option<Status>,
+    /// The hold-down, and the facts that the status section holds.
+    status: Option<(HoldDown, MemberRecord)>,
     configuration: Option<(u64, u32)>,
     interfaces: Vec<Interface>,
     confirmed_on: Option<BTreeSet<SegmentId>>,
     held_on: Option<BTreeSet<SegmentId>>,
     med_counter: Option<MedCounter>,
-}
-
-#[derive(Default)]
-struct Status {
-    draining: bool,
-    kube_proxy: KubeProxy,
-    reaches_api_server: bool,
-    api_server_not_ready: bool,
-    hold_down: HoldDown,
 }
 
 impl Record {
@@ -462,8 +441,7 @@ impl Sections {
     fn finish(self) -> Result<Record, RecordError> {
         let node = self.node.ok_or(RecordError::Missing(Section::Node))?;
         let (incarnation, version, boot) = self.revision.ok_or(RecordError::Missing(Section::Revision))?;
-        let Status { draining, kube_proxy, reaches_api_server, api_server_not_ready, hold_down } =
-            self.status.unwrap_or_default();
+        let (hold_down, status) = self.status.unwrap_or_default();
         let (configuration, election_rule) = self.configuration.unwrap_or_default();
         Ok(Record {
             node,
@@ -476,15 +454,7 @@ impl Sections {
             held_on: self.held_on.unwrap_or_default(),
             confirmed_on: self.confirmed_on.unwrap_or_default(),
             med_counter: self.med_counter,
-            facts: MemberRecord {
-                interfaces: self.interfaces,
-                draining,
-                kube_proxy,
-                reaches_api_server,
-                api_server_not_ready,
-                configuration,
-                election_rule,
-            },
+            facts: MemberRecord { interfaces: self.interfaces, configuration, election_rule, ..status },
         })
     }
 }
@@ -520,7 +490,7 @@ fn segments(contents: &[u8]) -> Option<BTreeSet<SegmentId>> {
     rest.is_empty().then(|| ids.collect())
 }
 
-fn status(bytes: &mut Reader<'_>) -> Option<Status> {
+fn status(bytes: &mut Reader<'_>) -> Option<(HoldDown, MemberRecord)> {
     let flags = bytes.u8()?;
     let kube_proxy = match bytes.u8()? {
         1 => KubeProxy::Healthy,
@@ -530,13 +500,14 @@ fn status(bytes: &mut Reader<'_>) -> Option<Status> {
     };
     let flaps = bytes.u8()?;
     let hold_down = if flags & HOLDING == 0 { HoldDown::Free } else { HoldDown::Holding { flaps } };
-    Some(Status {
+    let facts = MemberRecord {
         draining: flags & DRAINING != 0,
         kube_proxy,
         reaches_api_server: flags & ANSWERED != 0,
         api_server_not_ready: flags & API_SERVER_NOT_READY != 0,
-        hold_down,
-    })
+        ..MemberRecord::default()
+    };
+    Some((hold_down, facts))
 }
 
 fn interface(bytes: &mut Reader<'_>) -> Option<Interface> {

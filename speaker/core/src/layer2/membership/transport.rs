@@ -87,12 +87,12 @@ impl Transport {
         (incarnation, now): (Incarnation, Instant),
     ) -> Result<(Sender, Vec<Result<Message, Reason>>), Reason> {
         match self.decryptor.decrypt(&self.keyring, bytes) {
-            Ok(decrypted @ Decrypted::Direct(sender, _)) => {
+            Ok(decrypted @ Decrypted { sender, is_direct: true, .. }) => {
                 let messages = decrypted.messages().map(|read| read.map_err(DecodeError::as_str)).collect();
                 self.establish(&sender, from, incarnation);
                 Ok((sender, messages))
             }
-            Ok(Decrypted::UnknownSender(sender, _)) => {
+            Ok(Decrypted { sender, is_direct: false, .. }) => {
                 self.push(from, Some(sender.session), incarnation, &Batch::default());
                 Ok((sender, Vec::new()))
             }
@@ -158,11 +158,9 @@ impl Transport {
 
     /// Sends a handshake, unless one went to this address just now.
     fn handshake(&mut self, to: SocketAddr, (incarnation, now): (Incarnation, Instant)) {
-        self.waiting.retain(|_, waiting| now.saturating_duration_since(waiting.since) < WAIT_TIMEOUT);
-        let is_recent = self
-            .waiting
-            .get(&to)
-            .is_some_and(|waiting| now.saturating_duration_since(waiting.since) < HANDSHAKE_INTERVAL);
+        let age = |waiting: &Waiting| now.saturating_duration_since(waiting.since);
+        self.waiting.retain(|_, waiting| age(waiting) < WAIT_TIMEOUT);
+        let is_recent = self.waiting.get(&to).is_some_and(|waiting| age(waiting) < HANDSHAKE_INTERVAL);
         let is_one_too_many = || {
             let is_unknown = |address: &&SocketAddr| !self.nodes.contains_key(address);
             is_unknown(&&to) && self.waiting.keys().filter(is_unknown).count() >= MAX_UNKNOWN_ADDRESSES

@@ -157,7 +157,7 @@ proptest! {
         let mut batch = Batch::default();
         let taken: Vec<_> = offered.into_iter().filter(|message| batch.push(message).is_ok()).collect();
         prop_assert!(batch.bytes().len() + OVERHEAD <= MAX_DATAGRAM);
-        prop_assert_eq!(batch.is_empty(), taken.is_empty());
+        prop_assert_eq!(batch.bytes().is_empty(), taken.is_empty());
         prop_assert_eq!(read_all(batch.bytes()), taken.into_iter().map(Ok).collect::<Vec<_>>());
     }
 

@@ -46,10 +46,7 @@ impl Speaker {
 
     /// Decrypts a copy, so that the datagram can be delivered again.
     fn hears(&mut self, datagram: &[u8]) -> Result<Kind, DecryptError> {
-        self.hear(&mut datagram.to_vec()).map(|decrypted| match decrypted {
-            Decrypted::Direct(..) => Kind::Direct,
-            Decrypted::UnknownSender(..) => Kind::UnknownSender,
-        })
+        self.hear(&mut datagram.to_vec()).map(|it| if it.is_direct { Kind::Direct } else { Kind::UnknownSender })
     }
 
     fn session(&self) -> Option<Session> {
@@ -96,11 +93,8 @@ fn golden_datagram_decrypts() {
     let mut datagram = RELEASE_1.to_vec();
     let decrypted = receiver.hear(&mut datagram).unwrap();
     let session = Session { boot: BootId::new(0x5e5e_5e5e_5e5e_5e5e).unwrap(), epoch: Epoch(2) };
-    assert_eq!(
-        *decrypted.sender(),
-        Sender { node: NodeId(0x2222_2222_2222_2222), incarnation: Incarnation(7), session }
-    );
-    assert!(matches!(decrypted, Decrypted::Direct(..)));
+    assert_eq!(decrypted.sender, Sender { node: NodeId(0x2222_2222_2222_2222), incarnation: Incarnation(7), session });
+    assert!(decrypted.is_direct);
     assert_eq!(decrypted.messages().collect::<Vec<_>>(), [Ok(Message::Heartbeat(SEGMENT))]);
 }
 
@@ -108,12 +102,12 @@ fn golden_datagram_decrypts() {
 fn two_speakers_establish_a_session() {
     let (mut new, mut old) = (Speaker::start(1, 10), Speaker::start(2, 20));
     let mut join_request = new.join_request(None);
-    let Ok(Decrypted::UnknownSender(sender, _)) = old.hear(&mut join_request) else {
+    let Ok(Decrypted { sender, is_direct: false, .. }) = old.hear(&mut join_request) else {
         panic!("a first datagram comes from an unknown sender")
     };
     assert_eq!((sender.node, sender.incarnation, Some(sender.session)), (NodeId(1), Incarnation(7), new.session()));
     let mut join_ack = old.send(Some(sender.session), &batch(&[Message::JoinAck(SEGMENT, Incarnation(7))]));
-    let Ok(Decrypted::Direct(sender, _)) = new.hear(&mut join_ack) else { panic!("an answer is direct") };
+    let Ok(Decrypted { sender, is_direct: true, .. }) = new.hear(&mut join_ack) else { panic!("an answer is direct") };
     assert_eq!(Some(sender.session), old.session());
     let join_request = new.join_request(Some(sender.session));
     assert_eq!(old.hears(&join_request), Ok(Kind::Direct));

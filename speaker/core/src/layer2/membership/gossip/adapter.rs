@@ -112,21 +112,17 @@ impl Effects<'_> {
 pub(super) struct Relay;
 
 impl BroadcastHandler<Identity> for Relay {
-    type Key = Key;
+    type Key = Stamp;
     type Error = Infallible;
 
-    fn receive_item(&mut self, data: &[u8], _sender: Option<&Identity>) -> Result<Option<Key>, Infallible> {
-        Ok(Entry::read(&mut &*data).ok().map(|entry| Key(Stamp::of(&entry))))
+    fn receive_item(&mut self, data: &[u8], _sender: Option<&Identity>) -> Result<Option<Stamp>, Infallible> {
+        Ok(Entry::read(data).ok().map(|entry| Stamp::of(&entry)))
     }
 }
 
-/// The node and version of a broadcast.
-#[derive(Debug)]
-pub(super) struct Key(Stamp);
-
-impl Invalidates for Key {
+impl Invalidates for Stamp {
     fn invalidates(&self, other: &Self) -> bool {
-        self.0.node == other.0.node && self.0 >= other.0
+        self.node == other.node && self >= other
     }
 }
 

@@ -7,94 +7,69 @@
 //! It relies on foca 2.0's layout (`payload.rs`): the header; then, except in `Broadcast` messages, an optional
 //! two-byte count and that many updates; then broadcasts, each with a two-byte length.
 
-use std::ops::Range;
-
 use foca::{Codec, Header, Member, PostcardCodec};
 
 use super::identity::Identity;
 use super::output::DropReason;
-use super::wire::Entry;
+use super::wire::{self, Entry};
 
 /// A parsed foca datagram.
 pub(super) struct Datagram<'a> {
     pub(super) header: Header<Identity>,
-    /// The member updates and their positions in `bytes`.
-    updates: Vec<(Member<Identity>, Range<usize>)>,
+    encoded_header: &'a [u8],
+    /// The member updates and their encodings; `None` if the datagram has no count of updates.
+    updates: Option<Vec<Update<'a>>>,
     pub(super) broadcasts: Vec<Entry>,
-    bytes: &'a [u8],
-    /// Where the header ends.
-    header_end: usize,
-    /// Where the updates end.
-    updates_end: usize,
 }
+
+type Update<'a> = (Member<Identity>, &'a [u8]);
 
 impl<'a> Datagram<'a> {
     /// Parses a datagram.
     pub(super) fn read(bytes: &'a [u8]) -> Result<Self, DropReason> {
         let mut rest = bytes;
-        let header = PostcardCodec.decode_header(&mut rest).map_err(|_| DropReason::Malformed)?;
-        let mut datagram = Self {
-            header,
-            updates: Vec::new(),
-            broadcasts: Vec::new(),
-            bytes,
-            header_end: bytes.len() - rest.len(),
-            updates_end: bytes.len() - rest.len(),
-        };
-        if !rest.is_empty() && datagram.header.message != foca::Message::Broadcast {
-            rest = datagram.read_updates(rest)?;
+        let header: Header<Identity> = PostcardCodec.decode_header(&mut rest).map_err(|_| DropReason::Malformed)?;
+        let encoded_header = &bytes[..bytes.len() - rest.len()];
+        let has_updates = !rest.is_empty() && header.message != foca::Message::Broadcast;
+        let updates = if has_updates { Some(take_updates(&mut rest)?) } else { None };
+        let mut broadcasts = Vec::new();
+        while !rest.is_empty() {
+            let length = take_length(&mut rest)?;
+            broadcasts.push(Entry::read(rest.split_off(..length).ok_or(DropReason::Malformed)?)?);
         }
-        datagram.updates_end = bytes.len() - rest.len();
-        datagram.read_broadcasts(rest)?;
-        Ok(datagram)
+        Ok(Self { header, encoded_header, updates, broadcasts })
     }
 
     pub(super) fn updates(&self) -> impl Iterator<Item = &Member<Identity>> {
-        self.updates.iter().map(|(update, _)| update)
+        self.updates.iter().flatten().map(|(update, _)| update)
     }
 
     /// The datagram for foca: no broadcasts, and only the updates that `keep` accepts.
     pub(super) fn for_foca(&self, mut keep: impl FnMut(&Member<Identity>) -> bool) -> Vec<u8> {
-        let mut kept: Vec<u8> = Vec::new();
-        let mut count: u16 = 0;
-        for (update, range) in &self.updates {
-            if keep(update) {
-                kept.extend(self.bytes.get(range.clone()).unwrap_or_default());
-                count += 1;
-            }
-        }
-        let mut bytes = self.bytes.get(..self.header_end).unwrap_or_default().to_vec();
-        if self.updates_end > self.header_end {
-            bytes.extend(count.to_be_bytes());
-            bytes.extend(kept);
+        let mut bytes = self.encoded_header.to_vec();
+        if let Some(updates) = &self.updates {
+            let kept: Vec<&[u8]> = updates.iter().filter(|(update, _)| keep(update)).map(|(_, bytes)| *bytes).collect();
+            bytes.extend(wire::length(&kept).to_be_bytes());
+            bytes.extend(kept.concat());
         }
         bytes
     }
-
-    fn read_updates(&mut self, bytes: &'a [u8]) -> Result<&'a [u8], DropReason> {
-        let (count, mut rest) = take_length(bytes)?;
-        for _ in 0..count {
-            let begin = self.bytes.len() - rest.len();
-            let member = PostcardCodec.decode_member(&mut rest).map_err(|_| DropReason::Malformed)?;
-            self.updates.push((member, begin..self.bytes.len() - rest.len()));
-        }
-        Ok(rest)
-    }
-
-    fn read_broadcasts(&mut self, mut bytes: &'a [u8]) -> Result<(), DropReason> {
-        while !bytes.is_empty() {
-            let (length, rest) = take_length(bytes)?;
-            let (mut broadcast, rest) = rest.split_at_checked(length).ok_or(DropReason::Malformed)?;
-            self.broadcasts.push(Entry::read(&mut broadcast)?);
-            bytes = rest;
-        }
-        Ok(())
-    }
 }
 
-fn take_length(bytes: &[u8]) -> Result<(usize, &[u8]), DropReason> {
+fn take_updates<'a>(rest: &mut &'a [u8]) -> Result<Vec<Update<'a>>, DropReason> {
+    let mut updates = Vec::new();
+    for _ in 0..take_length(rest)? {
+        let before: &'a [u8] = rest;
+        let member = PostcardCodec.decode_member(&mut *rest).map_err(|_| DropReason::Malformed)?;
+        updates.push((member, &before[..before.len() - rest.len()]));
+    }
+    Ok(updates)
+}
+
+fn take_length(bytes: &mut &[u8]) -> Result<usize, DropReason> {
     let (length, rest) = bytes.split_first_chunk().ok_or(DropReason::Malformed)?;
-    Ok((usize::from(u16::from_be_bytes(*length)), rest))
+    *bytes = rest;
+    Ok(usize::from(u16::from_be_bytes(*length)))
 }
 
 #[cfg(test)]

@@ -60,10 +60,8 @@ impl Suspicions {
     /// Starts a suspicion. One about the same identity continues, and a failed probe overrides a report as its cause.
     pub(super) fn begin(&mut self, identity: Identity, cause: Cause, now: Instant) {
         match self.suspicions.get_mut(&identity.node()).filter(|suspicion| suspicion.identity == identity) {
-            Some(suspicion) => match cause {
-                Cause::Probe(_) => suspicion.cause = cause,
-                Cause::Reported => {}
-            },
+            Some(suspicion) if matches!(cause, Cause::Probe(_)) => suspicion.cause = cause,
+            Some(_) => {}
             None => {
                 self.suspicions.insert(identity.node(), Suspicion { identity, cause, attempts: 0, next: now });
             }
@@ -80,10 +78,6 @@ impl Suspicions {
     /// Ends the suspicion of a node, in any incarnation.
     pub(super) fn end(&mut self, node: NodeId) {
         self.suspicions.remove(&node);
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.suspicions.clear();
     }
 
     pub(super) fn next(&self) -> Option<Instant> {

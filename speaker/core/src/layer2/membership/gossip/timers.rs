@@ -36,15 +36,9 @@ impl Timers {
 
     /// Removes and returns the earliest timer, if it is due.
     pub(super) fn take_due(&mut self, now: Instant) -> Option<foca::Timer<Identity>> {
-        let (due, purpose) = self.due.iter().map(|(purpose, (due, _))| (*due, *purpose)).min()?;
-        if due > now {
-            return None;
-        }
+        let due = self.due.iter().map(|(purpose, (due, _))| (*due, *purpose));
+        let (_, purpose) = due.filter(|(due, _)| *due <= now).min()?;
         self.due.remove(&purpose).map(|(_, timer)| timer)
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.due.clear();
     }
 }
 

@@ -109,11 +109,8 @@ pub(super) fn open(bytes: &[u8], cluster: ClusterId) -> Result<&[u8], DropReason
 
 impl Entry {
     /// Decodes an entry from the front of `bytes`.
-    pub(super) fn read(bytes: &mut &[u8]) -> Result<Self, DropReason> {
-        let mut reader = Reader(bytes);
-        let entry = reader.entry()?;
-        *bytes = reader.0;
-        Ok(entry)
+    pub(super) fn read(bytes: &[u8]) -> Result<Self, DropReason> {
+        Reader(bytes).entry()
     }
 
     pub(super) fn write(&self, bytes: &mut Vec<u8>) {
@@ -221,7 +218,7 @@ fn pack<T>(things: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
 }
 
 /// A list's length. Every list fits a datagram, so it never saturates.
-fn length<T>(list: &[T]) -> u16 {
+pub(super) fn length<T>(list: &[T]) -> u16 {
     u16::try_from(list.len()).unwrap_or(u16::MAX)
 }
 
@@ -308,8 +305,7 @@ impl Reader<'_> {
                 if length > MAX_RECORD || (version == 0 && length != 0) {
                     return Err(DropReason::Malformed);
                 }
-                let (record, rest) = self.0.split_at_checked(length).ok_or(DropReason::Truncated)?;
-                self.0 = rest;
+                let record = self.0.split_off(..length).ok_or(DropReason::Truncated)?;
                 Ok(Entry::Up { identity, version, record: record.into() })
             }
             2 => Ok(Entry::Down(self.identity()?)),

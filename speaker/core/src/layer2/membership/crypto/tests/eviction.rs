@@ -91,7 +91,7 @@ fn receiver_evicted_by_the_sender_still_decrypts_its_datagrams() {
     for boot in 0..=MANY {
         let _other = sender.join_request(Some(Session { boot: BootId::new(1000 + boot).unwrap(), epoch: Epoch(0) }));
     }
-    assert!(!sender.encryptor.pairs.contains(&receiver.session().map(Session::boot)));
+    assert!(!sender.encryptor.pairs.contains(&receiver.session().map(|session| session.boot)));
     for _ in 0..3 {
         let datagram = sender.join_request(receiver.session());
         assert_eq!(receiver.hears(&datagram), Ok(Kind::Direct));

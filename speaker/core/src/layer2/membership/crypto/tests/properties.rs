@@ -40,7 +40,7 @@ proptest! {
         prop_assert!(datagram.len() <= MAX_DATAGRAM);
         prop_assert_eq!(datagram.len(), OVERHEAD + sent.bytes().len());
         let decrypted = receiver.hear(&mut datagram).unwrap();
-        prop_assert_eq!((decrypted.sender().node, decrypted.sender().incarnation), (NodeId(node), Incarnation(incarnation)));
+        prop_assert_eq!((decrypted.sender.node, decrypted.sender.incarnation), (NodeId(node), Incarnation(incarnation)));
         prop_assert_eq!(decrypted.messages().collect::<Vec<_>>(), taken.into_iter().map(Ok).collect::<Vec<_>>());
     }
 
