@@ -3,7 +3,6 @@
 //! A [`Session`] is the state machine of one peer. It takes a whole [`RouteTable`] and sends the difference to what the
 //! peer already has. Received routes are checked for syntax and discarded.
 
-mod config;
 mod connection;
 mod error;
 mod fingerprint;
@@ -19,11 +18,10 @@ mod tests;
 mod update;
 mod validate;
 
-pub use config::{Password, Peer, PeerAsn, PeerConfig, Target};
 pub use connection::{Counters, Snapshot};
 pub use error::{ConnectFailure, Error, Limitation};
 pub use message::Notification;
 pub use next_hop::{InterfaceAddress, LocalAddresses};
-pub use resolved::Family;
-pub use session::{Output, Session, Shutdown, State};
+pub use resolved::{Family, Password, PeerAsn, PeerConfig, Target};
+pub use session::{Output, Peer, Session, Shutdown, State};
 pub use table::{Attributes, RouteTable};

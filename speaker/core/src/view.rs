@@ -137,7 +137,7 @@ impl Settings {
     /// Whether membership must cover every speaker, also with BGP alone.
     #[must_use]
     pub fn watches_all_speakers(&self) -> bool {
-        self.fast_failover.is_on() || self.api_server.is_some()
+        self.fast_failover.pods || self.fast_failover.routes || self.api_server.is_some()
     }
 }
 
@@ -148,14 +148,6 @@ pub struct FastFailover {
     pub pods: bool,
     /// Speakers lower their MED, so that routers prefer them to a dead node.
     pub routes: bool,
-}
-
-impl FastFailover {
-    /// Whether either switch is on.
-    #[must_use]
-    pub fn is_on(self) -> bool {
-        self.pods || self.routes
-    }
 }
 
 /// A Service that holds addresses. Two Services that hold one address share it.

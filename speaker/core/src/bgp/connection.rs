@@ -12,8 +12,6 @@ use ipnet::IpNet;
 use netgauze_bgp_pkt::BgpMessage;
 use serde::{Deserialize, Serialize};
 
-use super::Family;
-use super::config::{PeerAsn, PeerConfig};
 use super::error::{Error, Limitation};
 use super::fingerprint::Fingerprint;
 use super::message::{self, Message, Notification};
@@ -23,6 +21,7 @@ use super::rib_out::RibOut;
 use super::table::RouteTable;
 use super::update::Encoder;
 use super::validate;
+use super::{Family, PeerAsn, PeerConfig};
 
 /// How long the router may take to send its OPEN, and its first KEEPALIVE if the hold time is zero.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,9 +3,8 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::Family;
-use super::config::{Password, PeerAsn, PeerConfig};
 use super::message::{self, Notification};
+use super::{Family, Password, PeerAsn, PeerConfig};
 
 /// Why a session is down.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

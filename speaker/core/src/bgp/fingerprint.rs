@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::config::{Password, PeerConfig};
+use super::{Password, PeerConfig};
 use crate::hash;
 
 /// The settings that cannot change while a connection is open. Any root process on the node's network can ask for it,

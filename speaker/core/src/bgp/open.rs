@@ -15,9 +15,8 @@ use netgauze_parse_utils::reader::SliceReader;
 use netgauze_parse_utils::traits::ParseFrom;
 use serde::{Deserialize, Serialize};
 
-use super::Family;
-use super::config::PeerConfig;
 use super::message::{self, Notification};
+use super::{Family, PeerConfig};
 
 /// Stands for an AS number that does not fit into two bytes (RFC 6793 §9).
 const AS_TRANS: u16 = 23456;

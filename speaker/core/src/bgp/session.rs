@@ -4,14 +4,13 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
-use super::Family;
-use super::config::{Peer, PeerConfig};
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
 use super::message::{self, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::Offer;
 use super::table::RouteTable;
+use super::{Family, PeerConfig};
 use crate::bfd::NotUp;
 use crate::jitter::Jitter;
 
@@ -44,6 +43,15 @@ pub enum State {
     OpenConfirm,
     /// Routes are sent.
     Established,
+}
+
+/// A peer of this node and the routes that it should have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Peer {
+    /// The session's settings.
+    pub config: PeerConfig,
+    /// Routes of both families. The session sends those of the families that it has negotiated.
+    pub routes: RouteTable,
 }
 
 /// An action for the socket's owner. Bytes to send come from [`Session::pending`].

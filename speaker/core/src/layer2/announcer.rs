@@ -311,7 +311,7 @@ impl Announcer {
         self.outputs.extend(self.availability.handle_api_server(speakers, view, now).map(Output::ApiServer));
         let mut facts = MemberRecord {
             interfaces: links::admitted(links, configuration).map(|link| link.interface.clone()).collect(),
-            draining: self.availability.local(self.phase != Phase::Serving || *is_drained).defers_all(),
+            draining: self.phase != Phase::Serving || *is_drained || self.availability.has_stepped_down(),
             kube_proxy: self.kube_proxy.handle_check(*kube_proxy, speakers, view),
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,

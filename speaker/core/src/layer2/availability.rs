@@ -3,7 +3,7 @@
 //! | cause | source | how the other nodes learn of it |
 //! |---|---|---|
 //! | `Draining` | a drain signal on the Node, or shutdown | the record's `draining` flag, or the terminating pod |
-//! | `ApiServerUnreachable`, then `HoldDown` | `api_server` | the record's `draining` flag |
+//! | `Draining` without the API server, and in the hold-down that follows | `api_server` | the record's `draining` flag |
 //! | `HoldDown` after being declared dead | membership | the hold-down in the gossip record |
 //! | `Returning` | `returns` | each node times it from the end of the hold-down |
 //! | `Withdrawn` | membership | the heartbeats stop |
@@ -105,16 +105,10 @@ impl AvailabilityTracker {
         self.api_server == ApiServer::Reachable
     }
 
-    /// The availability that this node decides for itself and publishes in its record. `is_draining` is true if the
-    /// Node is drained or the speaker is shutting down.
+    /// Whether this node has stepped down for lack of the API server, or is in the hold-down that follows.
     #[must_use]
-    pub fn local(&self, is_draining: bool) -> Availability {
-        match (is_draining, self.step_down.is_active()) {
-            (true, _) => Availability::Draining,
-            (false, true) if self.reaches_api_server() => Availability::HoldDown,
-            (false, true) => Availability::ApiServerUnreachable,
-            (false, false) => Availability::Ready,
-        }
+    pub fn has_stepped_down(&self) -> bool {
+        self.step_down.is_active()
     }
 }
 

@@ -114,10 +114,7 @@ impl Announcements {
     /// dropping it.
     #[must_use]
     pub fn handed_over(&self) -> Arc<BTreeSet<IpAddr>> {
-        let others = self
-            .addresses
-            .iter()
-            .filter(|(_, decision)| decision.owner.is_some() && matches!(decision.outcome, Outcome::Withheld(_)));
+        let others = self.addresses.iter().filter(|(_, it)| it.owner.is_some() && it.outcome.withheld().is_some());
         Arc::new(others.map(|(address, _)| *address).collect())
     }
 

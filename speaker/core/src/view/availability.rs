@@ -14,11 +14,9 @@ pub enum Availability {
     /// The node takes every address that it wins.
     #[default]
     Ready,
-    /// The node is drained, or its speaker is shutting down. A record carries one flag for all causes that a node
-    /// decides for itself, so in the member table this also stands for `ApiServerUnreachable` and its hold-down.
+    /// The node is drained, its speaker is shutting down, or it has stepped down because it cannot reach the API server
+    /// while other nodes can. A record carries one flag for all causes that a node decides for itself.
     Draining,
-    /// The node cannot reach the API server, while other nodes can.
-    ApiServerUnreachable,
     /// The node has come back after a failure, and waits before it takes any address.
     HoldDown,
     /// The node may take only some addresses: its hold-down covers only some subnets, or has just ended.
@@ -40,7 +38,7 @@ impl Availability {
     pub fn defers_all(&self) -> bool {
         match self {
             Self::Ready | Self::Returning(_) => false,
-            Self::Draining | Self::ApiServerUnreachable | Self::HoldDown | Self::Withdrawn => true,
+            Self::Draining | Self::HoldDown | Self::Withdrawn => true,
         }
     }
 }

@@ -29,10 +29,11 @@ pub struct Signs<'a> {
 }
 
 /// Whether this node can forward traffic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Forwarding {
     /// That is not known yet, so no session may start. A router that kept the routes of a crashed speaker would drop them
     /// at the End-of-RIB marker (RFC 4724 §4.2).
+    #[default]
     Unknown,
     /// It cannot, for this reason.
     No(Withheld),
@@ -41,24 +42,21 @@ pub enum Forwarding {
 }
 
 /// The wait of one speaker.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Startup {
     forwarding: Forwarding,
     kube_proxy: KubeProxy,
 }
 
 /// kube-proxy reports itself healthy before its first sync, so it gets [`PROGRAMMING_TIME`] from its first answer.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 enum KubeProxy {
+    #[default]
     Absent,
-    Syncing { until: Instant },
+    Syncing {
+        until: Instant,
+    },
     Synced,
-}
-
-impl Default for Startup {
-    fn default() -> Self {
-        Self { forwarding: Forwarding::Unknown, kube_proxy: KubeProxy::Absent }
-    }
 }
 
 impl Startup {

@@ -22,12 +22,6 @@ pub struct Link {
     pub can_answer: bool,
 }
 
-impl Link {
-    pub(super) fn segment(&self) -> Option<SegmentId> {
-        segment(&self.interface)
-    }
-}
-
 /// The links that can answer and are not excluded by name.
 pub(super) fn admitted<'a>(links: &'a [Link], configuration: &'a Configuration) -> impl Iterator<Item = &'a Link> {
     let filter = &configuration.settings.interface_filter;
@@ -49,7 +43,8 @@ pub(super) struct LinkUps {
 
 impl LinkUps {
     pub(super) fn handle_links<'a>(&mut self, links: impl Iterator<Item = &'a Link>, now: Instant) {
-        let connected: BTreeSet<_> = links.filter(|link| link.interface.carrier).filter_map(Link::segment).collect();
+        let connected: BTreeSet<_> =
+            links.map(|it| &it.interface).filter(|it| it.carrier).filter_map(segment).collect();
         let came_up = self.connected.as_ref().is_some_and(|before| !connected.is_subset(before));
         self.recent_until =
             if came_up { Some(now + LINK_UP_PERIOD) } else { self.recent_until.filter(|until| now < *until) };

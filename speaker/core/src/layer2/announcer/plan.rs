@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::links::Link;
 use crate::layer2::election::Announcements;
 use crate::layer2::membership::MembershipState;
+use crate::layer2::membership::segments::segment;
 use crate::layer2::ownership::Ownership;
 use crate::layer2::responder::{Members, Take, Wanted};
 use crate::mac::Mac;
@@ -59,7 +60,7 @@ pub(super) fn interfaces<'a>(
 ) -> BTreeMap<InterfaceName, InterfacePlan> {
     let (mut wanted, hand_over) = (elected.wanted(), elected.handed_over());
     let plan = |link: &Link| {
-        let (interface, index, segment) = (&link.interface, link.index, link.segment());
+        let (interface, index, segment) = (&link.interface, link.index, segment(&link.interface));
         let wanted = if interface.carrier && segment.is_none_or(|segment| !silent_on.contains(&segment)) {
             let idle = || Wanted { answer: BTreeMap::new(), hand_over: Arc::clone(&hand_over) };
             wanted.remove(&interface.name).unwrap_or_else(idle)
@@ -86,7 +87,8 @@ impl Plan {
 
     /// Marks the addresses that need a probe before they are answered.
     pub(super) fn add_probes(&mut self, ownership: &Ownership, previous: &Self, links: &[Link]) {
-        let segment = |name: &InterfaceName| links.iter().find(|link| link.interface.name == *name)?.segment();
+        let segment =
+            |name: &InterfaceName| segment(&links.iter().find(|link| link.interface.name == *name)?.interface);
         let mut probes = Vec::new();
         for (name, plan) in &self.interfaces {
             let is_sibling = |other: &&InterfaceName| segment(other).is_some_and(|it| Some(it) == segment(name));

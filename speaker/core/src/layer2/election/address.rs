@@ -52,11 +52,9 @@ impl<'a> Ballot<'a, '_> {
         let owner =
             current_owner.or_else(|| winner(&first, self.holding.address, &self.cluster.tickets, &coverage.weights));
         let outcome = match &answering.mine {
-            Some(Ok(mine)) if owner == Some(self.cluster.me) => {
-                Outcome::Announce { interfaces: mine.interfaces.clone(), off_subnet: mine.off_subnet }
-            }
+            Some(mine @ Outcome::Announce { .. }) if owner == Some(self.cluster.me) => mine.clone(),
             mine => {
-                let lacking = mine.as_ref().and_then(|mine| mine.as_ref().err()).copied();
+                let lacking = mine.as_ref().and_then(Outcome::withheld);
                 let reason = self.before_interfaces(coverage, local.as_ref()).or(lacking);
                 Outcome::Withheld(reason.unwrap_or_else(|| self.behind(&steady, &first)))
             }
@@ -114,9 +112,6 @@ impl<'a> Ballot<'a, '_> {
 
     /// The candidates whose `Local` endpoints are in the best state.
     fn steady(&self, candidates: &NodeSet) -> NodeSet {
-        if self.holding.local().next().is_none() {
-            return candidates.clone();
-        }
         let state = |node: usize| self.holding.endpoint_state(self.cluster.names[node], self.cluster.arriving);
         let best = candidates.iter().map(state).min();
         candidates.iter().filter(|node| Some(state(*node)) == best).collect()

@@ -14,10 +14,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use ipnet::IpNet;
 
+use super::Outcome;
 use super::candidates::{Cluster, Rules};
 use super::node_set::NodeSet;
 use crate::eligibility::Withheld;
@@ -69,14 +69,7 @@ pub(super) struct Placement {
 pub(super) struct Answering {
     pub(super) nodes: NodeSet,
     /// The interfaces of this node, or why there are none.
-    pub(super) mine: Option<Result<Mine, Withheld>>,
-}
-
-/// How this node would answer.
-#[derive(Debug, Clone)]
-pub(super) struct Mine {
-    pub(super) interfaces: Arc<[InterfaceName]>,
-    pub(super) off_subnet: bool,
+    pub(super) mine: Option<Outcome>,
 }
 
 impl Placement {
@@ -111,14 +104,14 @@ impl Answering {
             return;
         }
         self.mine = Some(match (fitting.is_empty(), up.is_empty()) {
-            (true, _) => Err(Withheld::NoInterface),
-            (false, true) => Err(Withheld::NoCarrier),
-            (false, false) => Ok(one_per_segment(up, on_link)),
+            (true, _) => Outcome::Withheld(Withheld::NoInterface),
+            (false, true) => Outcome::Withheld(Withheld::NoCarrier),
+            (false, false) => one_per_segment(up, on_link),
         });
     }
 }
 
-fn one_per_segment(mut up: Vec<&Interface>, on_link: &dyn Fn(&Interface) -> bool) -> Mine {
+fn one_per_segment(mut up: Vec<&Interface>, on_link: &dyn Fn(&Interface) -> bool) -> Outcome {
     up.sort_by_key(|interface| (!on_link(interface), !interface.default_route, &interface.name));
     let off_subnet = !up.first().is_some_and(|first| on_link(first));
     let mut served = BTreeSet::new();
@@ -130,7 +123,7 @@ fn one_per_segment(mut up: Vec<&Interface>, on_link: &dyn Fn(&Interface) -> bool
             chosen.insert(interface.name.clone());
         }
     }
-    Mine { off_subnet, interfaces: chosen.into_iter().collect() }
+    Outcome::Announce { off_subnet, interfaces: chosen.into_iter().collect() }
 }
 
 /// The subnets of the cluster, to find those that an address is on-link in.
@@ -150,10 +143,9 @@ impl Subnets {
 
 /// A cache of coverages and placements, which many addresses share.
 #[derive(Debug, Default)]
-pub(super) struct Placements<'a> {
-    coverages: BTreeMap<Vec<usize>, Coverage<'a>>,
-    placements: BTreeMap<(Vec<usize>, BTreeSet<IpNet>), Placement>,
-}
+pub(super) struct Placements<'a>(BTreeMap<Vec<usize>, (Coverage<'a>, BySubnets)>);
+
+type BySubnets = BTreeMap<BTreeSet<IpNet>, Placement>;
 
 impl<'a> Placements<'a> {
     /// The coverage of these advertisements, and the placement of addresses in these subnets.
@@ -164,14 +156,10 @@ impl<'a> Placements<'a> {
         rules: &Rules<'a>,
         cluster: &Cluster<'a>,
     ) -> (&Coverage<'a>, &Placement) {
-        let coverage = self
-            .coverages
-            .entry(covering.clone())
-            .or_insert_with_key(|covering| Coverage::new(covering, rules, cluster));
-        let placement = self
-            .placements
-            .entry((covering, subnets))
-            .or_insert_with_key(|(_, subnets)| Placement::new(subnets, coverage, cluster));
+        let cached =
+            self.0.entry(covering).or_insert_with_key(|it| (Coverage::new(it, rules, cluster), BTreeMap::new()));
+        let (coverage, placements) = (&cached.0, &mut cached.1);
+        let placement = placements.entry(subnets).or_insert_with_key(|it| Placement::new(it, coverage, cluster));
         (coverage, placement)
     }
 }

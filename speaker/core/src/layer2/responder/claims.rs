@@ -41,10 +41,7 @@ impl Claims {
 
     /// Removes a claim whose grace period has ended.
     pub(super) fn take_due(&mut self, now: Instant) -> Option<Claim> {
-        if self.next()? > now {
-            return None;
-        }
-        self.waiting.pop_front().map(|(_, claim)| claim)
+        self.waiting.pop_front_if(|(at, _)| *at <= now).map(|(_, claim)| claim)
     }
 
     /// Removes the claims whose senders are now known.
