@@ -147,7 +147,7 @@ impl Cluster {
     }
 
     /// Why the Services of a branch that is nearest to this cluster do not count. `is_applied` is the cluster's.
-    fn doubt(&self, branch: &Branch, is_applied: bool) -> Option<LeftOut> {
+    fn why_left_out(&self, branch: &Branch, is_applied: bool) -> Option<LeftOut> {
         let is_inside = || self.homes.iter().any(|home| branch.home.starts_with(site(home).unwrap_or(home)));
         if self.homes.is_empty() {
             None
@@ -163,7 +163,7 @@ impl Cluster {
     /// The part of a branch that counts for this cluster.
     pub(crate) fn share(&self, branch: &Branch, is_applied: bool) -> Contents {
         let mut contents = if self.excludes(branch) { Contents::default() } else { branch.contents.clone() };
-        if let Some(reason) = self.doubt(branch, is_applied) {
+        if let Some(reason) = self.why_left_out(branch, is_applied) {
             contents.entries.retain(|entry| reason == LeftOut::Unused || !is_lbstack(&entry.document));
             contents.entries.iter_mut().for_each(|entry| entry.left_out = Some(reason.clone()));
             contents.unread.retain(|unread| unread.makes_load_balancer);
@@ -237,7 +237,7 @@ impl Layout {
         let is_applied = branches.iter().any(|branch| cluster.starts_at(branch) && branch.is_applied);
         let mut own: Vec<_> = branches.iter().filter(|branch| self.nearest(branch).contains(&index)).collect();
         // Of two objects with one name, the first counts.
-        own.sort_by_key(|branch| (!cluster.starts_at(branch), cluster.doubt(branch, is_applied).is_some()));
+        own.sort_by_key(|branch| (!cluster.starts_at(branch), cluster.why_left_out(branch, is_applied).is_some()));
         let mut contents = Contents::default();
         own.into_iter().for_each(|branch| contents.append(cluster.share(branch, is_applied)));
         contents

@@ -13,7 +13,7 @@ const MAX_FOLDED = 8;
 
 /**
  * Up to 256 addresses get a tile each. In a larger pool, each of the longest unused runs is folded into one tile, so
- * that they do not crowd out the addresses in use. The other tiles have `scale` addresses each.
+ * that they do not displace the addresses in use. The other tiles have `scale` addresses each.
  * @param {Run[]} runs In ascending order.
  */
 export function layOut(runs) {

@@ -76,9 +76,9 @@ impl FalseAlarms {
         restored
     }
 
-    /// Judges a restored pod: if it still has the same containers, its node never went down. Returns the pod if this
+    /// Evaluates a restored pod: if it still has the same containers, its node never went down. Returns the pod if this
     /// replica must report a false alarm.
-    pub(super) fn judge(&mut self, id: &PodRef, current: Option<&Pod>, now: Instant) -> Option<Pod> {
+    pub(super) fn evaluate(&mut self, id: &PodRef, current: Option<&Pod>, now: Instant) -> Option<Pod> {
         let Marked { pod, is_own, .. } = self.marked.remove(id)?;
         current.filter(|current| current.uid == pod.uid && current.containers == pod.containers)?;
         self.pauses.retain(|_, pause| now < pause.until + LONGEST_PAUSE);

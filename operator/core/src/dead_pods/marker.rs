@@ -138,7 +138,7 @@ impl Marker {
 
     /// Handles the result of [`Output::ReadRestored`]. `pod` is `None` if it could not be read.
     pub fn handle_restored(&mut self, id: &PodRef, pod: Option<&Pod>, now: Instant) {
-        self.outputs.extend(self.false_alarms.judge(id, pod, now).map(Output::FalseAlarm));
+        self.outputs.extend(self.false_alarms.evaluate(id, pod, now).map(Output::FalseAlarm));
     }
 
     /// When to call [`Marker::handle_cluster`] even without a change.

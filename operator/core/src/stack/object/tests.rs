@@ -33,7 +33,7 @@ fn the_digest_follows_the_content_and_nothing_else() {
     assert_eq!(pool(&["192.0.2.0/28"]).digest(), pool(&["192.0.2.0/28"]).digest());
     assert_ne!(pool(&["192.0.2.0/28"]).digest(), pool(&["192.0.2.0/29"]).digest());
     let again = pool(&["192.0.2.0/28"]).with_digest();
-    assert_eq!(again, pool(&["192.0.2.0/28"]), "sealing twice is sealing once");
+    assert_eq!(again, pool(&["192.0.2.0/28"]), "a second digest changes nothing");
 }
 
 #[test]

@@ -147,7 +147,7 @@ fn selector_affinity_and_taints_decide_as_the_daemonset_controller_does() {
         (zone("6"), expression("Gt", json!(["6"])), false),
         (zone("5"), expression("Lt", json!(["6"])), true),
         (zone("x"), expression("Lt", json!(["6"])), false),
-        (zone("x"), expression("Unheard", json!(["x"])), false),
+        (zone("x"), expression("Unknown", json!(["x"])), false),
         (node("a"), required(json!({})), false),
         (node("a"), required(json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["a"]}]})), true),
         (node("b"), required(json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["a"]}]})), false),

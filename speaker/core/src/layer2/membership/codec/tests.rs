@@ -93,7 +93,7 @@ fn longest_payload_fills_a_datagram_exactly() {
     let mut full = Batch::default();
     assert_eq!(full.push(&Message::Gossip(vec![1; MAX_PAYLOAD + 1].into())), Err(BatchError::TooLong));
     assert_eq!(full.push(&Message::Records(vec![1; 70_000].into())), Err(BatchError::TooLong));
-    assert!(full.is_empty());
+    assert!(full.bytes.is_empty());
     full.push(&Message::Gossip(vec![1; MAX_PAYLOAD].into())).unwrap();
     assert_eq!(full.bytes().len() + OVERHEAD, MAX_DATAGRAM);
     let before = full.clone();
