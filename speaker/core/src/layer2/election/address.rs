@@ -112,6 +112,9 @@ impl<'a> Ballot<'a, '_> {
 
     /// The candidates whose `Local` endpoints are in the best state.
     fn steady(&self, candidates: &NodeSet) -> NodeSet {
+        if self.holding.local().next().is_none() {
+            return candidates.clone();
+        }
         let state = |node: usize| self.holding.endpoint_state(self.cluster.names[node], self.cluster.arriving);
         let best = candidates.iter().map(state).min();
         candidates.iter().filter(|node| Some(state(*node)) == best).collect()
