@@ -1,6 +1,6 @@
 //! The allocator's state: the only record of which Service holds which address.
 //!
-//! [`Registry`] keeps its parts consistent, and schedules a new decision for every Service that a change affects: those
+//! `Registry` keeps its parts consistent, and schedules a new decision for every Service that a change affects: those
 //! that wait for an address, partners that name each other in their conditions, and holders above a quota.
 
 use self::addresses::Addresses;

@@ -73,7 +73,7 @@ pub struct PoolCounters {
     pub resting: i64,
     /// Addresses that are reserved for a Service.
     pub reserved: i64,
-    /// Addresses that a [`Blocker`](super::Blocker) makes unavailable.
+    /// Addresses that a [`Blocker`](crate::address::Blocker) makes unavailable.
     pub blocked: i64,
 }
 
