@@ -116,11 +116,16 @@ fn network_unavailable(lab: &Lab) -> Result<()> {
     create(lab, [extra_service("web")])?;
     let owner = platform.wait_owner(ADDRESS, DEFAULT_TIMEOUT)?;
     let outcome = ride_out(&platform, &owner);
-    for node in lab.all_nodes() {
-        set_network_unavailable(lab, node.name(), "False", 0)?;
+    // The owner recovers first, so that the address stays with it.
+    for node in [owner.clone()].into_iter().chain(other_nodes(lab, &owner)) {
+        set_network_unavailable(lab, &node, "False", 0)?;
     }
     outcome?;
     clean_up(&platform)
+}
+
+fn other_nodes(lab: &Lab, than: &str) -> Vec<String> {
+    lab.all_nodes().iter().map(|node| node.name().to_owned()).filter(|name| name != than).collect()
 }
 
 fn ride_out(platform: &Platform<'_>, owner: &str) -> Result<()> {
@@ -131,9 +136,11 @@ fn ride_out(platform: &Platform<'_>, owner: &str) -> Result<()> {
         ensure!(platform.owner(ADDRESS)? == owner, "a short outage moved the address");
     }
     set_network_unavailable(lab, owner, "True", 58)?;
-    platform.wait_other_owner(ADDRESS, owner)?;
-    for node in lab.all_nodes() {
-        set_network_unavailable(lab, node.name(), "True", 600)?;
+    let successor = platform.wait_other_owner(ADDRESS, owner)?;
+    // The successor fails last, so that the address moves once. The lab cannot tell several moves within a second from
+    // two owners.
+    for node in other_nodes(lab, &successor).into_iter().chain([successor]) {
+        set_network_unavailable(lab, &node, "True", 600)?;
     }
     // With all nodes alike, the election gives its first result again.
     until("the first owner to answer again", DEFAULT_TIMEOUT, || {

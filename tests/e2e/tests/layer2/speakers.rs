@@ -84,6 +84,12 @@ fn sigterm(lab: &Lab) -> Result<()> {
     lab.log(format_args!("SIGTERM of the speaker on {owner}, claimed by {claimants:?}: {report}"));
     ensure_no_reply_gap(lab, &served, since)?;
     served.ensure_only_open_connections_failed(&report)?;
+    // The new speaker can be back before the kubelet has noticed the restart, which `--previous` needs.
+    until("the kubelet to report the terminated container", DEFAULT_TIMEOUT, || {
+        let status = &lab.get_json(&["pod", "-n", NAMESPACE, &pod])?["status"]["containerStatuses"][0];
+        ensure!(status["lastState"]["terminated"].is_object(), "its status is {status}");
+        Ok(())
+    })?;
     let log = lab.kubectl(&["logs", "-n", NAMESPACE, &pod, "--previous"])?;
     ensure!(log.contains("GracefulLeave"), "it ended without a graceful leave:\n{log}");
     Ok(())
