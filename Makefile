@@ -33,7 +33,7 @@ LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests
 # The lab test binaries in two lanes that run side by side.
 LANES := "stack reconfiguration install lab upgrade" "layer2 allocation bgp api_server single_node"
 # The long tests mostly wait, and the release image needs less CPU, so they run in three lanes.
-LONG_LANES := "stack install upgrade lab" "layer2 allocation reconfiguration" "bgp api_server single_node"
+LONG_LANES := "stack install" "layer2 allocation reconfiguration lab" "bgp api_server single_node upgrade"
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
 # that is configured by its link-local address.
 CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
