@@ -1,25 +1,20 @@
-//! Tracks what the live speakers announce, and decides when to update a Service's `Announced` condition.
+//! Tracks what the live speakers announce, and schedules the writes of each Service's `Announced` condition.
 //!
 //! A speaker is live while the EndpointSlices of the headless Service list its pod as serving. Its status may outlive
-//! it. A successful announcement is written immediately. A failure is debounced, so that a speaker restart or a
-//! handover causes no write.
+//! it.
 
 use crate::service::burst;
 use crate::service::record::Records;
 use crate::speakers::Serving;
 use crate::wake::Wake;
 use crds::{Speaker, SpeakerStatus};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use operator_core::address::status::announced::{AnnouncedCondition, announced_condition};
+use operator_core::address::status::announced::announced_condition;
+use operator_core::address::status::debounce::{Debounce, Due};
 use operator_core::address::{Allocation, Announcements, ServiceKey};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The debounce for an announced address that is no longer announced, or is announced by several nodes.
-const DEBOUNCE: Duration = Duration::from_secs(10);
-/// The debounce for an address whose condition is not `True`.
-const FIRST_DEBOUNCE: Duration = Duration::from_secs(2);
 /// How long the speakers' reports are batched before the Services are scanned.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
 
@@ -68,52 +63,19 @@ impl AnnouncementTracker {
             // Speakers cannot announce an address before it is in the status.
             let desired = announced_condition(&self.current, &addresses);
             let Some(desired) = desired.filter(|_| addresses == record.observed.addresses) else {
-                record.debounce_since = None;
+                record.debounce = Debounce::default();
                 continue;
             };
-            match debounce(record.observed.announced.as_ref(), &desired, &mut record.debounce_since, now) {
+            match record.debounce.due(record.observed.announced.as_ref(), &desired, now.into_std()) {
                 Due::Unchanged => record.announced = Some(desired),
                 Due::Now => {
                     record.announced = Some(desired);
                     due.insert(key.clone());
                 }
-                Due::At(at) => self.scan_at.at(at),
+                Due::At(at) => self.scan_at.at(Instant::from_std(at)),
             }
         }
     }
-}
-
-/// When a condition must be written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
-    Unchanged,
-    Now,
-    /// At this time, if it still applies.
-    At(Instant),
-}
-
-/// Decides when to write `desired`. `since` holds the start of the debounce between calls.
-fn debounce(
-    observed: Option<&Condition>,
-    desired: &AnnouncedCondition,
-    since: &mut Option<Instant>,
-    now: Instant,
-) -> Due {
-    let announced = observed.is_some_and(|condition| condition.status == "True");
-    let is_unchanged = observed.is_some_and(|condition| {
-        announced == desired.announced && condition.reason == desired.reason && condition.message == desired.message
-    });
-    if is_unchanged {
-        *since = None;
-        return Due::Unchanged;
-    }
-    // Two announcing nodes are usually a handover, which the next report ends.
-    if desired.announced && !desired.is_handover {
-        *since = None;
-        return Due::Now;
-    }
-    let until = *since.get_or_insert(now) + if announced { DEBOUNCE } else { FIRST_DEBOUNCE };
-    if now >= until { Due::Now } else { Due::At(until) }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use crate::service::events::ServiceEvent;
 use crate::service::status::Change;
 use operator_core::address::input::view::ObservedStatus;
 use operator_core::address::status::announced::AnnouncedCondition;
+use operator_core::address::status::debounce::Debounce;
 use operator_core::address::{Allocation, ServiceKey, Yielded};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -22,8 +23,8 @@ pub(super) struct Record {
     pub(super) allocation: Option<Allocation>,
     /// The desired `Announced` condition. `None` leaves the condition as it is.
     pub(super) announced: Option<AnnouncedCondition>,
-    /// When the debounce of the `Announced` condition started.
-    pub(super) debounce_since: Option<Instant>,
+    /// Delays a write of that condition.
+    pub(super) debounce: Debounce,
     /// An address that the Service lost to another, until a write has reported it.
     pub(super) yielded: Option<Yielded>,
     pub(super) in_flight: Option<Write>,

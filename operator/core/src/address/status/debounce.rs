@@ -1,0 +1,54 @@
+//! Decides when a Service's `Announced` condition is written.
+//!
+//! A successful announcement is written immediately. A failure is debounced, so that a speaker restart or a handover
+//! causes no write.
+
+use super::announced::AnnouncedCondition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use std::time::{Duration, Instant};
+
+/// The debounce for an announced address that is no longer announced, or is announced by several nodes.
+const DEBOUNCE: Duration = Duration::from_secs(10);
+/// The debounce for an address whose condition is not `True`.
+const FIRST_DEBOUNCE: Duration = Duration::from_secs(2);
+
+/// When a condition must be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Due {
+    /// The Service already has it.
+    Unchanged,
+    /// Immediately.
+    Now,
+    /// At this time, if it still applies.
+    At(Instant),
+}
+
+/// The debounce of one Service.
+#[derive(Debug, Default)]
+pub struct Debounce {
+    since: Option<Instant>,
+}
+
+impl Debounce {
+    /// Decides when `desired` replaces the condition that the Service has.
+    pub fn due(&mut self, observed: Option<&Condition>, desired: &AnnouncedCondition, now: Instant) -> Due {
+        let announced = observed.is_some_and(|condition| condition.status == "True");
+        let is_unchanged = observed.is_some_and(|condition| {
+            announced == desired.announced && condition.reason == desired.reason && condition.message == desired.message
+        });
+        if is_unchanged {
+            self.since = None;
+            return Due::Unchanged;
+        }
+        // Two announcing nodes are usually a handover, which the next report ends.
+        if desired.announced && !desired.is_handover {
+            self.since = None;
+            return Due::Now;
+        }
+        let until = *self.since.get_or_insert(now) + if announced { DEBOUNCE } else { FIRST_DEBOUNCE };
+        if now >= until { Due::Now } else { Due::At(until) }
+    }
+}
+
+#[cfg(test)]
+mod tests;
