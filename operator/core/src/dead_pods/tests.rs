@@ -1,5 +1,6 @@
 use super::*;
 use crate::stack::status::update::ConditionUpdate;
+use crate::testing::epoch;
 use crds::condition::Reason;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -23,13 +24,12 @@ struct World {
 
 impl World {
     /// One node for each letter, and our Service `web` with a pod on each.
-    #[expect(clippy::disallowed_methods, reason = "a test needs one starting instant")]
     fn new(nodes: &str) -> Self {
         let mut world = Self {
             cluster: Cluster::default(),
             pods: BTreeMap::new(),
             marker: Marker::default(),
-            now: Instant::now(),
+            now: epoch(),
             probe: SILENT,
             is_api_down: false,
             skips: Vec::new(),

@@ -1,4 +1,5 @@
 use super::*;
+use crate::testing::epoch;
 use serde_json::json;
 
 fn service(name: &str) -> ServiceFacts {
@@ -11,10 +12,9 @@ fn commit(range: &str, on_removal: &str) -> Commit {
 }
 
 /// Services `a` and `b` hold 192.0.2.1 and 192.0.2.2.
-#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn running() -> Simulation {
     let inputs = Inputs { services: vec![service("b"), service("a")], ..Inputs::default() };
-    let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
+    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
     assert_eq!(addresses(&simulation.apply(commit("192.0.2.1-192.0.2.3", "Drain"))), ["192.0.2.1", "192.0.2.2"]);
     simulation
 }
@@ -52,24 +52,22 @@ fn address_of_a_deleted_service_is_given_to_others_last() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn a_gateway_that_a_speaker_reports_is_not_predicted_for_a_service() {
     let gateway = json!({"address": "192.0.2.1", "interface": "eth0", "role": "Gateway"});
     let speaker = json!({"metadata": {"name": "n"}, "spec": {}, "status": {"nodeAddresses": [gateway]}});
     let speakers = vec![serde_json::from_value(speaker).unwrap()];
     let inputs = Inputs { services: vec![service("a")], speakers, ..Inputs::default() };
-    let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
+    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
     assert_eq!(addresses(&simulation.apply(commit("192.0.2.1-192.0.2.3", "Drain"))), ["192.0.2.2"]);
 }
 
 /// Services `a` and `b` share the address of a node, 192.0.2.1.
-#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn on_a_node() -> Simulation {
     let own = json!({"address": "192.0.2.1", "interface": "eth0", "role": "Interface"});
     let speaker = json!({"metadata": {"name": "n"}, "spec": {}, "status": {"nodeAddresses": [own]}});
     let speakers = vec![serde_json::from_value(speaker).unwrap()];
     let inputs = Inputs { services: vec![service("a"), service("b")], speakers, ..Inputs::default() };
-    let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
+    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
     let spec = json!({"pools": [{"name": "main", "addresses": ["192.0.2.1"], "allowNodeAddresses": true}]});
     let stack = Some(Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec})));
     assert_eq!(addresses(&simulation.apply(Commit { stack, ..Commit::default() })), ["192.0.2.1"; 2]);

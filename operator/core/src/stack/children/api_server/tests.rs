@@ -3,9 +3,9 @@ use crate::address::Unannounced;
 use crate::simulation::{Commit, Decision, Inputs, Simulation};
 use crate::stack::input::manifests::Stack;
 use crate::stack::object::Owner;
+use crate::testing::epoch;
 use crds::announcement::Severity;
 use k8s_openapi::jiff::Timestamp;
-use std::time::Instant;
 
 const ADDRESS: &str = "192.0.2.240";
 const SERVICE: &str = "lb/lbstack-api-server";
@@ -91,9 +91,8 @@ fn problem_names_the_first_missing_link() {
     assert!(problem("192.0.2.1", ADDRESS, &holdings).contains("no speaker announces it (NoLocalEndpoints)"));
 }
 
-#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn cluster() -> Simulation {
-    Simulation::new(Inputs::default(), Instant::now(), Timestamp::UNIX_EPOCH)
+    Simulation::new(Inputs::default(), epoch(), Timestamp::UNIX_EPOCH)
 }
 
 fn commit(spec: &Value) -> Commit {

@@ -2,9 +2,9 @@ use super::*;
 use crate::address::{ServiceFacts, ServiceKey};
 use crate::simulation::{Commit, Decision, Inputs, Simulation};
 use crate::stack::input::manifests::Stack;
+use crate::testing::epoch;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
-use std::time::Instant;
 
 /// A guarded stack with one pool, changed by a JSON merge of its top-level fields.
 fn guarded(fields: &Value) -> Value {
@@ -26,12 +26,11 @@ fn commit(spec: &Value) -> Commit {
 }
 
 /// A cluster with this stack, whose Services hold the lowest addresses.
-#[expect(clippy::disallowed_methods, reason = "an Instant cannot be made without the clock")]
 fn running(spec: &Value, services: &[&str]) -> Simulation {
     let service =
         |name: &&str| ServiceFacts { key: ServiceKey::new("web", name), load_balancer: true, ..Default::default() };
     let inputs = Inputs { services: services.iter().map(service).collect(), ..Inputs::default() };
-    let mut simulation = Simulation::new(inputs, Instant::now(), Timestamp::UNIX_EPOCH);
+    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
     assert_eq!(simulation.apply(commit(spec)).evaluation.errors, []);
     simulation
 }
