@@ -278,7 +278,7 @@ async fn drift_is_reverted_and_foreign_additions_stay() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn drift_is_put_right_after_the_interval() {
+async fn drift_is_corrected_after_the_interval() {
     let api = cluster();
     api.put(STACK, stack(json!({"interval": "1m", "pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}]})));
     let _operator = Operator::start(&api).await;

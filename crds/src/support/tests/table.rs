@@ -201,7 +201,7 @@ const DRAIN_ON: Support =
 const VALUES: Support = Proven("operator-core: named_things_merge_by_name_and_the_spec_wins");
 
 const STACK: &[Row] = &[
-    ("interval", Proven("operator: drift_is_put_right_after_the_interval")),
+    ("interval", Proven("operator: drift_is_corrected_after_the_interval")),
     ("suspend", Proven("operator: a_suspended_stack_changes_nothing_and_reports_it")),
     ("onRemoval", RENUMBER),
     ("drainFor", RENUMBER),

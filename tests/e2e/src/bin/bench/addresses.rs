@@ -10,7 +10,7 @@ mod live;
 mod memory;
 
 use super::Part;
-use super::bars::Bar;
+use super::targets::Bound;
 
 /// `memory` runs last, because its 10,000 Services stay until the lab ends.
 pub(crate) const PARTS: &[Part] = &[
@@ -37,14 +37,14 @@ pub(crate) const PARTS: &[Part] = &[
 const CONCURRENCY: usize = 32;
 
 /// Each row has a figure, its target and MetalLB's result.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[
-    ("live_1k_vs_bare_patch_ratio", Bar::AtLeast(0.8), ""),
-    ("live_5k_vs_bare_patch_ratio", Bar::AtLeast(0.8), ""),
-    ("live_5k_leaders_lost", Bar::AtMost(0.0), "no leader election"),
-    ("create_1k_vs_floor_ratio", Bar::AtMost(1.5), "6.4"),
-    ("writes_per_service", Bar::AtMost(2.0), "10 with three nodes, growing with nodes"),
-    ("restart_1k_writes", Bar::AtMost(0.0), "4,873"),
-    ("next_allocation_after_leader_kill_s", Bar::AtMost(20.0), "no leader election"),
-    ("next_allocation_after_leader_sigterm_s", Bar::AtMost(2.0), "no leader election"),
-    ("operator_rss_10k_mib", Bar::AtMost(120.0), "123 at 5,000"),
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
+    ("live_1k_vs_bare_patch_ratio", Bound::AtLeast(0.8), ""),
+    ("live_5k_vs_bare_patch_ratio", Bound::AtLeast(0.8), ""),
+    ("live_5k_leaders_lost", Bound::AtMost(0.0), "no leader election"),
+    ("create_1k_vs_floor_ratio", Bound::AtMost(1.5), "6.4"),
+    ("writes_per_service", Bound::AtMost(2.0), "10 with three nodes, growing with nodes"),
+    ("restart_1k_writes", Bound::AtMost(0.0), "4,873"),
+    ("next_allocation_after_leader_kill_s", Bound::AtMost(20.0), "no leader election"),
+    ("next_allocation_after_leader_sigterm_s", Bound::AtMost(2.0), "no leader election"),
+    ("operator_rss_10k_mib", Bound::AtMost(120.0), "123 at 5,000"),
 ];

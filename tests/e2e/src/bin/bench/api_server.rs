@@ -13,9 +13,9 @@ use e2e::platform::api_server::layer2_spec;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
-use crate::bars::Bar::{self, AtMost};
 use crate::options::{Effort, Part};
 use crate::report::{Report, millis};
+use crate::targets::Bound::{self, AtMost};
 
 const POWER_CUT: &str = "api_server_power_cut_ms";
 const KILLED: &str = "api_server_killed_ms";
@@ -34,7 +34,7 @@ pub(crate) const PARTS: &[Part] = &[
 ];
 
 /// Figure, target, and MetalLB's figure where it is known.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[(POWER_CUT, AtMost(1_000.0), ""), (KILLED, AtMost(3_000.0), "")];
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[(POWER_CUT, AtMost(1_000.0), ""), (KILLED, AtMost(3_000.0), "")];
 
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Time for a returned node's record and check to reach all members.

@@ -18,10 +18,10 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::bars::Bar::{self, AtMost};
 use crate::layer2::count;
 use crate::options::{Effort, Part};
 use crate::report::Report;
+use crate::targets::Bound::{self, AtMost};
 
 /// The thousands of Services come last, because they stay until the lab ends.
 pub(crate) const PARTS: &[Part] = &[
@@ -33,7 +33,7 @@ pub(crate) const PARTS: &[Part] = &[
 ];
 
 /// Figure, target, and MetalLB's figure where it is known.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
     ("bfd_failover_ms_median", AtMost(250.0), ""),
     ("announce_10k_vs_bird_ratio", AtMost(1.0), ""),
     ("endpoint_to_update_ms_median", AtMost(50.0), ""),

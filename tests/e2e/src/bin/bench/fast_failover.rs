@@ -6,8 +6,8 @@
 mod pods;
 mod routes;
 
-use crate::bars::Bar::{self, AtMost};
 use crate::options::Part;
+use crate::targets::Bound::{self, AtMost};
 
 pub(crate) const PARTS: &[Part] = &[
     Part { name: "pods", what: "a node with one of three pods loses its power", measure: pods::power_cuts },
@@ -15,7 +15,7 @@ pub(crate) const PARTS: &[Part] = &[
 ];
 
 /// Figure, target, and MetalLB's figure where it is known.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
     ("dead_pod_failed_connections", AtMost(70.0), ""),
     ("dead_pod_marked_ms", AtMost(1_000.0), ""),
     ("no_bfd_failover_ms", AtMost(1_000.0), ""),

@@ -20,7 +20,7 @@ mod target;
 pub(crate) use planned::count;
 
 use super::Part;
-use super::bars::Bar::{self, AtMost};
+use super::targets::Bound::{self, AtMost};
 
 /// Ordered from least to most disruptive.
 pub(crate) const PARTS: &[Part] = &[
@@ -50,7 +50,7 @@ pub(crate) const PARTS: &[Part] = &[
 ];
 
 /// Each row has a figure, its target and MetalLB's result.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
     ("failover_node_ms_median", AtMost(450.0), "5,600"),
     ("failover_node_ms_max", AtMost(1_000.0), "7,100"),
     ("failover_node_ipv6_ms_median", AtMost(450.0), ""),

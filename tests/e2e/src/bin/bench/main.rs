@@ -22,7 +22,6 @@ use serde_json::{Value, json};
 
 mod addresses;
 mod api_server;
-mod bars;
 mod bgp;
 mod burst;
 mod failover;
@@ -37,6 +36,7 @@ mod options;
 mod report;
 mod shown;
 mod table;
+mod targets;
 
 use options::{Area, Effort, Options, Part};
 use report::Report;
@@ -105,12 +105,12 @@ fn run() -> Result<()> {
     if !report.figures.is_empty() {
         match options.area {
             Area::Lab => table::print(&report.figures),
-            Area::Addresses => bars::print(addresses::BARS, &report.figures),
-            Area::Layer2 => bars::print(layer2::BARS, &report.figures),
-            Area::Bgp => bars::print(bgp::BARS, &report.figures),
-            Area::Failover => bars::print(fast_failover::BARS, &report.figures),
-            Area::ApiServer => bars::print(api_server::BARS, &report.figures),
-            Area::Many => bars::print(many::BARS, &report.figures),
+            Area::Addresses => targets::print(addresses::TARGETS, &report.figures),
+            Area::Layer2 => targets::print(layer2::TARGETS, &report.figures),
+            Area::Bgp => targets::print(bgp::TARGETS, &report.figures),
+            Area::Failover => targets::print(fast_failover::TARGETS, &report.figures),
+            Area::ApiServer => targets::print(api_server::TARGETS, &report.figures),
+            Area::Many => targets::print(many::TARGETS, &report.figures),
         }
         report.finish("figure", &versions)?;
     }

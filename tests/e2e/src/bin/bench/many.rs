@@ -21,10 +21,10 @@ use ipnet::IpNet;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::bars::Bar::{self, AtMost};
 use crate::options::Part;
 use crate::report::Report;
 use crate::shown::created_and_shown;
+use crate::targets::Bound::{self, AtMost};
 use crate::{Effort, POOL, RANGE};
 
 mod relists;
@@ -40,7 +40,7 @@ pub(crate) const PARTS: &[Part] = &[
 ];
 
 /// Each row has a figure, its target and MetalLB's result.
-pub(crate) const BARS: &[(&str, Bar, &str)] = &[
+pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
     ("failover_5000_addresses_ms", AtMost(500.0), ""),
     ("failover_5000_sample_answered_ms", AtMost(1_000.0), ""),
     ("speaker_rss_10k_mib", AtMost(20.0), "171 at 5,000"),
