@@ -1,8 +1,9 @@
 //! Finds software in the cluster that would get in lbstack's way.
 
+use operator_core::json::name;
 use serde_json::Value;
 
-use super::survey::{Survey, name, qualified_name};
+use super::survey::{Survey, qualified_name};
 use crate::convert::is_metallb_speaker;
 use crate::input;
 use crate::repository::kinds::items;

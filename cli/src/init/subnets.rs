@@ -10,9 +10,10 @@ use std::net::IpAddr;
 use anyhow::{bail, ensure};
 use operator_core::address::AddressRange;
 use operator_core::address::input::notation::assignable_range;
+use operator_core::json::name;
 use serde_json::Value;
 
-use super::survey::{Survey, name, node_address};
+use super::survey::{Survey, node_address};
 use crate::output::{count, list};
 use crate::repository::kinds::items;
 

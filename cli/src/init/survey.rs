@@ -7,6 +7,7 @@ use operator_core::address::AddressRange;
 use operator_core::address::input::notation;
 use operator_core::address::input::request::Request;
 use operator_core::address::input::view::ServiceView;
+use operator_core::json::name;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
@@ -115,10 +116,6 @@ pub(super) fn host_address(url: &str) -> Option<IpAddr> {
 /// The IP address of an entry in a Node's `status.addresses`.
 pub(super) fn node_address(entry: &Value) -> Option<IpAddr> {
     entry["address"].as_str()?.parse().ok()
-}
-
-pub(super) fn name(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 /// `namespace/name`.

@@ -96,7 +96,7 @@ impl World {
     ) -> anyhow::Result<Self> {
         let live = Installation::find(cluster, namespace)?;
         let named = |namespace: serde_json::Value| {
-            (namespace["metadata"]["name"].as_str().unwrap_or_default().to_owned(), namespace_labels(&namespace))
+            (operator_core::json::name(&namespace).to_owned(), namespace_labels(&namespace))
         };
         let inputs = Inputs {
             configuration: live.configuration.clone(),

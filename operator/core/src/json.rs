@@ -13,6 +13,12 @@ pub fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
+/// The name of an object; empty if it has none.
+#[must_use]
+pub fn name(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
 /// A condition of an object, or null.
 #[must_use]
 pub fn condition<'a>(object: &'a Value, type_: &str) -> &'a Value {

@@ -3,7 +3,7 @@
 use crate::stack::cache::{Cache, Watched};
 use crds::condition::ConditionType;
 use crds::names::object;
-use operator_core::json::condition;
+use operator_core::json::{self, condition};
 use operator_core::stack::children::api_server::ApiServers;
 use operator_core::stack::children::diff::Observed;
 use operator_core::stack::input::manifests::Manifests;
@@ -23,8 +23,7 @@ pub(crate) fn observed(cache: &Cache, namespace: &str) -> Observed {
     let mut observed = Observed::new();
     for kind in Kind::CONFIGURATION {
         for found in cache.all(Watched::Objects(kind)) {
-            let name = found["metadata"]["name"].as_str().unwrap_or_default();
-            observed.insert(ObjectId::new(kind, namespace, name), found.clone());
+            observed.insert(ObjectId::new(kind, namespace, json::name(found)), found.clone());
         }
     }
     let named = [

@@ -4,7 +4,7 @@
 //! `externalTrafficPolicy: Local` needs, and in one address family only. The operator copies them with both added.
 
 use crate::address::{Family, FamilyPolicy, Holdings, ServiceFacts, ServiceKey};
-use crate::json::items;
+use crate::json::{items, name};
 use crate::stack::object::{Child, Kind, Ownership};
 use crate::text::listed;
 use crds::announcement::AnnouncementReason;
@@ -171,10 +171,6 @@ fn has_address(node: &Value, speakers: &[&Value], wanted: IpAddr) -> bool {
     let speaker = speakers.iter().filter(|speaker| name(speaker) == name(node));
     let bound = speaker.flat_map(|it| items(&it["status"]["nodeAddresses"])).filter(|it| it["role"] == "Interface");
     items(&node["status"]["addresses"]).chain(bound).any(|it| address(&it["address"]) == Some(wanted))
-}
-
-fn name(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 fn address(text: &Value) -> Option<IpAddr> {

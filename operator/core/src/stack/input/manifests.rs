@@ -2,7 +2,7 @@
 
 use super::password::{self, Passwords};
 use super::values::Document;
-use crate::json::text;
+use crate::json::{self, text};
 use crate::stack::error::ValidationError;
 use crate::stack::object::{Kind, is_ours, is_taken_over};
 use crds::condition::Reason;
@@ -141,7 +141,7 @@ pub(crate) fn direct_objects(
     is_of_stack: impl Fn(Kind, &str) -> bool,
 ) -> DirectObjects {
     let is_direct = |kind, object: &Value| {
-        let name = object["metadata"]["name"].as_str().unwrap_or_default();
+        let name = json::name(object);
         !is_ours(object) || (is_taken_over(kind, object) && !is_of_stack(kind, name))
     };
     DirectObjects {
