@@ -102,9 +102,9 @@ fn convert(objects: &[Object], unrelated: &BTreeSet<Arc<str>>, notes: &Notes) ->
         product(objects, &mut draft);
     }
     let configuration = objects.iter().filter(|object| from_cluster::is_configuration(object));
-    let directories: BTreeSet<_> = configuration.map(|object| files::directory_of(&object.document)).collect();
+    let directories: BTreeSet<_> = configuration.map(|object| object.document.directory()).collect();
     // A kustomization beside the configuration may patch it without naming it.
-    let may_patch = |it: &Document| it.kind() == "Kustomization" && directories.contains(&files::directory_of(it));
+    let may_patch = |it: &Document| it.kind() == "Kustomization" && directories.contains(&it.directory());
     let is_related =
         |object: &&Object| !unrelated.contains(&object.document.place().file) || may_patch(&object.document);
     objects.iter().filter(is_related).for_each(warn_if_overlooked);

@@ -17,10 +17,10 @@ use crate::repository::kinds::{
     STACK, chart_sources, embeds_load_balancer, is_any_release, is_core, is_gateway, is_lbstack, is_load_balancer,
     is_operator, is_release, items, references,
 };
+use crate::repository::values::{Layer, stack_of};
 use crate::repository::{Contents, Entry, LeftOut, Unread};
 
 mod check;
-pub(crate) mod helm;
 mod inferred;
 mod secrets;
 pub(crate) mod service;
@@ -60,25 +60,6 @@ impl Object {
     fn error(&self, field: &str, message: impl Into<String>) -> Finding {
         let finding = Finding { place: self.place_of(field), ..Finding::error(&self.document, field, message) };
         if self.is_unmanaged { finding.into_warning() } else { finding }
-    }
-}
-
-/// A document that contributes to a stack's spec.
-#[derive(Clone, Debug)]
-struct Layer {
-    document: Document,
-    /// The path of the spec within the document.
-    prefix: &'static str,
-}
-
-impl Layer {
-    /// The path in the document of a field of the spec.
-    fn path(&self, field: &str) -> Option<String> {
-        Some(format!("{}{}", self.prefix, field.strip_prefix("spec")?).trim_start_matches('.').to_owned())
-    }
-
-    fn has(&self, field: &str) -> bool {
-        self.path(field).is_some_and(|path| follow(&self.document.value, &path).1.is_some())
     }
 }
 
@@ -163,19 +144,6 @@ impl Desired {
         desired
     }
 
-    /// Whether `contents` have a stack, or a release of lbstack's chart that may make one. `all` has their ConfigMaps.
-    pub(crate) fn has_stack(contents: &Contents, all: &[&Document]) -> bool {
-        let makes_stack = |release: &Entry| {
-            let find = |kind: &str, name: &str| all.iter().copied().find(|it| it.kind() == kind && it.name() == name);
-            let mut findings = Vec::new();
-            helm::stack_of(release, find, &mut findings).is_some() || findings.iter().any(Finding::is_error)
-        };
-        let releases: Vec<_> = contents.entries.iter().filter(|entry| is_any_release(&entry.document)).collect();
-        let charts = if releases.is_empty() { Vec::new() } else { chart_sources(all.iter().copied()) };
-        contents.documents().any(|document| document.kind() == STACK)
-            || releases.into_iter().any(|entry| is_release(&entry.document, &charts) && makes_stack(entry))
-    }
-
     /// The ranges of all pools, as far as they are well-formed.
     pub(crate) fn ranges(&self) -> Vec<AddressRange> {
         let layers = self.objects.iter().flat_map(|object| &object.layers);
@@ -234,7 +202,7 @@ impl Desired {
             used.push(source);
             Some(&source.document)
         };
-        let stack = helm::stack_of(&release, lookup, &mut findings);
+        let stack = stack_of(&release, lookup, &mut findings);
         used.retain(|source| source.document.kind() != "Secret");
         findings.extend(used.into_iter().flat_map(|source| text_errors(source, |_| true)));
         self.findings.extend(findings);

@@ -28,6 +28,7 @@ mod render;
 pub(crate) mod survey;
 pub(crate) mod tree;
 pub(crate) mod unread;
+pub(crate) mod values;
 
 /// An object, and what the repository reveals about it.
 #[derive(Clone, Debug)]

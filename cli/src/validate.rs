@@ -109,7 +109,7 @@ fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Branch>, Vec<Branch>)> 
         Ok(documents) => Contents::of(documents.into_iter().map(|document| Entry::new(document).substituted(vars))),
         Err(error) => Contents { findings: vec![error?.into()], ..Contents::default() },
     };
-    let has_stack = Desired::has_stack(&contents, &contents.documents().collect::<Vec<_>>());
+    let has_stack = repository::values::has_stack(&contents, &contents.documents().collect::<Vec<_>>());
     let branch = Branch::new(&Tree::directory(path), &absolute(path), contents);
     Ok((vec![Branch { has_stack, ..branch }], Vec::new()))
 }

@@ -92,14 +92,10 @@ fn mentions_product(text: &str) -> bool {
     PRODUCT_WORDS.iter().any(|word| text.contains(word))
 }
 
-pub(super) fn directory_of(document: &Document) -> PathBuf {
-    Path::new(&*document.place().file).parent().unwrap_or(Path::new("")).to_owned()
-}
-
 /// Fails if the objects are those of several clusters, whose pools must never end up in one stack.
 pub(super) fn ensure_one_cluster(objects: &[Object]) -> anyhow::Result<()> {
     let is_product = |object: &&Object| from_cluster::is_configuration(object) && !object.name().is_empty();
-    let configuration: Vec<_> = objects.iter().filter(is_product).map(|it| (directory_of(&it.document), it)).collect();
+    let configuration: Vec<_> = objects.iter().filter(is_product).map(|it| (it.document.directory(), it)).collect();
     let mut clusters = BTreeSet::new();
     for (index, (here, one)) in configuration.iter().enumerate() {
         for (there, other) in &configuration[..index] {

@@ -5,15 +5,13 @@ use std::path::Path;
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
-use super::files::directory_of;
-use super::metallb;
 use super::source::{Field, Object, of_kind};
-use crate::desired::helm::merge;
 use crate::input::field::nest;
 use crate::input::{self, Document};
 use crate::repository::files::{Cache, Files};
 use crate::repository::kinds::items;
 use crate::repository::tree::{Tree, absolute, discover};
+use crate::repository::values::merge;
 use crate::repository::{Contents, Entry, appliers, charts};
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
@@ -57,7 +55,7 @@ fn releases_in(document: &Document) -> Vec<Entry> {
     {
         return Vec::new();
     }
-    let directory = absolute(&directory_of(document).join("."));
+    let directory = absolute(&document.directory().join("."));
     let repository = discover(&directory).ok();
     let tree = Tree::directory(repository.as_ref().and_then(|found| found.workdir()).unwrap_or(Path::new(".")));
     let (cache, problems) = (Cache::default(), &mut Contents::default());
@@ -194,7 +192,7 @@ fn listed_object(kind: &str, item: &Value) -> Value {
     let pools = spec.remove("addressPools");
     spec.extend(pools.map(|pools| ("ipAddressPools".to_owned(), pools)));
     let metadata = json!({"name": item["name"], "labels": item["labels"]});
-    json!({"apiVersion": format!("{}/v1beta1", metallb::GROUP), "kind": kind, "metadata": metadata, "spec": spec})
+    json!({"apiVersion": "metallb.io/v1beta1", "kind": kind, "metadata": metadata, "spec": spec})
 }
 
 /// Warns about the values of a chart such as `metallb-config` that [`extra_objects`] does not read.

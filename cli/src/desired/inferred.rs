@@ -6,13 +6,13 @@ use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde_json::{Value, json};
 
-use super::helm::{self, Values};
 use super::{Desired, Service, find, service};
 use crate::input::field::{join, nest};
 use crate::input::vars::has_variable;
 use crate::input::{Document, is_template};
 use crate::repository::kinds::{is_gateway, items};
 use crate::repository::unread::Owner;
+use crate::repository::values::{Values, all_values, merge};
 use crate::repository::{Entry, LeftOut, Unread, charts};
 
 /// Charts whose Service is a `LoadBalancer` by default, and the path of its values.
@@ -54,7 +54,7 @@ impl Desired {
         let document = &release.document;
         let spec = &document.value["spec"];
         let mut ciphertexts = release.ciphertexts.clone();
-        let mut values = helm::all_values(release, |kind, name| {
+        let mut values = all_values(release, |kind, name| {
             let source = find(&self.sources, kind, name, document.namespace())?;
             ciphertexts.extend(source.ciphertexts.clone());
             Some(&source.document)
@@ -169,7 +169,7 @@ fn add_defaults<'a>(values: &mut Value, charts: impl Iterator<Item = (&'a str, &
     for (chart, key) in charts {
         if let Some((_, path)) = LOAD_BALANCER_CHARTS.iter().find(|(name, _)| *name == chart) {
             let mut defaults = nest(&join(key, path), json!({"type": "LoadBalancer"}));
-            helm::merge(&mut defaults, values);
+            merge(&mut defaults, values);
             *values = defaults;
         }
     }

@@ -1,6 +1,7 @@
 //! One parsed object, with the line of each of its fields.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -113,11 +114,16 @@ impl Document {
     }
 
     pub(crate) fn name(&self) -> &str {
-        self.value["metadata"]["name"].as_str().unwrap_or_default()
+        operator_core::json::name(&self.value)
     }
 
     pub(crate) fn namespace(&self) -> Option<&str> {
         self.value["metadata"]["namespace"].as_str().filter(|name| !name.is_empty())
+    }
+
+    /// The directory of its file.
+    pub(crate) fn directory(&self) -> PathBuf {
+        Path::new(&*self.place().file).parent().unwrap_or(Path::new("")).to_owned()
     }
 
     /// Kind and name, for messages.

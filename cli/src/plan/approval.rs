@@ -1,30 +1,8 @@
 //! What `requireApproval` means for a change. The plan always shows the effect that the change has once it is approved.
 
 use operator_core::simulation::Decision;
-use serde::Serialize;
 
-use super::report::{Impact, Plan, Source};
-
-/// The approval that a change needs.
-#[derive(Debug, Serialize)]
-pub(super) struct Approval {
-    /// The value for `spec.approved`.
-    pub(super) id: String,
-    /// The new version has that value.
-    pub(super) approved: bool,
-    /// What the change can take away.
-    pub(super) reasons: Vec<String>,
-}
-
-impl Approval {
-    /// A clause of the plan's summary.
-    pub(super) fn clause(&self) -> String {
-        match self.approved {
-            true => format!("the change is approved as {}", self.id),
-            false => format!("the operator holds the change back until the stack has `approved: {}`", self.id),
-        }
-    }
-}
+use super::report::{Approval, Impact, Plan, Source};
 
 /// Adds the approval to a finished plan. A change that is held back stalls the stack, so it is never safe.
 pub(super) fn add(plan: &mut Plan, before: &Decision, after: &Decision, has_stack: bool) {

@@ -4,9 +4,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::announcements::Withdrawal;
-use super::approval::Approval;
 use super::configuration::{self, Edit};
-use super::report::{Impact, Plan, worst};
+use super::report::{Approval, Impact, Plan, worst};
 use super::services::Action;
 use crate::finding::Finding;
 use crate::output::{self, Tone, count, list, safe, table};

@@ -1,5 +1,6 @@
 //! The result of a plan. Its JSON form is an interface for scripts.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use operator_core::simulation::Decision;
@@ -7,7 +8,6 @@ use operator_core::stack::configuration::approval::api_server_losses;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
-use super::approval::Approval;
 use super::configuration::{self, Edit};
 use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
@@ -42,6 +42,27 @@ impl fmt::Display for Source {
             Self::Cluster(server) => write!(f, "the cluster at {server}"),
             Self::File(name) => f.write_str(name),
             Self::Repository => f.write_str("the repository"),
+        }
+    }
+}
+
+/// The approval that a change needs.
+#[derive(Debug, Serialize)]
+pub(super) struct Approval {
+    /// The value for `spec.approved`.
+    pub(super) id: String,
+    /// The new version has that value.
+    pub(super) approved: bool,
+    /// What the change can take away.
+    pub(super) reasons: Vec<String>,
+}
+
+impl Approval {
+    /// A clause of the plan's summary.
+    pub(super) fn clause(&self) -> String {
+        match self.approved {
+            true => format!("the change is approved as {}", self.id),
+            false => format!("the operator holds the change back until the stack has `approved: {}`", self.id),
         }
     }
 }
@@ -98,7 +119,7 @@ impl Plan {
             || self.services.iter().any(|change| change.action.is_disruptive())
             || self.sessions.iter().any(|change| change.action.is_disruptive())
             || !self.withdrawn.is_empty();
-        services::name_inferred(&mut self.services, &mut self.withdrawn, [old, new]);
+        name_inferred(&mut self.services, &mut self.withdrawn, [old, new]);
         if self.services_from == Source::Repository && (unknown::removes(former, next) || (had_stack && !has_stack)) {
             self.unknown.add_removal(old);
         }
@@ -185,5 +206,22 @@ pub(super) fn several(plans: &[Plan]) -> Several<'_> {
         findings: all(plans, |plan| &plan.findings),
         notes: all(plans, |plan| &plan.notes),
         clusters: plans,
+    }
+}
+
+/// Gives the inferred Services their likely names and their origins.
+fn name_inferred(changes: &mut [ServiceChange], withdrawn: &mut [Withdrawal], versions: [&Desired; 2]) {
+    let services = versions.into_iter().flat_map(|version| &version.services);
+    let inferred: BTreeMap<_, _> =
+        services.filter(|(_, service)| service.origin.is_some()).map(|(key, it)| (key.to_string(), it)).collect();
+    for change in changes {
+        if let Some(service) = inferred.get(&change.service) {
+            (change.service, change.inferred_from) = (service.name(), Some(service.place.clone()));
+        }
+    }
+    for name in withdrawn.iter_mut().flat_map(|withdrawal| &mut withdrawal.services) {
+        if let Some(service) = inferred.get(name) {
+            *name = service.name();
+        }
     }
 }

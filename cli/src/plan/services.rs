@@ -1,6 +1,6 @@
 //! Computes how the addresses of each Service change.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use operator_core::address::status::allocation::{Assignment, Grant, Kept, Retiring};
@@ -8,8 +8,6 @@ use operator_core::address::{Allocation, ServiceKey};
 use operator_core::simulation::{Decision, Outcome};
 use serde::Serialize;
 
-use super::announcements::Withdrawal;
-use crate::desired::Desired;
 use crate::input::Place;
 use crate::output::list;
 
@@ -54,23 +52,6 @@ pub(super) fn compare(before: &Decision, after: &Decision) -> Vec<ServiceChange>
     let mut changes: Vec<_> = keys.into_iter().filter_map(change).collect();
     changes.sort_by_key(|change| change.action);
     changes
-}
-
-/// Gives the inferred Services their likely names and their origins.
-pub(super) fn name_inferred(changes: &mut [ServiceChange], withdrawn: &mut [Withdrawal], versions: [&Desired; 2]) {
-    let services = versions.into_iter().flat_map(|version| &version.services);
-    let inferred: BTreeMap<_, _> =
-        services.filter(|(_, service)| service.origin.is_some()).map(|(key, it)| (key.to_string(), it)).collect();
-    for change in changes {
-        if let Some(service) = inferred.get(&change.service) {
-            (change.service, change.inferred_from) = (service.name(), Some(service.place.clone()));
-        }
-    }
-    for name in withdrawn.iter_mut().flat_map(|withdrawal| &mut withdrawal.services) {
-        if let Some(service) = inferred.get(name) {
-            *name = service.name();
-        }
-    }
 }
 
 /// The Services that do not get what they ask for.

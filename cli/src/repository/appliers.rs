@@ -35,11 +35,6 @@ pub(super) struct Applier {
     pub(super) destination: Option<String>,
 }
 
-pub(super) fn is_applier(document: &Document) -> bool {
-    is_flux_kustomization(document)
-        || (document.group() == "argoproj.io" && ["Application", "ApplicationSet"].contains(&document.kind()))
-}
-
 /// The sources of an Application.
 pub(crate) fn sources(application: &Document) -> Vec<Document> {
     let listed =

@@ -4,7 +4,6 @@ use operator_core::address::input::request::is_request_annotation;
 pub(crate) use operator_core::json::items;
 use serde_json::Value;
 
-use super::appliers::is_applier;
 use crate::input::Document;
 
 pub(crate) const STACK: &str = "LoadBalancerStack";
@@ -30,6 +29,12 @@ pub(crate) fn is_load_balancer(document: &Document) -> bool {
 
 pub(crate) fn is_flux_kustomization(document: &Document) -> bool {
     document.group() == "kustomize.toolkit.fluxcd.io" && document.kind() == "Kustomization"
+}
+
+/// Whether an object applies other files.
+pub(super) fn is_applier(document: &Document) -> bool {
+    is_flux_kustomization(document)
+        || (document.group() == "argoproj.io" && ["Application", "ApplicationSet"].contains(&document.kind()))
 }
 
 /// Whether an object is the Deployment of lbstack's operator.

@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::appliers::is_applier;
-use super::kinds::{is_flux_kustomization, is_lbstack};
+use super::kinds::{is_applier, is_flux_kustomization, is_lbstack};
 use super::tree::Tree;
 use super::{Contents, LeftOut};
 

@@ -4,15 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::appliers::{self, Applier, is_applier, scan};
+use super::appliers::{self, Applier, scan};
 use super::files::Files;
-use super::kinds::{CHART, STACK, is_core, is_lbstack, is_load_balancer, items};
+use super::kinds::{CHART, STACK, is_applier, is_core, is_lbstack, is_load_balancer, items};
 use super::kustomize::Build;
 use super::layout::{self, Branch};
 use super::render::{self, Configuration, Input};
 use super::tree::name_of;
-use super::{Contents, Entry, Unread, charts, is_kustomization};
-use crate::desired::Desired;
+use super::{Contents, Entry, Unread, charts, is_kustomization, values};
 use crate::finding::Finding;
 use crate::input::vars::Vars;
 use crate::input::{Document, Place, is_template};
@@ -224,7 +223,7 @@ impl<'a> Walker<'a> {
                     is_broken |= part.is_err();
                     contents.append(part.unwrap_or_else(|failed| failed));
                 }
-                let has_stack = is_broken || Desired::has_stack(&contents, &documents);
+                let has_stack = is_broken || values::has_stack(&contents, &documents);
                 let is_applied = units.iter().any(|unit| unit.applier.is_some());
                 let branch = Branch::new(self.files.tree, root, contents);
                 survey.branches.push(Branch { has_stack, is_applied, destination: destination.clone(), ..branch });

@@ -3,17 +3,48 @@
 use crds::names::{GROUP, VERSION};
 use serde_json::{Value, json};
 
-use super::Layer;
+use super::kinds::{CHART, STACK, chart_sources, is_any_release, is_release, items};
+use super::{Contents, Entry};
 use crate::finding::Finding;
 use crate::input::field::{follow, nest};
 use crate::input::{Document, Place};
-use crate::repository::Entry;
-use crate::repository::kinds::{CHART, STACK, items};
+
+/// A document that contributes to a stack's spec.
+#[derive(Clone, Debug)]
+pub(crate) struct Layer {
+    pub(crate) document: Document,
+    /// The path of the spec within the document.
+    pub(crate) prefix: &'static str,
+}
+
+impl Layer {
+    /// The path in the document of a field of the spec.
+    pub(crate) fn path(&self, field: &str) -> Option<String> {
+        Some(format!("{}{}", self.prefix, field.strip_prefix("spec")?).trim_start_matches('.').to_owned())
+    }
+
+    pub(crate) fn has(&self, field: &str) -> bool {
+        self.path(field).is_some_and(|path| follow(&self.document.value, &path).1.is_some())
+    }
+}
+
+/// Whether `contents` have a stack, or a release of lbstack's chart that may make one. `all` has their ConfigMaps.
+pub(crate) fn has_stack(contents: &Contents, all: &[&Document]) -> bool {
+    let makes_stack = |release: &Entry| {
+        let find = |kind: &str, name: &str| all.iter().copied().find(|it| it.kind() == kind && it.name() == name);
+        let mut findings = Vec::new();
+        stack_of(release, find, &mut findings).is_some() || findings.iter().any(Finding::is_error)
+    };
+    let releases: Vec<_> = contents.entries.iter().filter(|entry| is_any_release(&entry.document)).collect();
+    let charts = if releases.is_empty() { Vec::new() } else { chart_sources(all.iter().copied()) };
+    contents.documents().any(|document| document.kind() == STACK)
+        || releases.into_iter().any(|entry| is_release(&entry.document, &charts) && makes_stack(entry))
+}
 
 /// The stack of a release with its layers, strongest first; `None` if the value `stack`, which is its spec, is empty.
 ///
 /// `find` looks up a ConfigMap or Secret by kind and name.
-pub(super) fn stack_of<'a>(
+pub(crate) fn stack_of<'a>(
     Entry { document: release, values: files, .. }: &Entry,
     mut find: impl FnMut(&str, &str) -> Option<&'a Document>,
     findings: &mut Vec<Finding>,
@@ -57,23 +88,23 @@ pub(super) fn stack_of<'a>(
 
 /// The values of any release.
 #[derive(Default)]
-pub(super) struct Values {
-    pub(super) merged: Value,
+pub(crate) struct Values {
+    pub(crate) merged: Value,
     /// Weakest first.
-    pub(super) layers: Vec<Document>,
+    pub(crate) layers: Vec<Document>,
     /// The sources that cannot be read, such as encrypted Secrets.
-    pub(super) unread: Vec<Value>,
+    pub(crate) unread: Vec<Value>,
 }
 
 impl Values {
     /// The line that sets a value.
-    pub(super) fn place_of(&self, path: &str) -> Option<Place> {
+    pub(crate) fn place_of(&self, path: &str) -> Option<Place> {
         self.layers.iter().rev().find(|layer| follow(&layer.value, path).1.is_some()).map(|layer| layer.place_of(path))
     }
 }
 
 /// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both.
-pub(super) fn all_values<'a>(release: &Entry, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
+pub(crate) fn all_values<'a>(release: &Entry, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
     let mut values = Values { merged: json!({}), layers: release.values.clone(), unread: Vec::new() };
     let (release, mut targeted) = (&release.document, Vec::new());
     for reference in items(&release.value["spec"]["valuesFrom"]) {
