@@ -47,7 +47,7 @@ pub(super) fn as_planned(lab: &Lab) -> Result<()> {
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     let mut repository = Repository::create(lab)?;
     repository.apply(&platform)?;
-    let cluster = Cluster { platform: &platform, router: &router };
+    let mut cluster = Cluster { platform: &platform, router: &router, verified: json!([]) };
     for commit in ADDRESS_COMMITS {
         cluster.check(&mut repository, commit).context(commit.0)?;
     }
@@ -63,13 +63,16 @@ pub(super) fn as_planned(lab: &Lab) -> Result<()> {
 struct Cluster<'a> {
     platform: &'a Platform<'a>,
     router: &'a Router<'a, Frr>,
+    /// The Services as they matched the previous plan. A later read is no baseline: when an address passes directly to
+    /// another Service, its `Announced` condition can list layer 2, omit it during the probes, and list it again.
+    verified: Value,
 }
 
 /// The router's view of its session with one node: whether it is up, and how often it has been established.
 type Session = (bool, u64);
 
 impl Cluster<'_> {
-    fn check(&self, repository: &mut Repository<'_>, (subject, edit, code, changes): &Commit) -> Result<()> {
+    fn check(&mut self, repository: &mut Repository<'_>, (subject, edit, code, changes): &Commit) -> Result<()> {
         edit(&mut repository.manifests);
         repository.commit(subject)?;
         let (exit, plan) = repository.lbstack(&["plan", "HEAD~1..HEAD", "-o", "json"])?;
@@ -77,15 +80,15 @@ impl Cluster<'_> {
         ensure!((exit, summary(&plan).as_str()) == (*code, *changes), "exit code {exit}: {plan:#}");
         ensure!(plan["notes"] == json!([]), "the plan has notes: {plan:#}");
 
-        let (before, session) = (self.services()?, self.session()?);
+        let session = self.session()?;
         let number = self.platform.active_configuration()?.number;
         repository.apply(self.platform)?;
         let protocols = repository.manifests.protocols();
-        until("the cluster to match the plan", DEFAULT_TIMEOUT, || {
+        self.verified = until("the cluster to match the plan", DEFAULT_TIMEOUT, || {
             self.speakers_have(number + u64::from(plan["configuration"] != json!([])))?;
             let after = self.services()?;
             for change in services_in(&plan) {
-                check_service(&plan, change, &protocols, &before, &after)
+                check_service(&plan, change, &protocols, &self.verified, &after)
                     .with_context(|| format!("the plan predicted {change}"))?;
             }
             let expected = match plan["sessions"][0]["action"].as_str() {
@@ -95,8 +98,9 @@ impl Cluster<'_> {
             };
             let found = self.session()?;
             ensure!(found == expected, "the session is {found:?} instead of {expected:?}");
-            Ok(())
-        })
+            Ok(after)
+        })?;
+        Ok(())
     }
 
     fn services(&self) -> Result<Value> {
