@@ -1,7 +1,7 @@
 //! The BGP chapters: a commit adds two routers, a client behind them gets pages, and the routers drop a dead node.
 
 use anyhow::{Context, Result, ensure};
-use e2e::network::router::{Frr, Router, example};
+use e2e::network::router::{Frr, Router, example_with_bfd};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -14,7 +14,7 @@ const NODES: &[&str] = &["a", "b", "c"];
 
 /// The lines that the commit appends to the stack.
 const ADDITION: &str = "    - name: routed
-      addresses: [192.168.32.0/24]
+      addresses: [192.168.32.10-192.168.32.99]
   bfdProfiles:
     - {name: fast, receiveInterval: 300, transmitInterval: 300, detectMultiplier: 3}
   bgpPeers:
@@ -27,7 +27,7 @@ const ADDITION: &str = "    - name: routed
 ";
 
 pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()> {
-    let (lab, configuration) = (platform.lab, example("routers/frr.conf")?);
+    let (lab, configuration) = (platform.lab, example_with_bfd("routers/frr.conf")?);
     narrator.title("The node is back. A second commit adds two FRR routers and a pool that they route");
     let mut routers = [Router::<Frr>::start(lab, 2, &configuration)?, Router::start(lab, 4, &configuration)?];
     lab.recover()?;
