@@ -9,6 +9,9 @@ log() { printf 'lab tools: %s\n' "$*" >&2; }
 
 digest() { sha256sum | cut -c1-16; }
 
+# cache_key INPUT...: covers the calling function's text too, so that a changed recipe never finds the old product.
+cache_key() { { declare -f "${FUNCNAME[1]}"; printf '%s\n' "$@"; } | digest; }
+
 conda_client() { command -v micromamba || command -v mamba || command -v conda; }
 
 has_conda() { conda_client > /dev/null; }
@@ -18,7 +21,7 @@ has_apt() { command -v apt-get > /dev/null; }
 # from_conda PACKAGE=VERSION...
 from_conda() {
   local out
-  out=$cache/conda-$(digest <<< "$*")
+  out=$cache/conda-$(cache_key "$@")
   if [ ! -e "$out/.complete" ]; then
     log "from conda-forge: $*"
     rm -rf "$out"
@@ -32,7 +35,7 @@ from_conda() {
 # from_debian PACKAGE...: unpacks the distribution's packages, so that their install scripts and services never run.
 from_debian() {
   local out package
-  out=$cache/debian-$(digest <<< "$*")
+  out=$cache/debian-$(cache_key "$(< /etc/os-release)" "$@")
   if [ ! -d "$out" ]; then
     rm -rf "$out.partial"
     mkdir -p "$out.partial"
@@ -56,7 +59,7 @@ from_debian() {
 # the C library, so that they run on any host. apt gets package lists and a cache of its own.
 from_debian_release() {
   local out release=$1 mirror keyring
-  out=$cache/debian-$release-$(digest <<< "$*")
+  out=$cache/debian-$release-$(cache_key "$@")
   shift
   if [ ! -d "$out" ]; then
     log "from Debian $release: $*"
@@ -81,12 +84,10 @@ from_debian_release() {
   echo "$out"
 }
 
-go_cache() { echo "$cache/go-$1-$(cat "$tools/$1/go.mod" "$tools/$1/go.sum" | digest)"; }
-
 # from_go MODULE NAME PACKAGE [LINKER_FLAGS]: builds PACKAGE of the module in tools/MODULE and prints the program's path.
 from_go() {
   local module=$1 name=$2 package=$3 started=$SECONDS out
-  out=$(go_cache "$module")
+  out=$cache/go-$name-$(cache_key "$@" "$(cat "$tools/$module"/go.{mod,sum})")
   if [ ! -x "$out/$name" ]; then
     log "from its Go module: $name"
     mkdir -p "$out"

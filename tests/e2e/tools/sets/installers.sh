@@ -14,8 +14,12 @@ provide "$prefix/plugins" tofu-providers
 # Debian's skopeo needs shared libraries that the host may not have.
 provide "$(from_conda skopeo=1.22.0)/bin/skopeo"
 
-prefix=$(from_debian docker-registry prometheus lua5.1)
-for name in docker-registry promtool lua5.1; do provide "$prefix/usr/bin/$name"; done
+prefix=$(from_debian docker-registry lua5.1)
+for name in docker-registry lua5.1; do provide "$prefix/usr/bin/$name"; done
+
+# Debian 13 and Ubuntu 25.10 moved promtool into a package of its own. The download above has fetched the package lists.
+if apt-cache show promtool 2> /dev/null | grep '^Filename:' > /dev/null; then package=promtool; else package=prometheus; fi
+provide "$(from_debian "$package")/usr/bin/promtool"
 
 provide "$(from_go flux helm-controller github.com/fluxcd/helm-controller)"
 provide "$(go_source flux github.com/fluxcd/helm-controller)/config/crd/bases" helm-controller-crds

@@ -3,21 +3,25 @@
 
 repository=$tools/../../..
 
-for commit in 0086110 e183123; do
-  out=$cache/release-$commit
+# from_commit COMMIT: unpacks the release, builds its image.tar, and prints the directory.
+from_commit() {
+  local commit=$1 out target
+  out=$cache/release-$commit-$(cache_key "$(cat "$tools"/{image,debug-image})")
   if [ ! -e "$out/image.tar" ]; then
     git -C "$repository" cat-file -e "$commit" || { log "commit $commit is missing; run git fetch --unshallow"; exit 1; }
     log "from commit $commit: lbstack"
     rm -rf "$out"
     mkdir -p "$out"
-    git -C "$repository" archive "$commit" | tar --extract --directory "$out"
+    git -C "$repository" archive "$commit" | tar --extract --touch --directory "$out"
     # The build shares this checkout's compiled dependencies. Another version and binary name keep its own artifacts apart.
     sed -i 's/^version = "\(.*\)"$/version = "\1+released"/' "$out/Cargo.toml"
-    sed -i 's/^name = "lbstack"$/name = "lbstack-released"/' "$out/cli/Cargo.toml"
+    sed -i -E 's/^(name|default-run) = "lbstack"$/\1 = "lbstack-released"/' "$out/cli/Cargo.toml"
     target=$(realpath -m "$repository/target")
     cargo build --manifest-path "$out/Cargo.toml" --target-dir "$target" --workspace --example cases --bin lbstack-released \
       --config profile.dev.package.operator-core.opt-level=0 --config profile.dev.package.speaker-core.opt-level=0 >&2
-    "$tools/debug-image" "$out/image.tar" "docker.io/library/lbstack:$commit" "$target/debug/lbstack-released"
+    "$tools/debug-image" "$out/image.tar" "docker.io/library/lbstack:$commit" "$target/debug/lbstack-released" >&2
   fi
-  provide "$out"
-done
+  echo "$out"
+}
+
+for commit in 0086110 e183123 41575260; do provide "$(from_commit "$commit")" "release-$commit"; done
