@@ -8,21 +8,31 @@
 {{ .Values.namespaceOverride | default .Release.Namespace }}
 {{- end }}
 
-{{/* As in a container runtime, the first part of a name is a registry if it has a dot or a port, or is localhost. */}}
+{{/*
+As in a container runtime, the first part of a name is a registry if it has a dot or a port, or is localhost.
+A parent chart owns `global` and may give its keys any type, so a registry that is no string is ignored.
+*/}}
 {{- define "lbstack.image" -}}
 {{- $image := .Values.image | default dict -}}
 {{- $repository := $image.repository | default (index .Chart.Annotations "lbstack.dev/image") -}}
-{{- with (.Values.global).imageRegistry | default $image.registry -}}
+{{- $global := (.Values.global).imageRegistry -}}
+{{- with kindIs "string" $global | ternary $global "" | default $image.registry -}}
 {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
 {{- end -}}
 {{ $repository }}:{{ $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* The global and the chart's own pull secrets, as a JSON list. Charts write them as names or as references. */}}
+{{/*
+The global and the chart's own pull secrets, as a JSON list. Charts write them as names or as references, and a parent chart
+may give a single one without a list. Anything else is ignored.
+*/}}
 {{- define "lbstack.pullSecrets" -}}
 {{- $secrets := list -}}
-{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) -}}
-{{- $secrets = append $secrets (kindIs "string" . | ternary (dict "name" .) .) -}}
+{{- $global := (.Values.global).imagePullSecrets -}}
+{{- range concat (kindIs "slice" $global | ternary $global (list $global)) (.Values.imagePullSecrets | default list) -}}
+{{- $name := . -}}
+{{- if kindIs "map" . }}{{ $name = .name }}{{ end -}}
+{{- if and $name (kindIs "string" $name) }}{{ $secrets = append $secrets (dict "name" $name) }}{{ end -}}
 {{- end -}}
 {{ uniq $secrets | toJson }}
 {{- end }}
