@@ -43,7 +43,7 @@ CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes
 STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
 
 .PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds docs demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
-.PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release
+.PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release runner-disk
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -136,6 +136,10 @@ check-tag: ## Check that TAG is the tag of this version
 
 github-release: ## Attach the signed files of target/dist to a new GitHub release
 	@release/github
+
+# GitHub promises 14 GB, which is less than `make setup` asks for.
+runner-disk: ## Free disk space on a GitHub-hosted runner by deleting its .NET, Haskell and Android tools; does nothing elsewhere
+	@[ "$${RUNNER_ENVIRONMENT:-}" != github-hosted ] || rm -rf /usr/share/dotnet /usr/local/.ghcup /opt/ghc /usr/local/lib/android
 
 cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
 	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))

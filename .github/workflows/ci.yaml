@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - run: sudo --preserve-env env "PATH=$PATH" make runner-disk
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
