@@ -6,6 +6,8 @@ inputs:
     description: "The release of lbstack to run, such as 0.3.0. Default: that of this action."
   repository:
     description: "The repository that publishes the release, as owner/name. Default: that of this action."
+  download-token:
+    description: A token that may read the contents of that repository. Only a private repository needs it.
   arguments:
     description: Further arguments of `lbstack plan`, separated by spaces, such as `--path clusters/prod`.
   kubeconfig:
@@ -21,6 +23,7 @@ runs:
       env:
         INPUT_VERSION: ${{ inputs.version }}
         INPUT_REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
+        INPUT_DOWNLOAD_TOKEN: ${{ inputs.download-token }}
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
         INPUT_KUBECONFIG: ${{ inputs.kubeconfig }}
         GH_TOKEN: ${{ inputs.token }}

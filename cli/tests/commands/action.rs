@@ -5,11 +5,14 @@ use std::os::unix::fs::PermissionsExt as _;
 use super::*;
 
 /// Keeps the one comment of a pull request in the file `comment`. It refuses to write if the file `fork` exists.
+/// It serves the release in the directory `private`, but only to the token `reader`.
 const GH: &str = r#"#!/usr/bin/env bash
 cd "${0%/*}" || exit
 [[ $* != *--method* ]] || [ ! -e fork ] || { echo "the token may not write" >&2; exit 1; }
 last=${*: -1}
 case $* in
+  "release download v"*" --repo "*/mirror/lbstack" --pattern "*" --dir "*)
+    [ "$GH_TOKEN" = reader ] && cp "private/releases/download/$3/$7" "$9" ;;
   *"POST repos/team/fleet/issues/7/comments "*) cat "${last#body=@}" >> comment ;;
   *"PATCH repos/team/fleet/issues/comments/42 "*) cat "${last#body=@}" > comment ;;
   *"DELETE repos/team/fleet/issues/comments/42") rm comment ;;
@@ -23,6 +26,8 @@ esac
 struct Runner {
     checkout: Checkout,
     home: TempDir,
+    /// The variables in which `action.yml` passes further inputs.
+    inputs: Vec<(&'static str, &'static str)>,
 }
 
 impl Runner {
@@ -32,7 +37,7 @@ impl Runner {
         repository
             .reference("refs/remotes/origin/main", repository.head().unwrap().target().unwrap(), false, "")
             .unwrap();
-        let runner = Self { checkout, home: TempDir::new().unwrap() };
+        let runner = Self { checkout, home: TempDir::new().unwrap(), inputs: Vec::new() };
         runner.script("gh", GH);
         // The archive holds a wrapper, because compressing the debug binary would take seconds.
         runner.script("lbstack", &format!("#!/bin/sh\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_lbstack")));
@@ -67,7 +72,7 @@ impl Runner {
             ("GITHUB_STEP_SUMMARY", format!("{}/summary", home.display())),
         ]);
         command.envs([("GITHUB_REPOSITORY", "team/fleet"), ("GITHUB_BASE_REF", "main"), ("PULL_REQUEST", "7")]);
-        Run::of(command.env("INPUT_REPOSITORY", "mirror/lbstack"))
+        Run::of(command.env("INPUT_REPOSITORY", "mirror/lbstack").envs(self.inputs.iter().copied()))
     }
 }
 
@@ -121,4 +126,18 @@ fn the_action_refuses_an_archive_with_another_checksum() {
         runner.script(&format!("{RELEASE}/lbstack-{VERSION}-linux-{arch}.tar.gz"), "damaged");
     }
     runner.push("README.md", "# Fleet\n").expect(1, &["does not match checksums.txt"]);
+}
+
+#[test]
+fn the_action_downloads_a_private_release_with_its_own_token() {
+    let mut runner = Runner::new();
+    fs::rename(runner.home.path().join("mirror/lbstack"), runner.home.path().join("private")).unwrap();
+    runner.inputs.push(("GH_TOKEN", "of-the-job"));
+    runner.push("stack.yaml", &stack(&pool(1, 7))).expect(1, &["set download-token if it is private"]);
+
+    runner.inputs.push(("INPUT_DOWNLOAD_TOKEN", "expired"));
+    runner.push("stack.yaml", &stack(&pool(1, 8))).expect(1, &["that download-token may read it"]).hides("expired");
+
+    runner.inputs.push(("INPUT_DOWNLOAD_TOKEN", "reader"));
+    runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe"]);
 }
