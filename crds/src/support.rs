@@ -1,7 +1,9 @@
 //! The fields that the CRDs accept and that have no effect. The operator reports them in the status.
 //!
-//! A field that is silently ignored misleads users. `support/tests/table.rs` therefore names, for every other field, a
-//! test that proves its effect.
+//! A field that is silently ignored misleads users. `support/table.rs` therefore names, for every other field, a test
+//! that proves its effect.
+
+mod table;
 
 use serde_json::Value;
 
@@ -54,13 +56,13 @@ pub fn ignored_fields(kind: &str, spec: &Value) -> Vec<String> {
 
 /// Looks up a field of `kind` by a path such as `spec.pools[].addresses[]`. Returns `None` for an unknown field.
 ///
-/// [`Support::Proven`] always names the test that requires a proving test for every field.
-#[deprecated(note = "use `ignored_fields`; the names of tests are no longer part of this crate")]
+/// An object or a list has no test of its own, so it gets the test that requires one for each of its fields.
+#[deprecated(note = "use `ignored_fields`")]
 #[must_use]
 pub fn of(kind: &str, path: &str) -> Option<Support> {
-    crate::schema::has_field(&crate::schema::of(kind)?, path).then(|| match path.rsplit('.').next() {
-        Some(ECHO_MODE) => Support::NotYetSupported(Effect::Elsewhere),
-        Some(_) | None => Support::Proven("crds: every_leaf_of_every_schema_has_a_row"),
+    row(kind, path).or_else(|| {
+        let exists = crate::schema::has_field(&crate::schema::of(kind)?, path);
+        exists.then_some(Support::Proven("crds: every_leaf_of_every_schema_has_a_row"))
     })
 }
 
@@ -69,6 +71,17 @@ pub fn of(kind: &str, path: &str) -> Option<Support> {
 #[must_use]
 pub fn not_yet_supported(kind: &str, spec: &Value) -> Vec<NotYetSupported> {
     ignored_fields(kind, spec).into_iter().map(|path| NotYetSupported { path, is_on_the_wire: false }).collect()
+}
+
+/// The table's entry for a leaf.
+fn row(kind: &str, path: &str) -> Option<Support> {
+    let (rows, rest) = table::rows(kind, path)?;
+    rows.iter().find(|(pattern, _)| covers(pattern, &rest)).map(|&(_, support)| support)
+}
+
+/// Whether a row's pattern matches `path`. A trailing `*` matches all leaves below the prefix.
+fn covers(pattern: &str, path: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == path, |prefix| path.starts_with(prefix))
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 #![expect(deprecated, reason = "the released functions must keep working")]
 
-mod table;
-
 use super::*;
 use crate::schema;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -14,7 +12,7 @@ use std::path::{Path, PathBuf};
 #[test]
 fn every_leaf_of_every_schema_has_a_row() {
     let missing: Vec<_> = leaves_of_all().into_iter().filter(|(kind, leaf)| row(kind, leaf).is_none()).collect();
-    assert_eq!(missing, Vec::new(), "name the test that proves each of them in support/tests/table.rs");
+    assert_eq!(missing, Vec::new(), "name the test that proves each of them in support/table.rs");
 }
 
 #[test]
@@ -74,33 +72,15 @@ fn empty_lists_and_implemented_fields_are_not_reported() {
 }
 
 #[test]
-fn lookup_by_path_agrees_with_the_table() {
-    let is_proven = |support: Option<Support>| support.map(|support| matches!(support, Support::Proven(_)));
-    for (kind, path) in [
-        ("LoadBalancerStack", "spec.pools[].addresses[]"),
-        ("LoadBalancerStack", "spec.bfdProfiles[].echoMode"),
-        ("LoadBalancerStack", "spec.speakers.labels.*"),
-        ("LoadBalancerStack", "spec.speakers.affinity"),
-        ("LoadBalancerStack", "spec.speakers.affinity.nodeAffinity"),
-        ("LoadBalancerStack", "spec.pools[].adresses[]"),
-        ("BFDProfile", "spec.echoMode"),
-        ("BGPPeer", "spec.echoMode"),
-        ("Speaker", "status.conditions[].type"),
-        ("Pod", "spec.nodeName"),
-    ] {
-        assert_eq!(is_proven(of(kind, path)), is_proven(row(kind, path)), "{kind} {path}");
+fn lookup_by_path_names_the_test_of_that_field() {
+    assert_eq!(of("Speaker", "spec.nodeName"), Some(Support::Proven("e2e: idle_stack")));
+    assert_eq!(of("BFDProfile", "spec.echoMode"), Some(Support::NotYetSupported(Effect::Elsewhere)));
+    assert!(matches!(of("LoadBalancerStack", "spec.speakers.affinity"), Some(Support::Proven(_))));
+    for (kind, path) in
+        [("LoadBalancerStack", "spec.pools[].adresses[]"), ("BGPPeer", "spec.echoMode"), ("Pod", "spec.nodeName")]
+    {
+        assert_eq!(of(kind, path), None, "{kind} {path}");
     }
-}
-
-/// The table's entry for a leaf.
-fn row(kind: &str, path: &str) -> Option<Support> {
-    let (rows, rest) = table::rows(kind, path)?;
-    rows.iter().find(|(pattern, _)| covers(pattern, &rest)).map(|&(_, support)| support)
-}
-
-/// Whether a row's pattern matches `path`. A trailing `*` matches all leaves below the prefix.
-fn covers(pattern: &str, path: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == path, |prefix| path.starts_with(prefix))
 }
 
 /// The kind and path of every field that has no properties, items or map values.
