@@ -1,6 +1,6 @@
 //! Resolves defaults and references. This is the only place that does so for pools, peers and BGP advertisements.
 //!
-//! The results are types of the crate [`resolved`], which is internal to lbstack and may change in any release.
+//! The results are types of the crate [`resolved`], and are as public as these functions.
 
 mod bgp;
 mod pool;
