@@ -12,7 +12,6 @@ use self::args::{Args, Command, Probe};
 mod args;
 mod cluster;
 mod convert;
-mod coverage;
 mod desired;
 mod finding;
 mod init;

@@ -13,7 +13,8 @@ use crate::bgp_peer::BGPPeerSpec;
 use crate::community::CommunityAlias;
 use crate::ip_address_pool::IPAddressPoolSpec;
 use crate::l2_advertisement::L2AdvertisementSpec;
-use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval};
+use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval, SpeakersSpec};
+use k8s_openapi::api::core::v1::{NodeSelectorTerm, Toleration};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -79,6 +80,10 @@ pub struct Content {
     /// A change that takes something away from this configuration needs an approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub require_approval: bool,
+    /// Where the speakers run, so that the approval guard can compare it. Only a configuration with `require_approval`
+    /// has it, and none that 0.3.0 wrote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub speaker_placement: Option<SpeakerPlacement>,
     /// The address of the Kubernetes API, if the stack has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_server: Option<ApiServerSettings>,
@@ -205,6 +210,34 @@ pub struct SpeakerSettings {
     /// The Node states that start a drain, in addition to the drain annotation and label.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_on: Option<DrainOn>,
+}
+
+/// The fields of the stack's `speakers` section that decide which nodes run a speaker.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct SpeakerPlacement {
+    /// The labels that a node must have.
+    pub node_selector: BTreeMap<String, String>,
+    /// `controlPlane` is false.
+    pub avoids_control_plane: bool,
+    /// The terms of the required node affinity, of which a node must match one. If empty, every node does.
+    pub node_affinity: Vec<NodeSelectorTerm>,
+    /// The user's tolerations.
+    pub tolerations: Vec<Toleration>,
+}
+
+impl From<&SpeakersSpec> for SpeakerPlacement {
+    fn from(spec: &SpeakersSpec) -> Self {
+        let affinity = spec.affinity.as_ref().and_then(|affinity| affinity.node_affinity.as_ref());
+        let required = affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
+        Self {
+            node_selector: spec.node_selector.clone().unwrap_or_default(),
+            avoids_control_plane: spec.control_plane == Some(false),
+            node_affinity: required.map(|it| it.node_selector_terms.clone()).unwrap_or_default(),
+            tolerations: spec.tolerations.clone(),
+        }
+    }
 }
 
 /// The stack's `apiServer` section.

@@ -85,6 +85,8 @@ fn objects(decision: &Decision) -> BTreeMap<String, Value> {
             }
         }
     }
+    // Only a guarded configuration records the placement, so turning the guard on would seem to change it.
+    settings["speakerPlacement"].take();
     objects.insert("stack".to_owned(), settings);
     objects
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crds::resolve;
+use operator_core::reach::{Peer, Reach};
 use operator_core::simulation::Decision;
-use resolved::{ConfiguredPeer, any_matches};
+use resolved::ConfiguredPeer;
 use serde::Serialize;
 
 use super::announcements::{Speakers, content_of};
@@ -36,12 +36,13 @@ pub(super) struct SessionChange {
 type State<'a> = (&'a Decision, &'a Speakers<'a>);
 
 pub(super) fn compare(before: State<'_>, after: State<'_>) -> Vec<SessionChange> {
-    let (old_peers, new_peers) = (peers(before), peers(after));
+    let (old_reach, new_reach) = (Reach::new(content_of(before.0)), Reach::new(content_of(after.0)));
+    let (old_peers, new_peers) = (peers(&old_reach, before.1), peers(&new_reach, after.1));
     let mut changes = Vec::new();
-    for name in old_peers.keys().chain(new_peers.keys()).collect::<BTreeSet<_>>() {
+    for name in old_peers.keys().chain(new_peers.keys()).copied().collect::<BTreeSet<_>>() {
         let mut add = |action, nodes: Option<BTreeSet<String>>, reason: &str| {
             if nodes.as_ref().is_none_or(|nodes| !nodes.is_empty()) {
-                changes.push(SessionChange { action, peer: name.clone(), nodes, reason: reason.to_owned() });
+                changes.push(SessionChange { action, peer: name.to_owned(), nodes, reason: reason.to_owned() });
             }
         };
         let (old, new) = match (old_peers.get(name), new_peers.get(name)) {
@@ -53,6 +54,7 @@ pub(super) fn compare(before: State<'_>, after: State<'_>) -> Vec<SessionChange>
             }
         };
         let both = nodes(old, before.1).zip(nodes(new, after.1));
+        let (old, new) = (&old.resolved, &new.resolved);
         if let Some((from, to)) = &both {
             add(Action::Close, Some(from - to), "the peer no longer selects these nodes, or they lose their speaker");
             add(Action::Open, Some(to - from), "the peer now selects these nodes");
@@ -67,15 +69,13 @@ pub(super) fn compare(before: State<'_>, after: State<'_>) -> Vec<SessionChange>
     changes
 }
 
-/// The operator of this release has accepted the peers, so each of them resolves.
-fn peers((decision, speakers): State<'_>) -> BTreeMap<String, ConfiguredPeer> {
-    let peers = resolve::peers(content_of(decision)).ok().filter(|_| speakers.are_running);
-    peers.into_iter().flatten().map(|peer| (peer.config.name.clone(), peer)).collect()
+fn peers<'r, 'a>(reach: &'r Reach<'a>, speakers: &Speakers<'_>) -> BTreeMap<&'a str, &'r Peer<'a>> {
+    reach.peers().iter().filter(|_| speakers.are_running).map(|peer| (peer.name(), peer)).collect()
 }
 
-fn nodes(peer: &ConfiguredPeer, speakers: &Speakers<'_>) -> Option<BTreeSet<String>> {
-    let all = speakers.nodes.as_ref()?.iter();
-    let selected = all.filter(|node| any_matches(&peer.node_selectors, &node.labels.clone().into_iter().collect()));
+fn nodes(peer: &Peer<'_>, speakers: &Speakers<'_>) -> Option<BTreeSet<String>> {
+    let selected =
+        speakers.nodes.as_ref()?.iter().filter(|node| peer.selects(&node.labels.clone().into_iter().collect()));
     Some(selected.map(|node| node.name.clone()).collect())
 }
 

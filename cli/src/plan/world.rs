@@ -150,7 +150,7 @@ impl World {
         let node = |node: &NodeView| {
             let speaker = inputs.speakers.iter().find(|speaker| speaker.metadata.name == node.metadata.name);
             let member = speaker.and_then(|speaker| speaker.status.as_ref()?.member.as_ref());
-            let interfaces = member.map(|member| member.interfaces.iter().map(|found| found.name.clone()).collect());
+            let interfaces = member.map(|member| member.interfaces.clone());
             Node { name: node.name_any(), labels: node.labels().clone(), interfaces }
         };
         self.nodes = inputs.nodes.iter().map(node).collect();

@@ -11,10 +11,11 @@ use crds::names::LOAD_BALANCER_CLASS;
 use crds::speaker::Protocol;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
+use operator_core::reach::{self, Reach};
+use resolved::{Family, Labels};
 
 use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
 use super::{nodes, warnings};
-use crate::coverage::{self, Coverage};
 use crate::output::list;
 
 pub(super) fn service(facts: &Facts<'_>, service: &ServiceView) -> Chain {
@@ -89,8 +90,8 @@ fn announcement(
     holders: &[&ServiceView],
     links: &mut Vec<Link>,
 ) -> BTreeSet<Protocol> {
-    let coverage = Coverage::new(facts.content);
-    let Some(pool) = coverage.pool(address) else {
+    let reach = Reach::new(facts.content);
+    let Some(pool) = reach.pool(address) else {
         links.push(no_pool(address));
         return BTreeSet::new();
     };
@@ -101,25 +102,22 @@ fn announcement(
         warnings::add(facts, address, &[], links);
         return works.then_some(Protocol::Layer2).into_iter().collect();
     }
-    let labels: Vec<_> = holders.iter().map(|holder| holder.metadata.labels.clone().unwrap_or_default()).collect();
-    let mut layer2: Vec<_> = labels.iter().flat_map(|labels| coverage.layer2(address, labels)).collect();
-    let mut bgp: Vec<_> = labels.iter().flat_map(|labels| coverage.bgp(address, labels)).collect();
-    layer2.sort_by_key(|found| &found.name);
-    layer2.dedup();
-    bgp.sort_by_key(|found| &found.name);
-    bgp.dedup();
+    let labels = |holder: &&ServiceView| Labels::from_iter(holder.metadata.labels.clone().unwrap_or_default());
+    let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(labels)));
+    let (layer2, bgp): (Vec<_>, Vec<_>) = advertisements.into_iter().partition(|it| it.protocol() == Protocol::Layer2);
     if layer2.is_empty() && bgp.is_empty() {
         links.push(no_advertisement(pool));
     }
     let (mut protocols, mut peers) = (BTreeSet::new(), Vec::new());
     if !layer2.is_empty() {
-        links.extend(layer2.iter().map(|it| advertisement_link(Protocol::Layer2, &it.name, it.origin, &it.implicit)));
+        links.extend(layer2.iter().map(|it| advertisement_link(Protocol::Layer2, it.name, it.origin, it.implicit)));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Layer2, links).then_some(Protocol::Layer2));
     }
     if !bgp.is_empty() {
-        links.extend(bgp.iter().map(|it| advertisement_link(Protocol::Bgp, &it.name, it.origin, &it.implicit)));
+        links.extend(bgp.iter().map(|it| advertisement_link(Protocol::Bgp, it.name, it.origin, it.implicit)));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Bgp, links).then_some(Protocol::Bgp));
-        peers.extend(bgp.iter().flat_map(|found| coverage.peers(found, address)));
+        let paths = bgp.iter().flat_map(|found| reach.paths(found, Family::of(address)));
+        peers.extend(paths.filter_map(|path| Some(path.peer?.accepted)));
         nodes::add_peers(facts, peers.iter().copied(), links);
     }
     warnings::add(facts, address, &Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())), links);
@@ -138,7 +136,7 @@ fn advertisement_link(protocol: Protocol, name: &str, origin: Origin, implicit: 
 
 fn pool_link(pool: &AcceptedPool, address: IpAddr) -> Link {
     let name = &pool.name;
-    let Some(index) = coverage::entry(pool, address) else {
+    let Some(index) = reach::entry(pool, address) else {
         let message = format!("{name} no longer offers {address}; it stays while a Service holds it");
         return Link::new("Pool", State::Info, message);
     };
@@ -163,8 +161,8 @@ fn no_advertisement(pool: &AcceptedPool) -> Link {
 /// The links of an address that no Service holds.
 fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
     // An excluded address is announced from no pool, but the pool that lists it explains it.
-    let listing = || facts.content.pools.iter().find(|pool| coverage::entry(pool, address).is_some());
-    let Some(pool) = Coverage::new(facts.content).pool(address).or_else(listing) else { return vec![no_pool(address)] };
+    let listing = || facts.content.pools.iter().find(|pool| reach::entry(pool, address).is_some());
+    let Some(pool) = Reach::new(facts.content).pool(address).or_else(listing) else { return vec![no_pool(address)] };
     let contains = |text: &String| crds::resolve::range(text).is_ok_and(|range| range.contains(address));
     let rule = |field: String| Rule::object(POOL, &pool.name, pool.origin, &field);
     let info = |message: String| Link::new("Address", State::Info, message);

@@ -49,3 +49,22 @@ fn deleting_a_guarded_stack_keeps_the_speakers() {
     checkout.write("stack.yaml", "");
     checkout.run("plan --offline").expect(3, &["keeps its configuration and speakers"]).hides("its speakers with it");
 }
+
+#[test]
+fn withdrawal_by_the_speakers_settings_needs_approval() {
+    let live = service("a", "")
+        + "status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}\n\
+           ---\napiVersion: v1\nkind: Node\nmetadata: {name: one, labels: {node-role.kubernetes.io/control-plane: ''}}\n\
+           ---\napiVersion: lbstack.dev/v1alpha1\nkind: Speaker\nmetadata: {name: one}\nspec: {nodeName: one}\n\
+           status: {member: {rule: 1, interfaces: [{name: eth0, mac: '02:00:00:00:00:01', carrier: true, defaultRoute: true}]}}\n";
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("live.yaml");
+    fs::write(&file, live).unwrap();
+    let checkout = Checkout::with(&[("stack.yaml", &guarded(1, ""))]);
+    for speakers in ["nodeSelector: {rack: b}", "controlPlane: false", "excludeInterfaces: ['^eth']"] {
+        checkout.write("stack.yaml", &guarded(1, &format!("speakers: {{{speakers}}}")));
+        let arguments = format!("--services {}", file.display());
+        assert_eq!(checkout.plan(&arguments), "3: withdraw 192.0.2.1 layer 2", "{speakers}");
+        checkout.run(&format!("plan {arguments}")).expect(3, &["lets fewer nodes", "`approved: change-"]);
+    }
+}

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 pub const METRICS_PORT: u16 = 7947;
 /// The default of `spec.speakers.ports.gossip`.
 pub const GOSSIP_PORT: u16 = 7945;
+/// The label with a node's operating system.
+pub(crate) const OS_LABEL: &str = "kubernetes.io/os";
 /// The speaker's flag for the gossip port.
 const GOSSIP_FLAG: &str = "--gossip-port=";
 /// How long a speaker may take to hand its addresses over and withdraw its routes.
@@ -83,7 +85,8 @@ pub fn gossip_port(daemonset: &Value) -> u16 {
     arguments.into_iter().flatten().find_map(port).unwrap_or(GOSSIP_PORT)
 }
 
-fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
+/// The spec of a speaker's pod.
+pub(crate) fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
     let mut pod = json!({
         "serviceAccountName": object::SPEAKER,
         "hostNetwork": true,
@@ -108,7 +111,7 @@ fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
         pod["imagePullSecrets"] = json!(secrets);
     }
     // Speakers run only on Linux, and other nodes often have no taint to keep them off.
-    let mut selector = BTreeMap::from([("kubernetes.io/os".to_owned(), "linux".to_owned())]);
+    let mut selector = BTreeMap::from([(OS_LABEL.to_owned(), "linux".to_owned())]);
     selector.extend(spec.node_selector.clone().unwrap_or_default());
     pod["nodeSelector"] = json!(selector);
     if let Some(affinity) = affinity(spec) {

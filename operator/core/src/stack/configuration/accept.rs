@@ -27,8 +27,6 @@ mod draining;
 mod inline;
 mod pools;
 
-pub(super) use advertisements::reaches;
-
 /// The stack's contribution to the configuration.
 #[derive(Clone, Copy, Debug)]
 pub enum StackPart<'a> {
@@ -159,10 +157,12 @@ pub fn takes_from_holders(present: &Content, wanted: &Content, holders: &BTreeMa
     wanted.on_removal != OnRemoval::Drain && draining::removes_held_addresses(present, wanted, holders)
 }
 
-/// The digest of a configuration without its draining ranges, which change whenever a Service releases an address.
+/// The digest of a configuration without its draining ranges, which change whenever a Service releases an address,
+/// and without the speakers' placement, which 0.3.0 does not record.
 #[must_use]
 pub fn digest_of_offered(content: &Content) -> String {
-    digest_of(&serde_json::to_value(without_draining(content)).unwrap_or_default())
+    let offered = Content { speaker_placement: None, ..without_draining(content) };
+    digest_of(&serde_json::to_value(offered).unwrap_or_default())
 }
 
 fn without_draining(content: &Content) -> Content {

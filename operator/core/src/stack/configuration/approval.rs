@@ -38,11 +38,8 @@ impl Approval {
         }
         let (old, new) = (without_holders(active), without_holders(wanted));
         let losses = losses::between(&old, &new);
-        (!losses.is_empty()).then(|| Self {
-            id: format!("change-{}", &digest_of(&json!([old, new]))[..ID_DIGITS]),
-            losses,
-            given: given.map(|given| given.trim().to_owned()),
-        })
+        let given = given.map(|given| given.trim().to_owned());
+        (!losses.is_empty()).then(|| Self { id: id([old, new], &losses), losses, given })
     }
 
     /// Whether `spec.approved` names this change.
@@ -65,6 +62,17 @@ impl Approval {
         // The approval may be in another object of the same commit.
         Some(error.with_value(value).between_objects())
     }
+}
+
+/// The ID of a change. Users commit it, so every release must compute the same.
+///
+/// The IDs of 0.3.0 do not cover the speakers' placement. It is therefore part of the ID only if nothing else is lost, in
+/// which case 0.3.0 printed no ID.
+fn id(mut change: [Content; 2], losses: &[Loss]) -> String {
+    if losses != [Loss::Placement] {
+        change.iter_mut().for_each(|content| content.speaker_placement = None);
+    }
+    format!("change-{}", &digest_of(&json!(change))[..ID_DIGITS])
 }
 
 /// Explains why the speakers of a deleted stack keep running, and how to remove them.

@@ -3,12 +3,13 @@
 //! A session is wanted for each peer on each counted Node ([`Fleet::wanted`]) that the peer selects. The count starts
 //! from the configuration, so a speaker that reports nothing cannot make the stack look healthy.
 
+use crate::reach::Reach;
 use crate::stack::status::fleet::{Fleet, Node};
 use crate::text::named;
 use crds::configuration::Content;
-use crds::selector;
 use crds::speaker::{SessionState, SessionStatus};
 use crds::stack_status::PeerStatus;
+use resolved::Labels;
 use std::collections::BTreeMap;
 
 /// The sessions that each speaker reports, by node name.
@@ -51,12 +52,14 @@ impl Sessions {
     /// Compares the sessions that `content` wants with those that the speakers report.
     #[must_use]
     pub fn count(content: &Content, nodes: &[Node], fleet: &Fleet, reported: &Reported) -> Self {
-        let counted: Vec<_> = nodes.iter().filter(|node| fleet.wanted.contains(&node.name)).collect();
-        let peers = content.bgp_peers.iter().map(|peer| {
-            let (name, is_optional) = (peer.name.clone(), peer.spec.optional == Some(true));
+        let counted = nodes.iter().filter(|node| fleet.wanted.contains(&node.name));
+        let counted: Vec<_> = counted.map(|node| (node, Labels::from_iter(node.labels.clone()))).collect();
+        let reach = Reach::new(content);
+        let peers = reach.peers().iter().map(|peer| {
+            let (name, is_optional) = (peer.name().to_owned(), peer.accepted.spec.optional == Some(true));
             let mut sessions = Peer { name, is_optional, established: 0, down: Vec::new() };
-            for node in counted.iter().filter(|node| selector::any_matches(&peer.spec.node_selectors, &node.labels)) {
-                match why_down(&peer.name, &node.name, fleet, reported) {
+            for (node, _) in counted.iter().filter(|(_, labels)| peer.selects(labels)) {
+                match why_down(peer.name(), &node.name, fleet, reported) {
                     Some(cause) => sessions.down.push((node.name.clone(), cause)),
                     None => sessions.established += 1,
                 }

@@ -90,6 +90,6 @@ pub(super) fn covering<'a>(content: &'a Content, pool: &'a str) -> impl Iterator
 }
 
 /// Whether the advertisement is sent to the peer.
-pub(in crate::stack) fn reaches(spec: &BGPAdvertisementSpec, peer: &str) -> bool {
+pub(super) fn reaches(spec: &BGPAdvertisementSpec, peer: &str) -> bool {
     resolved::reaches(&spec.peers, peer)
 }

@@ -144,6 +144,8 @@ fn validate_settings(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'
 pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
     let origin = Origin::Stack;
     let speakers = spec.speakers.clone().unwrap_or_default();
+    let require_approval = spec.require_approval.unwrap_or_default();
+    let speaker_placement = require_approval.then(|| (&speakers).into());
     Content {
         load_balancer_class: spec.load_balancer_class.clone().unwrap_or_default(),
         on_removal: spec.on_removal.unwrap_or_default(),
@@ -171,7 +173,8 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
             drain_on: speakers.drain_on,
         },
         fast_failover: spec.fast_failover.unwrap_or_default().into(),
-        require_approval: spec.require_approval.unwrap_or_default(),
+        require_approval,
+        speaker_placement,
         ..Content::default()
     }
 }

@@ -1,17 +1,19 @@
-//! Finds what a change of the configuration can take away, without knowing the Services or the Nodes.
+//! Names what a change of the configuration can take away, without knowing the Services or the Nodes.
 //!
-//! The comparison errs on the side of a loss: an edited selector counts as a narrower one.
+//! This module compares addresses and settings. [`crate::reach::compare`] decides about announcements and sessions.
 
 use crate::address::{AddressRange, offered_ranges};
-use crate::stack::configuration::accept::reaches;
+use crate::reach::compare::{keeps_interfaces_and_nodes, keeps_sessions, keeps_speakers, lost_family, lost_ways};
+use crate::reach::{Peer, Reach, Way};
 use crate::text::listed;
-use crds::BGPPeerSpec;
 use crds::configuration::{AcceptedPool, ApiServerSettings, Content};
-use crds::ip_address_pool::Advertise;
 use crds::stack::OnRemoval;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use resolved::Family;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
+
+pub use crate::reach::compare::includes;
 
 /// One thing that a change can take away.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,8 +40,12 @@ pub enum Loss {
     },
     /// Fewer nodes or interfaces may announce any address.
     Speakers,
-    /// A peer is removed, names another router or selects other nodes.
+    /// Fewer nodes may run a speaker.
+    Placement,
+    /// A peer is removed, selects other nodes, or gets settings that its router may refuse.
     Peer(String),
+    /// The sessions with this peer no longer carry this address family.
+    Family(String, Family),
     /// The API server loses this address.
     ApiServerAddress(IpAddr),
     /// The API server's address loses this extra port.
@@ -64,7 +70,9 @@ impl fmt::Display for Loss {
                 write!(f, "can stop announcing pool {pool} to peer {peer}")
             }
             Self::Speakers => f.write_str("lets fewer nodes or interfaces announce"),
+            Self::Placement => f.write_str("lets fewer nodes run a speaker"),
             Self::Peer(peer) => write!(f, "ends sessions with peer {peer}"),
+            Self::Family(peer, family) => write!(f, "stops sending {family} routes to peer {peer}"),
             Self::ApiServerAddress(address) => write!(f, "takes {address} from the API server"),
             Self::ApiServerPort(port) => write!(f, "closes port {port} of the API server's address"),
             Self::Guard => f.write_str("turns requireApproval off"),
@@ -74,22 +82,20 @@ impl fmt::Display for Loss {
 
 /// The losses of replacing `old` by `new`.
 pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
-    // A removed peer is a loss of its own.
-    let peers = new.bgp_peers.iter().map(|peer| peer.name.as_str());
-    let staying: Vec<_> = peers.filter(|name| old.bgp_peers.iter().any(|peer| peer.name == *name)).collect();
+    let (before, after) = (Reach::new(old), Reach::new(new));
+    let of_peers: Vec<_> = before.peers().iter().map(|peer| (peer.name(), of_peer(peer, &after))).collect();
+    // The loss of a peer is named once, and not again for each pool.
+    let staying: Vec<_> = of_peers.iter().filter(|(_, loss)| loss.is_none()).map(|(name, _)| *name).collect();
     let mut losses = of_api_server(old, new);
     losses.extend(pool_changes(old, new).iter().flat_map(|change| change.losses(&staying)));
-    for peer in &old.bgp_peers {
-        let stays = new.bgp_peers.iter().any(|now| now.name == peer.name && keeps_sessions(&peer.spec, &now.spec));
-        losses.extend((!stays).then(|| Loss::Peer(peer.name.clone())));
-    }
-    let (speakers, now) = (&old.speakers, &new.speakers);
-    let has_fewer_speakers = (speakers.ignore_exclude_label && !now.ignore_exclude_label)
-        || now.exclude_interfaces.iter().any(|pattern| !speakers.exclude_interfaces.contains(pattern));
+    losses.extend(of_peers.into_iter().filter_map(|(_, loss)| loss));
+    // A configuration of 0.3.0 has no placement. An upgrade must not be held back for recording it.
+    let placements = old.speaker_placement.as_ref().zip(new.speaker_placement.as_ref());
     let settings = [
         (urgency(new.on_removal) > urgency(old.on_removal), Loss::SoonerRelease(new.on_removal)),
         (new.load_balancer_class != old.load_balancer_class, Loss::Class),
-        (has_fewer_speakers, Loss::Speakers),
+        (!keeps_interfaces_and_nodes(&old.speakers, &new.speakers), Loss::Speakers),
+        (placements.is_some_and(|(old, new)| !keeps_speakers(old, new)), Loss::Placement),
         (!new.require_approval, Loss::Guard),
     ];
     losses.extend(settings.into_iter().filter_map(|(applies, loss)| applies.then_some(loss)));
@@ -115,11 +121,13 @@ const fn urgency(policy: OnRemoval) -> u8 {
     }
 }
 
-/// Whether the same nodes, or more, still peer with the same router.
-fn keeps_sessions(old: &BGPPeerSpec, new: &BGPPeerSpec) -> bool {
-    (&old.peer_address, &old.interface, old.default_gateway, &old.vrf)
-        == (&new.peer_address, &new.interface, new.default_gateway, &new.vrf)
-        && includes(&new.node_selectors, &old.node_selectors)
+/// A lost family counts even if no pool offers it, because the addresses of a removed pool may still be draining.
+fn of_peer(old: &Peer<'_>, after: &Reach<'_>) -> Option<Loss> {
+    let name = old.name().to_owned();
+    match after.peer(&name).filter(|new| keeps_sessions(old, new)) {
+        Some(new) => lost_family(old, new).map(|family| Loss::Family(name, family)),
+        None => Some(Loss::Peer(name)),
+    }
 }
 
 /// What becomes of the addresses of one pool. A renamed or split pool keeps its Services, so pools are matched by
@@ -132,8 +140,8 @@ pub struct PoolChange<'a> {
     pub successors: Vec<&'a AcceptedPool>,
     /// Its addresses that no pool offers afterwards.
     removed: Vec<AddressRange>,
-    old: &'a Content,
-    new: &'a Content,
+    /// The ways that some of the other addresses can lose.
+    lost_ways: BTreeSet<Way<'a>>,
 }
 
 /// The change of each pool of `old`.
@@ -141,15 +149,22 @@ pub struct PoolChange<'a> {
 pub fn pool_changes<'a>(old: &'a Content, new: &'a Content) -> Vec<PoolChange<'a>> {
     let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
     let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
-    let change = |pool| {
+    let (old_reach, new_reach) = (Reach::new(old), Reach::new(new));
+    // No Service follows an address into or out of the API server's pool, whose losses `of_api_server` finds.
+    let is_api_server = |pool: &AcceptedPool| pool.name == ApiServerSettings::POOL;
+    let change = |pool: &'a AcceptedPool| {
         let before = offered_ranges(pool);
-        let overlaps = |ranges: &[AddressRange]| ranges.iter().any(|a| before.iter().any(|b| a.overlaps(b)));
-        // No Service follows an address into or out of the API server's pool, whose losses `of_api_server` finds.
-        let is_api_server = |pool: &AcceptedPool| pool.name == ApiServerSettings::POOL;
-        let successors =
-            offered.iter().filter(|(now, ranges)| is_api_server(now) == is_api_server(pool) && overlaps(ranges));
         let removed = if is_api_server(pool) { Vec::new() } else { AddressRange::difference(&before, &all_offered) };
-        PoolChange { pool, successors: successors.map(|(pool, _)| *pool).collect(), removed, old, new }
+        let mut change = PoolChange { pool, successors: Vec::new(), removed, lost_ways: BTreeSet::new() };
+        for (now, ranges) in offered.iter().filter(|(now, _)| is_api_server(now) == is_api_server(pool)) {
+            let shared = ranges.iter().filter(|range| before.iter().any(|former| former.overlaps(range)));
+            let families: BTreeSet<_> = shared.map(AddressRange::family).collect();
+            change.successors.extend((!families.is_empty()).then_some(*now));
+            for family in families {
+                change.lost_ways.extend(lost_ways((&old_reach, &pool.name), (&new_reach, &now.name), family));
+            }
+        }
+        change
     };
     old.pools.iter().map(change).collect()
 }
@@ -159,13 +174,6 @@ impl PoolChange<'_> {
     /// `peers`.
     #[must_use]
     pub fn losses(&self, peers: &[&str]) -> Vec<Loss> {
-        let is_lost = |peer: &Option<&str>| {
-            let before = scopes(self.old, self.pool, *peer);
-            self.successors.iter().any(|successor| {
-                let after = scopes(self.new, successor, *peer);
-                before.iter().any(|scope| !after.iter().any(|now| now.includes(scope)))
-            })
-        };
         let pool = || self.pool.name.clone();
         let allows = |pool: &AcceptedPool| pool.spec.allow_node_addresses == Some(true);
         let mut losses = Vec::new();
@@ -175,53 +183,11 @@ impl PoolChange<'_> {
         if allows(self.pool) && !self.successors.iter().copied().all(allows) {
             losses.push(Loss::NodeAddresses(pool()));
         }
-        let lost = std::iter::once(None).chain(peers.iter().copied().map(Some)).filter(is_lost);
-        losses.extend(lost.map(|peer| Loss::Announcement { pool: pool(), peer: peer.map(str::to_owned) }));
+        let lost = self.lost_ways.iter().filter_map(|way| match *way {
+            Way::Layer2 => Some(None),
+            Way::Peer(name) => peers.contains(&name).then(|| Some(name.to_owned())),
+        });
+        losses.extend(lost.map(|peer| Loss::Announcement { pool: pool(), peer }));
         losses
     }
-}
-
-/// The limits of one advertisement. An empty list is no limit.
-struct Scope<'a> {
-    nodes: &'a [LabelSelector],
-    services: &'a [LabelSelector],
-    interfaces: &'a [String],
-}
-
-impl Scope<'_> {
-    fn includes(&self, other: &Self) -> bool {
-        includes(self.nodes, other.nodes)
-            && includes(self.services, other.services)
-            && includes(self.interfaces, other.interfaces)
-    }
-}
-
-/// The scopes of the advertisements that announce a pool to a peer, or on layer 2.
-fn scopes<'a>(content: &'a Content, pool: &AcceptedPool, peer: Option<&str>) -> Vec<Scope<'a>> {
-    let selects = |pools: &[String]| pool.spec.advertise != Some(Advertise::None) && pools.contains(&pool.name);
-    match peer {
-        None => (content.l2_advertisements.iter())
-            .filter(|adv| selects(&adv.pools))
-            .map(|adv| &adv.spec)
-            .map(|spec| Scope {
-                nodes: &spec.node_selectors,
-                services: &spec.service_selectors,
-                interfaces: &spec.interfaces,
-            })
-            .collect(),
-        Some(peer) => (content.bgp_advertisements.iter())
-            .filter(|adv| selects(&adv.pools) && reaches(&adv.spec, peer))
-            .map(|adv| Scope {
-                nodes: &adv.spec.node_selectors,
-                services: &adv.spec.service_selectors,
-                interfaces: &[],
-            })
-            .collect(),
-    }
-}
-
-/// Whether a list of alternatives selects all that another does. An empty list selects everything.
-#[must_use]
-pub fn includes<T: PartialEq>(wider: &[T], narrower: &[T]) -> bool {
-    wider.is_empty() || (!narrower.is_empty() && narrower.iter().all(|item| wider.contains(item)))
 }

@@ -163,3 +163,107 @@ fn turning_node_addresses_off_is_a_loss_and_turning_them_on_is_none() {
     assert_eq!(losses(&pools(true), &pools(false)), ["turns allowNodeAddresses off for the addresses of pool main"]);
     assert_eq!(losses(&pools(false), &pools(true)), [""; 0]);
 }
+
+/// A stack with one IPv4 peer, changed by these fields.
+fn with_peer(fields: &Value) -> Value {
+    let mut peer = peer("tor", "192.0.2.254");
+    peer.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    json!({"bgpPeers": [peer], "bfdProfiles": [{"name": "fast"}]})
+}
+
+#[test]
+fn peer_setting_that_the_router_must_agree_with_is_a_loss() {
+    for (old, new) in [
+        (json!({}), json!({"peerASN": 64502})),
+        (json!({}), json!({"myASN": 64499})),
+        (json!({}), json!({"localASN": 64499})),
+        (json!({}), json!({"peerASN": null, "dynamicASN": "internal"})),
+        (json!({"peerASN": null, "dynamicASN": "external"}), json!({})),
+        (json!({}), json!({"peerPort": 1179})),
+        (json!({}), json!({"sourceAddress": "192.0.2.100"})),
+        (json!({}), json!({"password": "secret"})),
+        (json!({"password": "secret"}), json!({})),
+        (json!({"ebgpMultiHop": true}), json!({})),
+        (json!({}), json!({"ttlSecurity": 1})),
+        (json!({"bfdProfile": "fast", "bfdStrictMode": true}), json!({})),
+        (json!({}), json!({"nodeSelectors": [{"matchLabels": {"rack": "a"}}]})),
+    ] {
+        assert_eq!(losses(&with_peer(&old), &with_peer(&new)), ["ends sessions with peer tor"], "{old} to {new}");
+    }
+}
+
+#[test]
+fn session_that_returns_by_itself_needs_no_approval() {
+    for new in [
+        json!({"holdTime": "30s"}),
+        json!({"routerID": "192.0.2.100"}),
+        json!({"enableGracefulRestart": true}),
+        json!({"ebgpMultiHop": true}),
+        json!({"dualStackAddressFamily": true}),
+        json!({"peerASN": null, "dynamicASN": "external"}),
+        json!({"bfdProfile": "fast"}),
+    ] {
+        assert_eq!(losses(&with_peer(&json!({})), &with_peer(&new)), [""; 0], "{new}");
+    }
+}
+
+#[test]
+fn removing_an_address_family_from_a_peer_is_a_loss() {
+    let (dual, single) = (with_peer(&json!({"dualStackAddressFamily": true})), with_peer(&json!({})));
+    assert_eq!(losses(&dual, &single), ["stops sending IPv6 routes to peer tor"]);
+}
+
+#[test]
+fn fewer_nodes_for_the_speakers_are_a_loss_and_more_are_none() {
+    let term = json!({"matchExpressions": [{"key": "edge", "operator": "Exists"}]});
+    let affinity =
+        json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}});
+    for (wide, narrow) in [
+        (json!({}), json!({"nodeSelector": {"rack": "a"}})),
+        (json!({}), json!({"controlPlane": false})),
+        (json!({}), json!({"affinity": affinity})),
+        (json!({"tolerations": [{"key": "edge", "operator": "Exists"}]}), json!({})),
+    ] {
+        let [wide, narrow] = [wide, narrow].map(|speakers| json!({"speakers": speakers}));
+        assert_eq!(losses(&wide, &narrow), ["lets fewer nodes run a speaker"], "{narrow}");
+        assert_eq!(losses(&narrow, &wide), [""; 0], "{narrow}");
+    }
+}
+
+#[test]
+fn id_of_one_placement_approves_no_other() {
+    let in_rack = |rack: &str| guarded(&json!({"speakers": {"nodeSelector": {"rack": rack}}}));
+    let mut cluster = running(&in_rack("a"), &[]);
+    assert_ne!(id(&cluster.apply(commit(&in_rack("b")))), id(&cluster.apply(commit(&in_rack("c")))));
+}
+
+/// A cluster whose configuration 0.3.0 wrote for this stack.
+fn upgraded(spec: &Value) -> Simulation {
+    let content = Content { speaker_placement: None, ..running(spec, &[]).state().configuration.unwrap().content };
+    let configuration = Some(crate::stack::configuration::active::next(None, 0, content));
+    Simulation::new(Inputs { configuration, ..Inputs::default() }, epoch(), Timestamp::UNIX_EPOCH)
+}
+
+#[test]
+fn upgrade_records_the_placement_without_an_approval() {
+    let spec = guarded(&json!({"speakers": {"nodeSelector": {"rack": "a"}}}));
+    let decision = upgraded(&spec).apply(commit(&spec));
+    assert_eq!(decision.evaluation.approval, None);
+    assert!(decision.configuration.unwrap().content.speaker_placement.is_some());
+}
+
+/// Each `id` in the file is what `lbstack plan` of 0.3.0 printed for the change from `old` to `new`.
+#[test]
+fn id_that_0_3_0_printed_approves_the_same_change() {
+    let changes: Vec<Value> = serde_json::from_str(include_str!("ids-0.3.0.json")).unwrap();
+    assert!(!changes.is_empty());
+    for change in changes {
+        let (old, mut new) = (guarded(&change["old"]), guarded(&change["new"]));
+        new["approved"] = change["id"].clone();
+        for mut cluster in [running(&old, &[]), upgraded(&old)] {
+            let evaluation = cluster.apply(commit(&new)).evaluation;
+            assert!(evaluation.approval.unwrap().is_given(), "{change}");
+            assert_eq!(evaluation.errors, []);
+        }
+    }
+}

@@ -275,7 +275,8 @@ fn peers_without_sessions_are_not_called_established() {
     let mut world = World::good();
     assert_eq!(holds(&world.condition_update(ConditionType::PeersEstablished)), Some((true, Reason::NoPeers)));
     let content = &mut world.configuration.as_mut().unwrap().content;
-    content.bgp_peers.push(Accepted::default());
+    let peer = serde_json::json!({"myASN": 64500, "peerASN": 64501, "peerAddress": "192.0.2.254"});
+    content.bgp_peers.push(Accepted { spec: serde_json::from_value(peer).unwrap(), ..Accepted::default() });
     let nodes = [Node { name: "a".to_owned(), ..Node::default() }];
     world.sessions = Sessions::count(content, &nodes, &world.fleet, &BTreeMap::new());
     assert_eq!(

@@ -3,7 +3,8 @@ use crds::configuration::Accepted;
 use serde_json::{Value, json};
 
 /// Counts on the Nodes a, b and c, each in a rack of its own name. Node c is NotReady.
-fn count(peer: Value, missing: &[&str], reported: Value) -> Sessions {
+fn count(mut peer: Value, missing: &[&str], reported: Value) -> Sessions {
+    (peer["myASN"], peer["peerASN"], peer["peerAddress"]) = (json!(64500), json!(64501), json!("192.0.2.254"));
     let peer = Accepted { name: "tor".to_owned(), spec: serde_json::from_value(peer).unwrap(), ..Accepted::default() };
     let nodes = ["a", "b", "c"].map(|name| Node::read(&json!({"metadata": {"name": name, "labels": {"rack": name}}})));
     let names = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect();

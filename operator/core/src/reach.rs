@@ -1,0 +1,226 @@
+//! Which nodes announce which addresses, on layer 2 or to which peers, as far as the configuration decides it.
+//!
+//! An advertisement gives the addresses of its pools one [`Path`] on layer 2, or one to each peer that it reaches. Every
+//! prediction starts from these paths: `lbstack plan` and `why`, the approval guard, and the stack's count of sessions.
+//! The speaker adds endpoints and health at run time. A property test in its crate checks that it otherwise agrees.
+//!
+//! - [`Announcers`] applies the paths to the Nodes and Services of a cluster.
+//! - [`compare`] finds what a change can take away in any cluster.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use crds::configuration::{Accepted, AcceptedPool, Content, Origin};
+use crds::speaker::Protocol;
+use crds::{BGPPeerSpec, resolve};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use resolved::{ConfiguredPeer, Family, Labels, Pool, PoolIndex, PoolName, Selector, any_matches};
+
+mod announcers;
+pub mod compare;
+
+pub use announcers::{Announcers, Node};
+
+/// The pools, advertisements and peers of a configuration. It leaves out what this release cannot resolve.
+#[derive(Debug)]
+pub struct Reach<'a> {
+    content: &'a Content,
+    /// In the order of `pools`.
+    accepted_pools: Vec<&'a AcceptedPool>,
+    pools: Vec<Pool>,
+    index: PoolIndex,
+    advertisements: Vec<Advertisement<'a>>,
+    peers: Vec<Peer<'a>>,
+}
+
+/// An advertisement of either protocol.
+#[derive(Debug)]
+pub struct Advertisement<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Where it is defined.
+    pub origin: Origin,
+    /// The reason why the operator added it, if no user wrote it.
+    pub implicit: &'a Option<String>,
+    pools: Vec<PoolName>,
+    services: Vec<Selector>,
+    nodes: Vec<Selector>,
+    medium: Medium<'a>,
+}
+
+/// Where an advertisement sends its addresses. An empty list is no limit.
+#[derive(Clone, Copy, Debug)]
+enum Medium<'a> {
+    Layer2 { interfaces: &'a [String] },
+    Bgp { peers: &'a [String] },
+}
+
+/// A BGP peer.
+#[derive(Debug)]
+pub struct Peer<'a> {
+    /// The peer as the user wrote it.
+    pub accepted: &'a Accepted<BGPPeerSpec>,
+    /// The peer as the speakers use it.
+    pub resolved: ConfiguredPeer,
+}
+
+/// A way by which the network learns of an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Way<'a> {
+    /// ARP or NDP.
+    Layer2,
+    /// A route to the peer of this name.
+    Peer(&'a str),
+}
+
+/// One advertisement on one way.
+#[derive(Clone, Copy, Debug)]
+pub struct Path<'r, 'a> {
+    /// The advertisement.
+    pub advertisement: &'r Advertisement<'a>,
+    /// The peer that gets the route, or `None` on layer 2.
+    pub peer: Option<&'r Peer<'a>>,
+}
+
+impl<'a> Reach<'a> {
+    /// Resolves a configuration.
+    #[must_use]
+    pub fn new(content: &'a Content) -> Self {
+        let (accepted_pools, pools): (_, Vec<_>) =
+            content.pools.iter().filter_map(|pool| Some((pool, resolve::pool(pool).ok()?))).unzip();
+        let peer = |accepted| Some(Peer { accepted, resolved: resolve::peer(accepted, content).ok()? });
+        Self {
+            content,
+            accepted_pools,
+            index: PoolIndex::new(&pools),
+            pools,
+            advertisements: advertisements(content),
+            peers: content.bgp_peers.iter().filter_map(peer).collect(),
+        }
+    }
+
+    /// The pool from which an address is announced. That includes its draining ranges.
+    #[must_use]
+    pub fn pool(&self, address: IpAddr) -> Option<&'a AcceptedPool> {
+        self.index.position(address).map(|position| self.accepted_pools[position])
+    }
+
+    /// All peers.
+    #[must_use]
+    pub fn peers(&self) -> &[Peer<'a>] {
+        &self.peers
+    }
+
+    /// The peer of this name.
+    #[must_use]
+    pub fn peer(&self, name: &str) -> Option<&Peer<'a>> {
+        self.peers.iter().find(|peer| peer.name() == name)
+    }
+
+    /// The advertisements that select an address, which Services with these labels hold.
+    #[must_use]
+    pub fn advertisements(&self, address: IpAddr, holders: &[Labels]) -> Vec<&Advertisement<'a>> {
+        let Some(pool) = self.index.position(address).map(|position| &self.pools[position]) else { return Vec::new() };
+        self.advertisements.iter().filter(|it| resolved::covers((&it.pools, &it.services), pool, holders)).collect()
+    }
+
+    /// The paths that an advertisement gives to the addresses of one family.
+    pub fn paths<'r>(
+        &'r self,
+        advertisement: &'r Advertisement<'a>,
+        family: Family,
+    ) -> impl Iterator<Item = Path<'r, 'a>> {
+        let gets_route = move |peer: &&Peer<'a>| match advertisement.medium {
+            Medium::Layer2 { .. } => false,
+            Medium::Bgp { peers } => resolved::reaches(peers, peer.name()) && peer.resolved.config.offers(family),
+        };
+        let layer2 = (advertisement.protocol() == Protocol::Layer2).then_some(None);
+        let peers = self.peers.iter().filter(gets_route).map(Some);
+        layer2.into_iter().chain(peers).map(move |peer| Path { advertisement, peer })
+    }
+
+    /// The advertisements that select a pool, for whichever Services.
+    fn advertisements_of(&self, pool: &str) -> impl Iterator<Item = &Advertisement<'a>> {
+        let pool = self.pools.iter().find(|it| it.name.as_str() == pool && it.advertise);
+        self.advertisements.iter().filter(move |it| pool.is_some_and(|pool| it.pools.contains(&pool.name)))
+    }
+}
+
+fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
+    let pools = |names: &[String]| names.iter().map(|name| PoolName::from(name.as_str())).collect();
+    let selectors = |all: &[LabelSelector]| all.iter().map(|it| resolve::selector(it).ok()).collect::<Option<Vec<_>>>();
+    let layer2 = content.l2_advertisements.iter().filter_map(|it| {
+        let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
+        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
+        let medium = Medium::Layer2 { interfaces: &it.spec.interfaces };
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+    });
+    let bgp = content.bgp_advertisements.iter().filter_map(|it| {
+        let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
+        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
+        let medium = Medium::Bgp { peers: &it.spec.peers };
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+    });
+    layer2.chain(bgp).collect()
+}
+
+impl Advertisement<'_> {
+    /// Its protocol.
+    #[must_use]
+    pub const fn protocol(&self) -> Protocol {
+        match self.medium {
+            Medium::Layer2 { .. } => Protocol::Layer2,
+            Medium::Bgp { .. } => Protocol::Bgp,
+        }
+    }
+}
+
+impl<'a> Peer<'a> {
+    /// Its name.
+    #[must_use]
+    pub fn name(&self) -> &'a str {
+        &self.accepted.name
+    }
+
+    /// Whether the speaker of a node with these labels has a session with the peer.
+    #[must_use]
+    pub fn selects(&self, node: &Labels) -> bool {
+        any_matches(&self.resolved.node_selectors, node)
+    }
+}
+
+impl<'r, 'a> Path<'r, 'a> {
+    fn way(self) -> Way<'a> {
+        self.peer.map_or(Way::Layer2, |peer| Way::Peer(peer.name()))
+    }
+
+    /// A node announces on this path if it matches both lists: the advertisement's and the peer's.
+    fn node_selectors(self) -> [&'r [Selector]; 2] {
+        [&self.advertisement.nodes, self.peer.map_or(&[], |peer| &peer.resolved.node_selectors)]
+    }
+
+    /// The interfaces to which the path is limited, if it names any.
+    const fn interfaces(self) -> &'a [String] {
+        match self.advertisement.medium {
+            Medium::Layer2 { interfaces } => interfaces,
+            Medium::Bgp { .. } => &[],
+        }
+    }
+}
+
+impl fmt::Display for Way<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Layer2 => f.write_str("layer 2"),
+            Self::Peer(name) => write!(f, "peer {name}"),
+        }
+    }
+}
+
+/// The index of the entry in a pool's `addresses` that offers an address; `None` if the address is draining.
+#[must_use]
+pub fn entry(pool: &AcceptedPool, address: IpAddr) -> Option<usize> {
+    let contains = |text: &String| resolve::range(text).is_ok_and(|range| range.contains(address));
+    // A draining address may lie in an excluded part of an entry.
+    pool.spec.addresses.iter().position(contains).filter(|_| !pool.draining.iter().any(contains))
+}

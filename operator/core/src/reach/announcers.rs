@@ -1,0 +1,137 @@
+//! Applies the paths of a configuration to the Nodes and Services of a cluster.
+//!
+//! It assumes that the nodes are healthy and that the Services have endpoints on all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use crds::configuration::Origin;
+use crds::names::label;
+use crds::speaker::MemberInterface;
+use crds::stack::SpeakersSpec;
+use ipnet::IpNet;
+use regex::RegexSet;
+use resolved::{Family, Labels, any_matches};
+
+use super::{Path, Reach, Way};
+use crate::address::ServiceKey;
+use crate::stack::children::api_server::service_key;
+use crate::stack::children::daemonset::{self, OS_LABEL, OwnPod};
+use crate::stack::status::fleet;
+
+/// A Node, with what its speaker reports.
+#[derive(Clone, Debug)]
+pub struct Node {
+    /// Its name.
+    pub name: String,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
+    /// `None` unless its speaker has reported them.
+    pub interfaces: Option<Vec<MemberInterface>>,
+}
+
+impl Node {
+    /// The nodes that the speakers' DaemonSet selects. Their taints are unknown, so all count as tolerated.
+    #[must_use]
+    pub fn with_speaker<'n>(nodes: &'n [Self], speakers: &SpeakersSpec) -> Vec<&'n Self> {
+        let pod = daemonset::pod(speakers, &OwnPod::default());
+        let takes_speaker = |node: &&Self| {
+            let mut labels = node.labels.clone();
+            // Every kubelet sets this label, but a Node in a file may lack it.
+            labels.entry(OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
+            fleet::takes_speaker(&fleet::Node { name: node.name.clone(), labels, ..fleet::Node::default() }, &pod)
+        };
+        nodes.iter().filter(takes_speaker).collect()
+    }
+}
+
+/// The speakers of a cluster under one configuration.
+#[derive(Debug)]
+pub struct Announcers<'r, 'a> {
+    reach: &'r Reach<'a>,
+    /// `None` if the nodes are unknown.
+    speakers: Option<Vec<Speaker<'r>>>,
+    api_server: Option<ServiceKey>,
+    /// The positions in `speakers` that each path selects, by advertisement and way. Many addresses share a path.
+    selected: BTreeMap<(&'a str, Origin, Way<'a>), Vec<usize>>,
+}
+
+#[derive(Debug)]
+struct Speaker<'r> {
+    labels: Labels,
+    /// The exclude label keeps the node from announcing.
+    is_excluded: bool,
+    /// The interfaces that `excludeInterfaces` leaves; `None` if they are unknown.
+    interfaces: Option<Vec<Interface<'r>>>,
+}
+
+#[derive(Debug)]
+struct Interface<'r> {
+    name: &'r str,
+    subnets: Vec<IpNet>,
+    /// The interface may also answer for an address outside its subnets.
+    has_default_route: bool,
+}
+
+impl<'r, 'a> Announcers<'r, 'a> {
+    /// `nodes` are those that run a speaker. If they are unknown, every selector and interface is taken to match one.
+    #[must_use]
+    pub fn new(reach: &'r Reach<'a>, nodes: Option<&[&'r Node]>) -> Self {
+        let settings = &reach.content.speakers;
+        // The operator has validated the patterns.
+        let excluded = RegexSet::new(&settings.exclude_interfaces).unwrap_or_default();
+        let speaker = |node: &&'r Node| Speaker {
+            labels: node.labels.clone().into_iter().collect(),
+            is_excluded: !settings.ignore_exclude_label && node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS),
+            interfaces: node.interfaces.as_deref().map(|reported| interfaces(reported, &excluded)),
+        };
+        Self {
+            reach,
+            speakers: nodes.map(|nodes| nodes.iter().map(speaker).collect()),
+            api_server: reach.content.api_server.as_ref().map(|settings| service_key(&settings.namespace)),
+            selected: BTreeMap::new(),
+        }
+    }
+
+    /// The ways by which at least one node announces an address for a Service.
+    pub fn ways(&mut self, address: IpAddr, service: &ServiceKey, labels: &Labels) -> BTreeSet<Way<'a>> {
+        let reach = self.reach;
+        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
+        let ignores_label = self.api_server.as_ref() == Some(service);
+        let advertisements = reach.advertisements(address, std::slice::from_ref(labels));
+        let paths = advertisements.into_iter().flat_map(|it| reach.paths(it, Family::of(address)));
+        paths.filter(|path| self.has_node(*path, address, ignores_label)).map(Path::way).collect()
+    }
+
+    fn has_node(&mut self, path: Path<'_, 'a>, address: IpAddr, ignores_label: bool) -> bool {
+        let Some(speakers) = &self.speakers else { return true };
+        let is_selected = |at: &usize| path.node_selectors().iter().all(|it| any_matches(it, &speakers[*at].labels));
+        let key = (path.advertisement.name, path.advertisement.origin, path.way());
+        let selected = self.selected.entry(key).or_insert_with(|| (0..speakers.len()).filter(is_selected).collect());
+        let mut admitted = selected.iter().map(|at| &speakers[*at]).filter(|it| ignores_label || !it.is_excluded);
+        admitted.any(|speaker| path.peer.is_some() || speaker.can_answer(address, path.interfaces()))
+    }
+}
+
+impl Speaker<'_> {
+    /// Whether the node has one of the `named` interfaces, or, if none is named, one that leads to the address.
+    fn can_answer(&self, address: IpAddr, named: &[String]) -> bool {
+        let answers = |interface: &Interface<'_>| match named {
+            [] => interface.has_default_route || interface.subnets.iter().any(|subnet| subnet.contains(&address)),
+            _ => named.iter().any(|name| name == interface.name),
+        };
+        self.interfaces.as_ref().is_none_or(|interfaces| interfaces.iter().any(answers))
+    }
+}
+
+fn interfaces<'r>(reported: &'r [MemberInterface], excluded: &RegexSet) -> Vec<Interface<'r>> {
+    // A Speaker in a file may give only the names. Any of its interfaces may then have the default route.
+    let has_only_names = reported.iter().all(|it| it.subnets.is_empty() && !it.default_route);
+    let interface = |it: &'r MemberInterface| {
+        let subnets = it.subnets.iter().filter_map(|text| text.parse::<IpNet>().ok());
+        // A single address is not a segment, so nothing is on-link there.
+        let subnets = subnets.filter(|subnet| subnet.prefix_len() < subnet.max_prefix_len()).collect();
+        Interface { name: &it.name, subnets, has_default_route: it.default_route || has_only_names }
+    };
+    reported.iter().filter(|it| !excluded.is_match(&it.name)).map(interface).collect()
+}
