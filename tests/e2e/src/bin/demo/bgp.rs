@@ -41,7 +41,7 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
     routers.iter().try_for_each(|router| router.wait_route(&address, NODES))?;
     until("the stack to count the node that is back", DEFAULT_TIMEOUT, || {
         let summary = platform.wait_settled(DEFAULT_TIMEOUT)?["status"]["summary"].take();
-        ensure!(summary["peers"] == "6/6", "{summary}");
+        ensure!(summary["peers"] == "6/6", "the stack's summary is {summary}");
         Ok(())
     })?;
     narrator.run(&format!("kubectl get lbs -n {NAMESPACE}"))?;
@@ -74,8 +74,9 @@ fn power_cut(
     let neighbor = node.host().ipv4().to_string();
     until("BFD to be up", DEFAULT_TIMEOUT, || {
         routers.iter().try_for_each(|router| {
-            let bfd = router.daemon.neighbor(&neighbor)?["peerBfdInfo"].take();
-            ensure!(bfd["status"] == "Up", "{bfd}");
+            let (name, bfd) = (&router.host().name, router.daemon.neighbor(&neighbor)?["peerBfdInfo"].take());
+            ensure!(!bfd.is_null(), "{name} has no BFD configured for {neighbor}");
+            ensure!(bfd["status"] == "Up", "{name} reports the BFD session with {neighbor} as {}", bfd["status"]);
             Ok(())
         })
     })?;
@@ -88,7 +89,7 @@ fn power_cut(
     narrator.figure("bgp_failover_ms", removed.duration_since(since).unsigned_abs());
     until("BFD to end the session", DEFAULT_TIMEOUT, || {
         let state = routers[0].daemon.neighbor(&neighbor)?["bgpState"].take();
-        ensure!(state != "Established", "it is established");
+        ensure!(state != "Established", "the BGP session with {neighbor} is still established");
         Ok(())
     })?;
     narrator.figure("bfd_failover_ms", Timestamp::now().duration_since(since).unsigned_abs());

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use e2e::gitops::flux::Delivery;
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::Mark;
@@ -22,7 +22,6 @@ use e2e::wait::until;
 use serde_json::json;
 
 mod bgp;
-mod explain;
 mod narrator;
 mod steps;
 
@@ -51,28 +50,29 @@ fn run() -> Result<()> {
     sandbox::run_as_node_if_requested();
     let lab = Lab::start(sandbox::enter(e2e::network::router::TOOLS)?, &LabOptions::default())?;
     let mark = lab.observers().begin()?;
-    let outcome = chapters(&lab, mark);
-    if outcome.is_err() {
+    let mut narrator = Narrator::new(&lab);
+    chapters(&lab, &mut narrator, mark).map_err(|error| {
         let directory = repository().join("target/lab/demo");
-        lab.dump(&directory, mark).context("writing the dump")?;
-        eprintln!("demo: the logs and the packet capture are in {}", directory.display());
-    }
-    outcome
+        let logs = match lab.dump(&directory, mark) {
+            Ok(()) => format!("the logs and the packet capture are in {}", directory.display()),
+            Err(error) => format!("the logs could not be saved: {error:#}"),
+        };
+        anyhow!("{}\n  {logs}", narrator.failure(&error))
+    })
 }
 
-fn chapters(lab: &Lab, mark: Mark) -> Result<()> {
+fn chapters(lab: &Lab, narrator: &mut Narrator<'_>, mark: Mark) -> Result<()> {
     let platform = Platform::new(lab)?;
-    let mut narrator = Narrator::new(lab);
-    waiting_service(&platform, &mut narrator)?;
-    one_commit(&platform, &mut narrator)?;
-    let address = show_address(&platform, &mut narrator)?;
-    pages_from_all_pods(&platform, &mut narrator, &address)?;
-    explain::status_and_why(&mut narrator, &address)?;
-    another_service(&platform, &mut narrator)?;
-    power_cut(&platform, &mut narrator, &address)?;
-    bgp::chapters(&platform, &mut narrator)?;
-    narrator.print("The lab recorded every ARP and NDP frame: nodes answered only for addresses that a Service held.");
+    waiting_service(&platform, narrator)?;
+    one_commit(&platform, narrator)?;
+    let address = show_address(&platform, narrator)?;
+    pages_from_all_pods(&platform, narrator, &address)?;
+    status_and_why(narrator, &address)?;
+    another_service(&platform, narrator)?;
+    power_cut(&platform, narrator, &address)?;
+    bgp::chapters(&platform, narrator)?;
     lab.verify(mark)?;
+    narrator.print("The lab recorded every ARP and NDP frame: nodes answered only for addresses that a Service held.");
     narrator.finish()
 }
 
@@ -88,9 +88,7 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
     platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?;
     narrator.run("kubectl get nodes")?;
     platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"])?;
-    let shown = narrator.run(&format!("kubectl get svc -n {SHOP}"))?;
-    ensure!(shown.contains("<pending>"), "the Service has an address before there is a load balancer");
-    Ok(())
+    narrator.expect(&format!("kubectl get svc -n {SHOP}"), &["<pending>"])
 }
 
 /// Commits two files, and waits until Flux has applied them and the stack is Ready.
@@ -120,7 +118,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
         });
         platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
         narrator.figure("push_to_ready_ms", pushed.elapsed());
-        waiting.join().map_err(|_| anyhow::anyhow!("the wait for an address panicked"))?
+        waiting.join().map_err(|_| anyhow!("the wait for an address panicked"))?
     })?;
     narrator.figure("push_to_address_ms", address_at.duration_since(pushed));
     ensure!(steps.stop()? > 0, "no step of the stack was seen");
@@ -130,18 +128,16 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
         began.elapsed().as_secs_f64()
     ));
     narrator.run("kubectl get kustomization -n flux-system")?;
-    let shown = narrator.run(&format!("kubectl get lbs -n {NAMESPACE}"))?;
-    ensure!(shown.contains("True"), "the stack is not Ready");
+    narrator.expect(&format!("kubectl get lbs -n {NAMESPACE}"), &["True"])?;
     let warnings = platform.gitops.flux().warnings()?;
-    ensure!(warnings.is_empty(), "Flux warned: {warnings:?}");
+    ensure!(warnings.is_empty(), "expected no warning from Flux, but it emitted {warnings:?}");
     Ok(())
 }
 
 fn show_address(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<String> {
     narrator.title("The Service has its address");
     let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
-    let shown = narrator.run(&format!("kubectl get svc -n {SHOP}"))?;
-    ensure!(shown.contains(&address), "kubectl does not show {address}");
+    narrator.expect(&format!("kubectl get svc -n {SHOP}"), &[&address])?;
     Ok(address)
 }
 
@@ -161,8 +157,14 @@ fn pages_from_all_pods(platform: &Platform<'_>, narrator: &mut Narrator<'_>, add
         pods.insert(client.pod_behind(&url)?.pod);
     }
     narrator.count("pods_seen", pods.len());
-    ensure!(pods.len() == 3, "only {pods:?} answered");
+    ensure!(pods.len() == 3, "expected pages from three pods, but only {pods:?} answered");
     Ok(())
+}
+
+fn status_and_why(narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
+    narrator.title("The load balancer on one screen, and the commit that gave the Service its address");
+    narrator.expect("lbstack status", &["production", "True"])?;
+    narrator.expect(&format!("lbstack why {SHOP}/web"), &[address, "Add a load balancer"])
 }
 
 fn another_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()> {
@@ -194,7 +196,7 @@ fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str
     platform.lab.node(&owner)?.power_off()?;
     let successor = platform.wait_other_owner(address, &owner)?;
     let reason = platform.wait_pod_ready(SHOP, &pod, false)?;
-    ensure!(reason == REASON, "lbstack did not mark {pod}");
+    ensure!(reason == REASON, "expected lbstack to mark {pod}, but it is not ready for the reason {reason:?}");
     // The client continues until Kubernetes has noticed too, so that the count includes every failed connection.
     platform.lab.wait_node(&owner, false, DEFAULT_TIMEOUT)?;
     std::thread::sleep(Duration::from_secs(3));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Error, Result, ensure};
 use e2e::lab::Lab;
 use e2e::network::client::Client;
 use e2e::system::command;
@@ -16,18 +16,26 @@ const REPORT: &str = "target/demo/report.json";
 
 pub(crate) struct Narrator<'lab> {
     lab: &'lab Lab,
-    chapter: usize,
+    titles: Vec<String>,
     figures: BTreeMap<&'static str, f64>,
 }
 
 impl<'lab> Narrator<'lab> {
     pub(crate) fn new(lab: &'lab Lab) -> Self {
-        Self { lab, chapter: 0, figures: BTreeMap::new() }
+        Self { lab, titles: Vec::new(), figures: BTreeMap::new() }
     }
 
     pub(crate) fn title(&mut self, text: &str) {
-        self.chapter += 1;
-        println!("\n── {}. {text}\n", self.chapter);
+        self.titles.push(text.to_owned());
+        println!("\n── {}. {text}\n", self.titles.len());
+    }
+
+    /// Describes a failure of the current step: what it waited for, and what it saw instead.
+    pub(crate) fn failure(&self, error: &Error) -> String {
+        let title = self.titles.last().map_or("Start Flux", String::as_str);
+        let causes: Vec<_> = error.chain().skip(1).map(ToString::to_string).collect();
+        let seen = if causes.is_empty() { String::new() } else { format!("\n  last seen: {}", causes.join(": ")) };
+        format!("step {} ({title})\n  {error}{seen}", self.titles.len())
     }
 
     #[expect(clippy::unused_self, reason = "all output goes through the narrator")]
@@ -40,13 +48,22 @@ impl<'lab> Narrator<'lab> {
         self.show("$", line, self.lab.command("sh").current_dir(self.lab.gitops()?.git().clone_directory()))
     }
 
+    /// Like [`Narrator::run`], for a command whose output must contain each of `texts`.
+    pub(crate) fn expect(&self, line: &str, texts: &[&str]) -> Result<()> {
+        let output = self.run(line)?;
+        for text in texts {
+            ensure!(output.contains(text), "expected `{line}` to show {text:?}, but it showed:\n{output}");
+        }
+        Ok(())
+    }
+
     /// Fetches ten pages on a client, and shows and returns which pod on which node sent each.
     pub(crate) fn pages(&self, client: &Client, url: &str) -> Result<String> {
         let line =
             format!(r#"for i in $(seq 10); do curl -s {url} | jq -r '.hostname + " on node " + .message'; done"#);
         // The machine's proxy is outside of the lab's namespaces.
         let shown = self.show("client$", &line, client.netns().command("sh").env("no_proxy", "*"))?;
-        ensure!(shown.lines().count() == 10, "some requests failed");
+        ensure!(shown.lines().count() == 10, "expected ten pages, but got:\n{shown}");
         Ok(shown)
     }
 
@@ -70,7 +87,7 @@ impl<'lab> Narrator<'lab> {
     }
 
     /// Writes the report and shows it.
-    pub(crate) fn finish(mut self) -> Result<()> {
+    pub(crate) fn finish(&mut self) -> Result<()> {
         self.title("The figures");
         let path = repository().join(REPORT);
         std::fs::create_dir_all(path.parent().context("the report has a directory")?)?;
