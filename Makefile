@@ -30,10 +30,10 @@ BENCH_AREAS := addresses cli speaker lab layer2 bgp failover
 BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
 INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests/*.rs */core/tests/*.rs))))
 LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
-# The lab test binaries in two lanes that run side by side.
-LANES := "stack reconfiguration install lab upgrade" "layer2 allocation bgp api_server single_node"
-# The long tests mostly wait, and the release image needs less CPU, so they run in three lanes.
-LONG_LANES := "stack install" "layer2 allocation reconfiguration lab" "bgp api_server single_node upgrade"
+# The lab's suites and the demo mostly wait, so they run in three lanes side by side.
+LANES := "install lab single_node" "layer2 allocation api_server upgrade" "demo bgp stack reconfiguration"
+LONG_LANES := "stack install demo" "layer2 allocation reconfiguration lab" "bgp api_server single_node upgrade"
+RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
 # that is configured by its link-local address.
 CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
@@ -48,10 +48,10 @@ STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
 
-test: ## Run what CI runs: lints, unit tests, and lab tests of every feature
-	@.ci/steps $(STEPS) debug-image e2e
+test: ## Run what CI runs: lints, unit tests, lab tests of every feature, the demo and the README's commands
+	@.ci/steps $(STEPS) debug-image image e2e
 
-test-all: ## Run `make test` with the release image, and add the long fault, rollout and scale tests
+test-all: ## Run `make test`, and add the long fault, rollout and scale tests
 	@.ci/steps $(STEPS) debug-image image e2e-all e2e-current-routers
 
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
@@ -151,21 +151,21 @@ test-arm64: setup tools cross-tools ## Build for arm64 without optimization, and
 	@$(BUILD) --bin lab
 	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"
 
-e2e: ## Run the lab tests except those marked long, in two labs side by side (needs `make tools debug-image`)
+e2e: ## Run the lab tests except those marked long, and the demo (needs `make tools debug-image image`)
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
-	@.ci/lanes target/lanes $(LANES) -- --skip ::long::
+	@$(RELEASE_IMAGE) .ci/lanes target/lanes $(LANES) -- --skip ::long::
 
 # The `busy` test saturates every CPU, so it runs alone.
-e2e-all: ## Run all lab tests against the release image (needs `make tools debug-image image`)
+e2e-all: ## Run all lab tests and the demo (needs `make tools debug-image image`)
 	@tests/e2e/tools/setup chromium:chromium
 	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
-	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
-	@LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar .ci/lanes target/lanes $(LONG_LANES) -- --skip busy::
+	@$(RELEASE_IMAGE) $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
+	@$(RELEASE_IMAGE) .ci/lanes target/lanes $(LONG_LANES) -- --skip busy::
 
 e2e-current-routers: ## Run the main BGP tests against FRR 10.3 and BIRD 3.1 (needs `make tools debug-image`)
 	@LBSTACK_ROUTERS=current $(CARGO) test $(LOCKED) --workspace --test bgp -- $(CURRENT_ROUTER_TESTS)
 
-debug-image: ## Build target/image/debug.tar, the unoptimized image that the demo and the lab tests run
+debug-image: ## Build target/image/debug.tar, the unoptimized image that the demo and single lab tests run
 	@$(BUILD) --bin lbstack
 	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
 
@@ -227,6 +227,6 @@ soak: setup tools image ## Search for rare failures with fuzzing, random sequenc
 	@$(CARGO) test $(LOCKED) --workspace --test layer2 --no-run
 	@for round in $$(seq $(ROUNDS)); do \
 	  echo "=== round $$round of $(ROUNDS)"; \
-	  LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar LBSTACK_ROUNDS=$$round \
+	  $(RELEASE_IMAGE) LBSTACK_ROUNDS=$$round \
 	    $(CARGO) test $(LOCKED) --workspace --test layer2 -- --skip telemetry:: --skip withheld::; \
 	done

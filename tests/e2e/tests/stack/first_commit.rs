@@ -1,6 +1,4 @@
-//! The main use case: one commit becomes Ready in one reconcile, a Service gets an address, and a client reaches it.
-
-use std::collections::BTreeSet;
+//! The main use case: one commit becomes Ready in one reconcile, and a waiting Service gets an address.
 
 use anyhow::{Result, ensure};
 use e2e::gitops::flux::Delivery;
@@ -15,8 +13,7 @@ pub(crate) const CONTROL: &[(&str, Test)] =
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
-    ("service_gets_the_first_address_and_a_client_reaches_all_pods", service_gets_its_address),
-    // The bounds are those of the release image, which only `make test-all` runs.
+    // The bounds are those of the release image.
     ("long::speaker_and_operator_stay_small", speaker_and_operator_stay_small),
 ];
 
@@ -43,7 +40,7 @@ fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     // This Service exists before the load balancer, like a new cluster's first applications.
     let (namespace, deployment) = (workload::namespace("early"), workload::deployment("early", "web", 1));
     let mut early = workload::service("early", "web");
-    // Avoid the pool's first address: a released address is retained for its last holder, and the next test expects the
+    // Avoid the pool's first address: a released address is retained for its last holder, and later tests expect the
     // first one.
     early["spec"]["loadBalancerIP"] = "192.168.33.239".into();
     lab.apply(&workload::manifest(&[namespace, deployment, early]))?;
@@ -67,40 +64,6 @@ fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     ensure!(platform.addresses("early", "web")? == [address], "its address has moved");
     lab.observers().declare(|declared| _ = declared.changes.insert("early/web".to_owned()));
     platform.lab.remove_namespace("early")
-}
-
-fn service_gets_its_address(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    lab.apply(&workload::manifest(&[
-        workload::namespace("shop"),
-        workload::deployment("shop", "web", 3),
-        workload::service("shop", "web"),
-    ]))?;
-    let address = platform.wait_address("shop", "web", DEFAULT_TIMEOUT)?;
-    ensure!(address == "192.168.33.200", "expected the pool's first address, got {address}");
-    let url = format!("http://{address}/");
-    let client = lab.client();
-    let mut pods = BTreeSet::new();
-    until("pages from three pods", DEFAULT_TIMEOUT, || {
-        pods.insert(client.pod_behind(&url)?.pod);
-        ensure!(pods.len() == 3, "so far {pods:?}");
-        Ok(())
-    })?;
-    let owner = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
-    let speaker = until("the owner in its Speaker's status", DEFAULT_TIMEOUT, || {
-        let speaker = lab.get_json(&["speaker", "-n", NAMESPACE, &owner])?;
-        ensure!(speaker["status"]["announcing"][0]["address"] == address.as_str(), "{}", speaker["status"]);
-        Ok(speaker)
-    })?;
-    ensure!(speaker["status"]["announcing"][0]["services"][0] == "shop/web", "{speaker}");
-    for type_ in ["lbstack.dev/Allocated", "lbstack.dev/Announced"] {
-        let condition = format!("--for=condition={type_}");
-        lab.kubectl(&["wait", "-n", "shop", "service/web", &condition, "--timeout=300s"])?;
-    }
-    lab.observers().declare(|declared| {
-        declared.changes.insert("shop/web".to_owned());
-    });
-    lab.remove_namespace("shop")
 }
 
 fn speaker_and_operator_stay_small(lab: &Lab) -> Result<()> {
