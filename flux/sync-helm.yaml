@@ -1,14 +1,5 @@
-# sync.yaml for a HelmRelease in infra/lb. A HelmRelease checks the stack only during an install or upgrade, so `lb` checks both.
-apiVersion: source.toolkit.fluxcd.io/v1
-kind: GitRepository
-metadata:
-  name: platform
-  namespace: flux-system
-spec:
-  interval: 1m
-  url: https://git.example.com/platform.git
-  ref: {branch: main}
----
+# Applies the HelmRelease in infra/lb. Put this file into the directory that you gave `flux bootstrap` as --path.
+# `lb` is Ready only when the stack is, so give your applications' Kustomization `dependsOn: [{name: lb}]`.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -17,23 +8,11 @@ metadata:
 spec:
   interval: 1m # Also how often Flux checks the stack.
   retryInterval: 1m
-  timeout: 3m
+  timeout: 6m # Keep it longer than the HelmRelease's timeout.
   path: ./infra/lb
   prune: true
-  healthChecks: # Do not add `wait: true`: Flux would ignore this list.
+  # A HelmRelease checks the stack only during an install or upgrade. Do not add `wait: true`: Flux would ignore this list.
+  healthChecks:
     - {apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: lbstack, namespace: lbstack-system}
     - {apiVersion: lbstack.dev/v1alpha1, kind: LoadBalancerStack, name: lbstack, namespace: lbstack-system}
-  sourceRef: {kind: GitRepository, name: platform}
----
-apiVersion: kustomize.toolkit.fluxcd.io/v1
-kind: Kustomization
-metadata:
-  name: apps
-  namespace: flux-system
-spec:
-  dependsOn: [{name: lb}]
-  interval: 10m
-  path: ./apps
-  prune: true
-  wait: true
-  sourceRef: {kind: GitRepository, name: platform}
+  sourceRef: {kind: GitRepository, name: flux-system}

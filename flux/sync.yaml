@@ -1,15 +1,6 @@
-# Once per cluster: your repository, the load balancer in infra/lb, and the applications that need it. With `wait: true`, `lb` is
-# Ready only when the stack is, and `apps` waits for that. For a HelmRelease, use sync-helm.yaml instead.
-apiVersion: source.toolkit.fluxcd.io/v1
-kind: GitRepository
-metadata:
-  name: platform
-  namespace: flux-system
-spec:
-  interval: 1m
-  url: https://git.example.com/platform.git
-  ref: {branch: main}
----
+# Applies the load balancer in infra/lb. Put this file into the directory that you gave `flux bootstrap` as --path.
+# `lb` is Ready only when the stack is, so give your applications' Kustomization `dependsOn: [{name: lb}]`.
+# For a HelmRelease, use sync-helm.yaml instead.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
@@ -22,17 +13,4 @@ spec:
   path: ./infra/lb
   prune: true
   wait: true
-  sourceRef: {kind: GitRepository, name: platform}
----
-apiVersion: kustomize.toolkit.fluxcd.io/v1
-kind: Kustomization
-metadata:
-  name: apps
-  namespace: flux-system
-spec:
-  dependsOn: [{name: lb}]
-  interval: 10m
-  path: ./apps
-  prune: true
-  wait: true
-  sourceRef: {kind: GitRepository, name: platform}
+  sourceRef: {kind: GitRepository, name: flux-system}

@@ -3,6 +3,5 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: lbstack-system
 resources: [release.yaml]
-# Each edit renames the ConfigMap and so changes the HelmRelease: Flux then waits for the upgrade before it reports Ready.
-configMapGenerator: [{name: lbstack-values, files: [values.yaml]}]
+configMapGenerator: [{name: lbstack-values, files: [values.yaml]}] # Each edit renames it, so Flux waits for the upgrade.
 configurations: [references.yaml]

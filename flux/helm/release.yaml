@@ -12,15 +12,17 @@ spec:
   interval: 1h
   url: oci://registry.example.com/charts/lbstack
   ref: {tag: 0.3.0}
+  # secretRef: {name: registry-login}
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata: {name: lbstack}
 spec:
   interval: 10m
-  timeout: 5m # Includes the rollout of the speakers, one node at a time.
+  timeout: 5m # Includes the rollout of the speakers, one node at a time. Raise it together with that of the Kustomization `lb`.
   chartRef: {kind: OCIRepository, name: lbstack}
   install: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
   upgrade: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
   driftDetection: {mode: enabled}
+  # values: {global: {imagePullSecrets: [registry-login]}}
   valuesFrom: [{kind: ConfigMap, name: lbstack-values}]

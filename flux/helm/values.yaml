@@ -1,5 +1,4 @@
 stack:
   pools:
     - name: production
-      # Addresses of your nodes' segment that nothing else uses and that DHCP does not hand out.
-      addresses: [192.0.2.240/28]
+      addresses: [192.0.2.240/28] # In your nodes' subnet, unused, and outside the DHCP range.

@@ -1,6 +1,6 @@
 //! Every documented way to install lbstack, with the real programs and the files that users copy.
 //!
-//! `make release` fills a registry on loopback once. Each test starts without lbstack and removes it again.
+//! `make release` fills a registry once. Each test starts without lbstack and removes it again.
 
 use e2e::lab::LabOptions;
 
@@ -8,12 +8,16 @@ use e2e::lab::LabOptions;
 mod cluster;
 #[path = "install/flux.rs"]
 mod flux;
+#[path = "install/from_git.rs"]
+mod from_git;
 #[path = "install/helm.rs"]
 mod helm;
 #[path = "install/helm_release.rs"]
 mod helm_release;
 #[path = "install/manifests_to_chart.rs"]
 mod manifests_to_chart;
+#[path = "install/manual.rs"]
+mod manual;
 #[path = "install/metallb.rs"]
 mod metallb;
 #[path = "install/monitoring.rs"]
@@ -36,6 +40,8 @@ fn main() {
         ("helm", helm::TESTS),
         ("manifests_to_chart", manifests_to_chart::TESTS),
         ("metallb", metallb::TESTS),
+        // This runs last: after a pull with a login, newer kubelets demand that login from every pod of the image.
+        ("from_git", from_git::TESTS),
     ];
     e2e::harness::main(&areas, &LabOptions { tool_sets: &["installers", "routers"], ..LabOptions::default() });
 }

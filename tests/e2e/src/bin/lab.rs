@@ -109,7 +109,7 @@ This shell is inside the lab {id}: KUBECONFIG is set, and nothing here is seen o
   ip netns exec client ip neigh                 whose MAC answers for an address
   tcpdump -ni segment arp or icmp6              the segment
   cd {clone}   commit and push here, then let Flux fetch it (by itself it looks once an hour):
-  kubectl annotate gitrepository/fleet -n flux-system --overwrite reconcile.fluxcd.io/requestedAt=\"$(date +%s)\"
+  kubectl annotate gitrepository/flux-system -n flux-system --overwrite reconcile.fluxcd.io/requestedAt=\"$(date +%s)\"
   ls {directory}/log   logs; those of a node are in ../nodes/NAME/log
 {}
 ",

@@ -16,6 +16,16 @@ pub const PAUSE: &str = "lab.local/pause:1";
 /// The workload's image, under the name that its own chart and manifests use.
 pub const PODINFO: &str = "ghcr.io/stefanprodan/podinfo:6.9.2";
 
+/// The name of the registry that the suite `install` starts. A node has its own loopback, so its containerd reaches this
+/// name at [`registry_on_the_segment`].
+pub const REGISTRY: &str = "127.0.0.1:5000";
+
+/// The address of [`REGISTRY`] for the nodes.
+#[must_use]
+pub fn registry_on_the_segment() -> String {
+    REGISTRY.replace("127.0.0.1", &crate::network::api_address().to_string())
+}
+
 /// The lab runs the image of its own build profile: that of `make debug-image` in tests and the demo, that of
 /// `make image` in benchmarks. `LBSTACK_IMAGE=FILE` names another.
 const LBSTACK_FILE: &str = if cfg!(debug_assertions) { "target/image/debug.tar" } else { "target/image/lbstack.tar" };
@@ -68,12 +78,12 @@ pub fn write(site: &Site, file: &str, name: &str, entrypoint: &str, contents: &[
     Ok(out)
 }
 
-/// Imports an image file into the containerd that listens on `socket`.
+/// Runs `ctr images ARGUMENTS` against the containerd that listens on `socket`.
 ///
 /// # Errors
 /// containerd refuses it.
-pub fn import(site: &Site, socket: &Path, file: &Path) -> Result<()> {
+pub fn ctr(site: &Site, socket: &Path, arguments: &[&str]) -> Result<()> {
     let mut ctr = site.command("ctr");
-    ctr.arg("-a").arg(socket).args(["-n", "k8s.io", "images", "import"]).arg(file);
+    ctr.arg("-a").arg(socket).args(["-n", "k8s.io", "images"]).args(arguments);
     command::output(&mut ctr).map(drop)
 }

@@ -128,7 +128,7 @@ impl Node {
         let machine = self.boot(plug.netns())?;
         let on = running.insert(Running { machine, api_server: None, plug, since: Timestamp::now() });
         self.wait_for_containerd(&on.machine)?;
-        images.files.iter().try_for_each(|file| image::import(&self.site, &self.socket(), file))
+        images.files.iter().try_for_each(|file| self.import(file))
     }
 
     /// Lets kubelet and kube-proxy start. Call it once the API server has the Node object.
@@ -214,7 +214,15 @@ impl Node {
     /// # Errors
     /// containerd does not run or refuses it.
     pub fn import(&self, file: &Path) -> Result<()> {
-        image::import(&self.site, &self.socket(), file).with_context(|| format!("on node {}", self.name()))
+        self.images(&["import", &file.display().to_string()])
+    }
+
+    /// Runs `ctr images ARGUMENTS` on the node.
+    ///
+    /// # Errors
+    /// containerd does not run or refuses it.
+    pub fn images(&self, arguments: &[&str]) -> Result<()> {
+        image::ctr(&self.site, &self.socket(), arguments).with_context(|| format!("on node {}", self.name()))
     }
 
     /// The directory of pod logs, with one subdirectory per pod.

@@ -19,7 +19,7 @@ use kube::runtime::watcher::watch_object;
 use serde_json::json;
 
 use crate::cluster::kubectl::{self, Kubectl};
-use crate::gitops::git::{BRANCH, GitServer};
+use crate::gitops::git::{BRANCH, GitServer, PASSWORD, USER};
 use crate::system::background::Background;
 use crate::system::process::Process;
 use crate::system::site::Site;
@@ -28,8 +28,8 @@ use readiness::Progress;
 
 /// The namespace of Flux's objects.
 pub const NAMESPACE: &str = "flux-system";
-/// The name of the one `GitRepository`.
-pub const SOURCE: &str = "fleet";
+/// The name of the one `GitRepository` and of its Secret, as `flux bootstrap` names them.
+pub const SOURCE: &str = "flux-system";
 
 /// The user name of source-controller.
 pub const SOURCE_CONTROLLER: &str = "system:serviceaccount:flux-system:source-controller";
@@ -101,7 +101,7 @@ impl Flux {
         let background = Background::start("flux-watch")?;
         let client = background.block_on(kubectl::client(&site.admin_kubeconfig()))?;
         let flux = Flux { kubectl, client, background, _controllers: controllers };
-        flux.kubectl.apply(&source(git.url()).to_string())?;
+        flux.kubectl.apply(&format!("---\n{}\n---\n{}", login(), source(&git.url())))?;
         Ok(flux)
     }
 
@@ -308,12 +308,23 @@ fn wait_ready(process: &Process, health: &str) -> Result<()> {
     .map(drop)
 }
 
+fn login() -> serde_json::Value {
+    json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": SOURCE, "namespace": NAMESPACE},
+        "stringData": {"username": USER, "password": PASSWORD},
+    })
+}
+
 fn source(url: &str) -> serde_json::Value {
     json!({
         "apiVersion": "source.toolkit.fluxcd.io/v1",
         "kind": "GitRepository",
         "metadata": {"name": SOURCE, "namespace": NAMESPACE},
-        "spec": {"url": url, "ref": {"branch": BRANCH}, "interval": "1h", "timeout": "30s"},
+        "spec": {
+            "url": url, "secretRef": {"name": SOURCE}, "ref": {"branch": BRANCH}, "interval": "1h", "timeout": "30s",
+        },
     })
 }
 

@@ -1,7 +1,7 @@
 //! A git server with one repository, and a working clone from which tests commit and push.
 //!
-//! Flux does not accept `file://` URLs, so the server speaks the smart HTTP protocol through `git http-backend`. It has
-//! no authentication. Every commit is pushed over HTTP before its method returns.
+//! Flux does not accept `file://` URLs, so the server speaks the smart HTTP protocol through `git http-backend`. The
+//! repository is private. Every commit is pushed over HTTP before its method returns.
 
 mod backend;
 #[cfg(test)]
@@ -19,6 +19,10 @@ use crate::system::background::Background;
 
 /// The branch that the lab delivers.
 pub const BRANCH: &str = "main";
+/// The only user who may read and write the repository.
+pub const USER: &str = "platform";
+/// The password of [`USER`].
+pub const PASSWORD: &str = "git-password";
 
 /// The clone's configuration. It makes `git commit` and `git push` work in the lab's shell, regardless of the user's
 /// own configuration and proxy.
@@ -32,7 +36,7 @@ const CLONE_CONFIGURATION: [(&str, &str); 5] = [
 
 /// A running server with the repository `fleet.git`, and a work clone.
 pub struct GitServer {
-    url: String,
+    address: SocketAddr,
     clone: PathBuf,
     // Keeps the server running.
     _background: Background,
@@ -53,25 +57,30 @@ impl GitServer {
         let background = Background::start("git-server")?;
         let listener = background.block_on(TcpListener::bind(address));
         let listener = listener.with_context(|| format!("serving git on {address}"))?;
-        let url = format!("http://{}/fleet.git", listener.local_addr()?);
+        let address = listener.local_addr()?;
         let router = Router::new().fallback(backend::serve).with_state(backend::Root::new(directory)?);
         background.spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 tracing::error!(%error, "the git server has stopped");
             }
         });
-        git(&clone, &["init", "--quiet", "--initial-branch", BRANCH])?;
-        git(&clone, &["remote", "add", "origin", &url])?;
+        let server = GitServer { address, clone, _background: background };
+        git(&server.clone, &["init", "--quiet", "--initial-branch", BRANCH])?;
+        git(&server.clone, &["remote", "add", "origin", &server.url_with_login()])?;
         for (key, value) in CLONE_CONFIGURATION {
-            git(&clone, &["config", key, value])?;
+            git(&server.clone, &["config", key, value])?;
         }
-        Ok(GitServer { url, clone, _background: background })
+        Ok(server)
     }
 
     /// The URL for a `GitRepository`.
     #[must_use]
-    pub fn url(&self) -> &str {
-        &self.url
+    pub fn url(&self) -> String {
+        format!("http://{}/fleet.git", self.address)
+    }
+
+    fn url_with_login(&self) -> String {
+        format!("http://{USER}:{PASSWORD}@{}/fleet.git", self.address)
     }
 
     /// The directory of the working clone.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use e2e::gitops::flux;
 use e2e::lab::Lab;
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, definitions, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, NAMESPACE, Platform, definitions, workload};
 use e2e::wait::until;
 use serde_json::Value;
 
@@ -25,6 +25,9 @@ pub(crate) fn empty(lab: &Lab) -> Result<Platform<'_>> {
         lab.kubectl(&["delete", "namespace", APPS, NAMESPACE, "--ignore-not-found", "--timeout=300s"])?;
         lab.kubectl(&["delete", CLUSTER_KINDS, "-l", "app.kubernetes.io/name=lbstack"])?;
         definitions::delete_ours(lab, |_| true)?;
+    }
+    if platform.gitops.git().clone_directory().join(DIRECTORY).exists() {
+        lab.commit("Remove the load balancer", &[(DIRECTORY, None)])?;
     }
     Ok(platform)
 }
@@ -52,6 +55,15 @@ pub(crate) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Resul
     uninstall()?;
     lab.kubectl(&["delete", "crd", "loadbalancerstacks.lbstack.dev", "--ignore-not-found", "--wait=false"])?;
     lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--wait=false"])?;
+    wait_nothing_left(lab)?;
+    let took = began.elapsed();
+    lab.log(format_args!("removed in {:.1} s", took.as_secs_f64()));
+    ensure!(took < REMOVAL, "the removal took {took:?}");
+    Ok(())
+}
+
+/// Waits until lbstack's CRDs, namespace and cluster-wide objects are gone.
+pub(crate) fn wait_nothing_left(lab: &Lab) -> Result<()> {
     definitions::wait_ours_gone(lab)?;
     until("nothing of lbstack to be left", DEFAULT_TIMEOUT, || {
         for kind in CLUSTER_KINDS.split(',').chain(["namespaces"]) {
@@ -59,11 +71,7 @@ pub(crate) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Resul
             ensure!(left.is_empty(), "{kind} {left:?}");
         }
         Ok(())
-    })?;
-    let took = began.elapsed();
-    lab.log(format_args!("removed in {:.1} s", took.as_secs_f64()));
-    ensure!(took < REMOVAL, "the removal took {took:?}");
-    Ok(())
+    })
 }
 
 /// The names of the objects in a list.

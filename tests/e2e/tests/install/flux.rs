@@ -1,8 +1,8 @@
 //! The two ways without Helm: `flux/infra/lb` with a release's `install.yaml`, and `flux/oci`.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
-use e2e::gitops::flux::{NAMESPACE as FLUX, SOURCE};
+use e2e::gitops::flux::NAMESPACE as FLUX;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, NAMESPACE, Platform};
@@ -19,17 +19,13 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     }),
 ];
 
-/// The files with the Kustomizations for manifests and for a HelmRelease.
-pub(crate) const SYNC: &str = "flux/sync.yaml";
+/// The files with the Kustomization `lb` for manifests and for a HelmRelease.
+const SYNC: &str = "flux/sync.yaml";
 pub(crate) const SYNC_HELM: &str = "flux/sync-helm.yaml";
 
-/// One of the Kustomizations of a file, reading the lab's repository.
-pub(crate) fn sync(file: &str, name: &str) -> Result<Value> {
-    let objects: Vec<Value> = serde_yaml::from_multiple(&shipped(file)?)?;
-    let found = objects.into_iter().find(|object| object["metadata"]["name"] == name);
-    let mut kustomization = found.with_context(|| format!("{file} has no {name}"))?;
-    kustomization["spec"]["sourceRef"]["name"] = SOURCE.into();
-    Ok(kustomization)
+/// The Kustomization in one of those files.
+pub(crate) fn sync(file: &str) -> Result<Value> {
+    Ok(serde_yaml::from_str(&shipped(file)?)?)
 }
 
 /// Replaces the directory `infra/lb` with these files and lets Flux fetch the commit, which it returns.
@@ -61,9 +57,11 @@ fn oci_repository(lab: &Lab) -> Result<()> {
 fn with_oci_repository(lab: &Lab, check: fn(&Platform<'_>) -> Result<()>) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let commit = commit(&platform, &[("stack.yaml", stack()?)])?;
-    let mut lb = sync(SYNC, KUSTOMIZATION)?;
+    let mut lb = sync(SYNC)?;
     lb["spec"]["dependsOn"] = json!([{"name": "lbstack"}]);
+    release::create_login_secret(lab, FLUX)?;
     lab.apply(&format!("{}---\n{lb}", shipped("flux/oci/operator.yaml")?))?;
+    release::create_login_secret(lab, NAMESPACE)?;
     serves_from_the_released_image(&platform, &commit)?;
     check(&platform)?;
     cluster::remove(lab, || {
@@ -76,9 +74,7 @@ fn kustomization(lab: &Lab) -> Result<()> {
     let platform = cluster::empty(lab)?;
     install_manifests(&platform)?;
     follows_the_stack(&platform)?;
-    cluster::remove(lab, || delete(lab, KUSTOMIZATION))?;
-    // A later test commits the same files.
-    lab.commit("Remove the load balancer", &[("infra/lb", None)]).map(drop)
+    cluster::remove(lab, || delete(lab, KUSTOMIZATION))
 }
 
 /// Installs `flux/infra/lb`, and starts a workload on 192.168.33.240.
@@ -89,7 +85,7 @@ pub(crate) fn install_manifests(platform: &Platform<'_>) -> Result<()> {
         ("stack.yaml", stack()?),
     ];
     let commit = commit(platform, &files)?;
-    platform.lab.apply(&sync(SYNC, KUSTOMIZATION)?.to_string())?;
+    platform.lab.apply(&shipped(SYNC)?)?;
     serves_from_the_released_image(platform, &commit)
 }
 

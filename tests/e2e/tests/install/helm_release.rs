@@ -2,7 +2,7 @@
 //! `dependsOn`.
 
 use anyhow::{Context, Result, ensure};
-use e2e::gitops::flux::{NAMESPACE as FLUX, start_helm_controller};
+use e2e::gitops::flux::{Delivery, NAMESPACE as FLUX, start_helm_controller};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{self, Frr, Router};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{self, APPS};
 use crate::flux::SYNC_HELM;
-use crate::release::shipped;
+use crate::release::{self, shipped};
 use crate::{flux, monitoring};
 
 pub(crate) const TESTS: &[(&str, Test)] =
@@ -82,7 +82,7 @@ fn home_lab(lab: &Lab) -> Result<()> {
     first.wait_route(ADDRESS, &[])
 }
 
-/// Commits `flux/helm` with [`VALUES`] and podinfo, and applies both Kustomizations of `flux/sync-helm.yaml`.
+/// Commits `flux/helm` with [`VALUES`] and podinfo, and applies `flux/sync-helm.yaml` and `apps`, which depends on it.
 fn install(platform: &Platform<'_>) -> Result<()> {
     let chart = platform.lab.site().tools.path("podinfo-chart");
     platform.commit_directory("Add podinfo's chart", &chart, "charts/podinfo")?;
@@ -91,15 +91,16 @@ fn install(platform: &Platform<'_>) -> Result<()> {
         .lab
         .commit("Add podinfo", &[("apps/release.yaml", Some(&release)), ("apps/values.yaml", Some(&values))])?;
     commit(platform, VALUES)?;
-    let kustomizations = [flux::sync(SYNC_HELM, KUSTOMIZATION)?, flux::sync(SYNC_HELM, "apps")?];
-    platform.lab.apply(&workload::manifest(&kustomizations))
+    platform.lab.apply(&shipped(SYNC_HELM)?)?;
+    platform.gitops.flux().deliver(&Delivery { depends_on: &[KUSTOMIZATION], ..Delivery::new("apps", "./apps") })?;
+    release::create_login_secret(platform.lab, NAMESPACE)
 }
 
 /// Replaces the directory `infra/lb` with `flux/helm` and these values. Returns the commit.
 pub(crate) fn commit(platform: &Platform<'_>, values: &str) -> Result<String> {
     let mut files = vec![("values.yaml", values.to_owned())];
-    for name in ["kustomization.yaml", "references.yaml", "release.yaml"] {
-        files.push((name, shipped(&format!("flux/helm/{name}"))?));
+    for path in ["flux/helm/kustomization.yaml", "flux/helm/references.yaml", "flux/helm/release.yaml"] {
+        files.push((path.trim_start_matches("flux/helm/"), shipped(path)?));
     }
     flux::commit(platform, &files)
 }

@@ -10,7 +10,7 @@ use e2e::system::site;
 use serde_json::{Value, json};
 
 use crate::flux::{self, SYNC_HELM};
-use crate::release::shipped;
+use crate::release::{self, shipped};
 use crate::{cluster, helm_release};
 
 pub(crate) const TESTS: &[(&str, Test)] =
@@ -34,12 +34,13 @@ fn adopt(lab: &Lab) -> Result<()> {
     let before = uids(lab)?;
     let values = shipped("flux/helm/values.yaml")?.replace("192.0.2.", "192.168.33.");
 
+    release::create_login_secret(lab, NAMESPACE)?;
     flux::patch(lab, &json!({"prune": false}))?;
     let commit = helm_release::commit(&platform, &values)?;
     platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     release_fields(lab)?;
     // Flux reads sync-helm.yaml from git, which also drops `wait`. Here a patch does both.
-    let mut spec = flux::sync(SYNC_HELM, KUSTOMIZATION)?["spec"].take();
+    let mut spec = flux::sync(SYNC_HELM)?["spec"].take();
     spec["wait"] = Value::Null;
     flux::patch(lab, &spec)?;
     platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;

@@ -1,6 +1,7 @@
-//! The README's quick start, and the files of `make dist`. These tests use neither Flux nor a registry.
+//! The commands of the README and of the quick start page, and the files of `make dist`. These tests use neither Flux
+//! nor a registry.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -13,57 +14,74 @@ use e2e::system::{command, site};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{self, APPS};
-use crate::release::{self, ARCH, VERSION};
+use crate::cluster;
+use crate::manual::{self, Shell};
+use crate::release::{ARCH, VERSION};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("readme_commands_give_a_client_a_page", readme_commands),
+    ("readme_and_quick_start_commands_give_a_client_a_page", printed_commands),
     ("unpacked_command_line_works_outside_the_checkout", unpacked_command_line),
     ("init_reads_a_populated_cluster_with_a_read_only_account", populated_cluster),
 ];
 
-/// The directory that replaces `target/dist`.
-fn dist(lab: &Lab) -> PathBuf {
-    lab.site().directory.join("quick-start")
+/// The lab reaches no public registry, so podinfo on port 80 stands in for nginx.
+const NGINX: &str = "lab.local/nginx:1";
+
+fn dist() -> PathBuf {
+    repository().join("target/dist")
 }
 
-/// Runs a command line as a user types it, in the checkout. `make dist` packs a prebuilt binary.
-fn shell(lab: &Lab, line: &str) -> Result<String> {
-    let mut bash = release::tool(lab, "bash");
-    bash.current_dir(repository()).env("DIST", dist(lab)).env("BINARIES", release::binaries(lab)?);
-    command::output(bash.env_remove("MAKEFLAGS").args(["-o", "pipefail", "-c", line]))
+/// Runs every shell block of both pages, except for `make demo` and `make test`, which `make test` itself covers.
+fn printed_commands(lab: &Lab) -> Result<()> {
+    let [install, without_a_cluster] = manual::blocks("README.md", "", "sh")?;
+    let [expose, remove, manifests] = manual::blocks("docs/quick-start.md", "", "sh")?;
+    let shell = Shell::new(lab, &repository());
+    install_lbstack(lab, &shell, &install)?;
+    expose_a_service(lab, &shell, &expose)?;
+    cluster::remove(lab, || shell.run_block(&remove).map(drop))?;
+
+    // With the target and the flags of `make dist`, `cargo install` finds its build and does not compile a second one.
+    let host = shell.run("rustc --print host-tuple")?;
+    let shell = shell.with("CARGO_BUILD_TARGET", host.trim()).with("RUSTFLAGS", "-C target-feature=+crt-static");
+    let mut commands = manual::commands(&without_a_cluster);
+    commands.retain(|line| !["make demo ", "make test "].iter().any(|recipe| line.starts_with(recipe)));
+    let shown = shell.run_block(&commands.join("\n"))?;
+    ensure!(shown.contains("1 Service drains, 1 Service gains an address"), "`plan` printed {shown}");
+
+    let [archive, named] =
+        ["docker.io/library", "registry.example.com"].map(|host| format!("{host}/lbstack:{VERSION}"));
+    lab.all_nodes().iter().try_for_each(|node| node.images(&["tag", "--force", &archive, &named]))?;
+    shell.run_block(&manifests)?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"])?;
+    cluster::remove(lab, || shell.run("lbstack manifests | kubectl delete --wait=false -f -").map(drop))?;
+    lab.import(&image::lbstack()?.context("the lab's own image is missing")?)
 }
 
-/// The commands of the README's first code block.
-fn quick_start() -> Result<Vec<String>> {
-    let readme = release::shipped("README.md")?;
-    let block = readme.split("```").nth(1).and_then(|block| block.strip_prefix("sh\n")).context("no sh block")?;
-    Ok(block.lines().map(|line| line.split(" # ").next().unwrap_or(line).trim().to_owned()).collect())
-}
-
-fn readme_commands(lab: &Lab) -> Result<()> {
-    let commands = quick_start()?;
+fn install_lbstack(lab: &Lab, shell: &Shell<'_>, block: &str) -> Result<()> {
+    let commands = manual::commands(block);
     ensure!(commands.len() <= 5, "the quick start has more than five commands: {commands:?}");
     for line in commands {
-        let line = line.replace("target/dist", &dist(lab).display().to_string());
-        match line.strip_prefix("kind load image-archive ") {
+        match line.strip_prefix("kind load image-archive ").and_then(|rest| rest.split(' ').next()) {
             // kind runs `ctr images import` on each node.
-            Some(archive) => lab.import(Path::new(archive))?,
-            None => _ = shell(lab, &line)?,
+            Some(archive) => lab.import(&repository().join(archive))?,
+            None => _ = shell.run(&line)?,
         }
-        lab.log(line);
     }
-    let web = [workload::namespace(APPS), workload::deployment(APPS, "web", 1), workload::service(APPS, "web")];
-    lab.apply(&workload::manifest(&web))?;
-    until("a page", DEFAULT_TIMEOUT, || lab.client().pod_behind("http://192.168.33.240/"))?;
     pods_run_the_archive(lab)?;
-
-    let again = shell(lab, &format!("{}/lbstack init", dist(lab).display()));
+    let again = shell.run("target/dist/lbstack init");
     ensure!(again.as_ref().is_err_and(|error| error.to_string().contains("--force")), "a second init: {again:?}");
-    cluster::remove(lab, || {
-        shell(lab, &format!("kubectl delete --wait=false -f {}/install.yaml", dist(lab).display())).map(drop)
-    })?;
-    lab.import(&image::lbstack()?.context("the lab's own image is missing")?)
+    Ok(())
+}
+
+fn expose_a_service(lab: &Lab, shell: &Shell<'_>, block: &str) -> Result<()> {
+    let podinfo = format!("{}:/home/app/podinfo", lab.site().tools.path("podinfo").display());
+    lab.import(&image::write(lab.site(), "nginx", NGINX, "./podinfo --port=80", &[&podinfo])?)?;
+    let shown = shell.run_block(&block.replace("--image nginx", &format!("--image {NGINX}")))?;
+    let row = shown.lines().find(|line| line.starts_with("web ") && line.contains("LoadBalancer"));
+    ensure!(row.is_some_and(|row| row.contains(" 192.168.33.240 ")), "kubectl shows no EXTERNAL-IP: {shown}");
+    until("a page", DEFAULT_TIMEOUT, || lab.client().pod_behind("http://192.168.33.240/"))?;
+    lab.observers().declare(|declared| _ = declared.changes.insert("default/web".to_owned()));
+    Ok(())
 }
 
 /// The lab's nodes start with another image of the same name. Only the archive's has an SBOM.
@@ -81,21 +99,22 @@ fn pods_run_the_archive(lab: &Lab) -> Result<()> {
 
 fn unpacked_command_line(lab: &Lab) -> Result<()> {
     let archive = format!("lbstack-{VERSION}-linux-{ARCH}.tar.gz");
-    if !dist(lab).join(&archive).exists() {
-        shell(lab, "make dist")?;
+    let shell = Shell::new(lab, &repository());
+    if !dist().join(&archive).exists() {
+        shell.run("make dist")?;
     }
-    let checked = shell(lab, "cd \"$DIST\" && sha256sum --check checksums.txt")?;
+    let checked = shell.run("cd target/dist && sha256sum --check checksums.txt")?;
     for file in [&archive, "lbstack-image.tar", "install.yaml", "lbstack.yaml", &format!("lbstack-{VERSION}.tgz")] {
         ensure!(checked.contains(&format!("{file}: OK")), "{checked}");
     }
-    let krew: Value = serde_yaml::from_str(&std::fs::read_to_string(dist(lab).join("lbstack.yaml"))?)?;
+    let krew: Value = serde_yaml::from_str(&std::fs::read_to_string(dist().join("lbstack.yaml"))?)?;
     let platform = &krew["spec"]["platforms"][0];
-    let digest = shell(lab, &format!("sha256sum < \"$DIST/{archive}\""))?;
+    let digest = shell.run(&format!("sha256sum < target/dist/{archive}"))?;
     ensure!(platform["uri"] == archive && platform["sha256"] == digest[..64], "{platform}");
 
     let home = lab.site().directory.join("home");
     std::fs::create_dir_all(&home)?;
-    shell(lab, &format!("tar -xzf \"$DIST/{archive}\" -C {0} && cp examples/plan/* {0}", home.display()))?;
+    shell.run(&format!("tar -xzf target/dist/{archive} -C {0} && cp examples/plan/* {0}", home.display()))?;
     let program = home.join(platform["bin"].as_str().context("the krew manifest names no program")?);
     let lbstack =
         |line: &str| command::output(Command::new(&program).env_clear().current_dir(&home).args(line.split(' ')));
@@ -106,7 +125,7 @@ fn unpacked_command_line(lab: &Lab) -> Result<()> {
     site::write(&home.join("all.yaml"), lbstack("manifests")?)?;
     site::write(&home.join("kustomization.yaml"), "resources: [all.yaml]")?;
     let compare = "diff --ignore-blank-lines <(kubectl kustomize kustomize/base) -";
-    shell(lab, &format!("kubectl kustomize {} | {compare}", home.display())).map(drop)
+    shell.run(&format!("kubectl kustomize {} | {compare}", home.display())).map(drop)
 }
 
 fn populated_cluster(lab: &Lab) -> Result<()> {

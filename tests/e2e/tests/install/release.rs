@@ -1,10 +1,11 @@
-//! `make release` into a registry on loopback, and what it leaves there.
+//! `make release` into a registry that needs a login, and what it leaves there.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
 
 use anyhow::{Context, Result, ensure};
+pub(crate) use e2e::cluster::image::REGISTRY;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::system::process::Process;
@@ -15,9 +16,13 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
 
-pub(crate) const REGISTRY: &str = "127.0.0.1:5000";
+pub(crate) const USER: &str = "platform";
+pub(crate) const PASSWORD: &str = "registry-password";
+/// [`PASSWORD`] as bcrypt, which is the only hash that the registry reads.
+const PASSWORD_HASH: &str = "$2b$04$E3NIz7TMAEeg1THusQ0Bbuz5RDNqCLJvig0ripGWJWDCkRz3Atkmu";
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) const ARCH: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+const LOGIN_SECRET: &str = "registry-login";
 
 static RUNNING: OnceLock<Process> = OnceLock::new();
 
@@ -27,6 +32,9 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
         return Ok(());
     }
     let registry = start_registry(lab)?;
+    // This writes the file that `docker login` would write.
+    let login = ["login", "--tls-verify=false", "--username", USER, "--password", PASSWORD, REGISTRY, "--authfile"];
+    command::output(tool(lab, "skopeo").args(login).arg(lab.site().directory.join("tmp/config.json")))?;
     let mut make = tool(lab, "make");
     make.current_dir(repository()).env("DIST", dist(lab)).env_remove("MAKEFLAGS");
     make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)]);
@@ -39,7 +47,7 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
 
 /// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs
 /// quickly.
-pub(crate) fn binaries(lab: &Lab) -> Result<String> {
+fn binaries(lab: &Lab) -> Result<String> {
     if let Ok(binaries) = std::env::var("BINARIES") {
         return Ok(binaries);
     }
@@ -50,8 +58,7 @@ pub(crate) fn binaries(lab: &Lab) -> Result<String> {
     Ok(format!("{ARCH}={}", stripped.display()))
 }
 
-/// Writes the released image to an archive under this tag. A node has its own loopback, so it cannot pull the image
-/// itself.
+/// Writes the released image to an archive under this tag, for installs that have no pull Secret.
 pub(crate) fn pull(lab: &Lab, tag: &str) -> Result<PathBuf> {
     let file = lab.site().directory.join(format!("images/pulled-{tag}.tar"));
     let mut pull = tool(lab, "skopeo");
@@ -76,10 +83,28 @@ pub(crate) fn tool(lab: &Lab, program: &str) -> Command {
     command
 }
 
-/// A file of this repository, with the lab's registry in place of the example's.
+/// A file of this repository, with the lab's registry in place of the example's, and the lines for its login enabled.
 pub(crate) fn shipped(path: &str) -> Result<String> {
     let text = std::fs::read_to_string(repository().join(path)).with_context(|| format!("read {path}"))?;
-    Ok(text.replace("url: oci://registry.example.com", &format!("insecure: true\n  url: oci://{REGISTRY}")))
+    let enable = |line: &str| if line.contains(LOGIN_SECRET) { line.replacen("# ", "", 1) } else { line.to_owned() };
+    let text: String = text.split_inclusive('\n').map(enable).collect();
+    Ok(without_tls(&text.replace("oci://registry.example.com", &format!("oci://{REGISTRY}"))))
+}
+
+/// Lets the `OCIRepository` in a manifest use plain HTTP, because the lab's registry has no certificate.
+pub(crate) fn without_tls(manifest: &str) -> String {
+    manifest.replace("url: oci://", "insecure: true\n  url: oci://")
+}
+
+/// Waits until the namespace exists, and creates the Secret with the registry's login in it.
+pub(crate) fn create_login_secret(lab: &Lab, namespace: &str) -> Result<()> {
+    let login = json!({"auths": {REGISTRY: {"username": USER, "password": PASSWORD}}});
+    let secret = json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": LOGIN_SECRET, "namespace": namespace},
+        "type": "kubernetes.io/dockerconfigjson", "stringData": {".dockerconfigjson": login.to_string()},
+    });
+    until("the namespace of the registry's Secret", DEFAULT_TIMEOUT, || lab.get_json(&["namespace", namespace]))?;
+    lab.apply(&secret.to_string())
 }
 
 pub(crate) fn image() -> String {
@@ -89,8 +114,12 @@ pub(crate) fn image() -> String {
 fn start_registry(lab: &Lab) -> Result<Process> {
     let directory = &lab.site().directory;
     let storage = json!({"filesystem": {"rootdirectory": directory.join("registry")}});
-    let configuration = directory.join("registry.yaml");
-    site::write(&configuration, json!({"version": "0.1", "storage": storage, "http": {"addr": REGISTRY}}).to_string())?;
+    let (configuration, passwords) = (directory.join("registry.yaml"), directory.join("htpasswd"));
+    site::write(&passwords, format!("{USER}:{PASSWORD_HASH}\n"))?;
+    let auth = json!({"htpasswd": {"realm": "lab", "path": passwords}});
+    // The nodes connect over the segment.
+    let http = json!({"addr": REGISTRY.replace("127.0.0.1", "")});
+    site::write(&configuration, json!({"version": "0.1", "storage": storage, "auth": auth, "http": http}).to_string())?;
     let registry = lab.spawn("registry", lab.command("docker-registry").arg("serve").arg(configuration))?;
     until("the registry to listen", DEFAULT_TIMEOUT, || Ok(std::net::TcpStream::connect(REGISTRY)?))?;
     Ok(registry)

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use super::{cgroup, cgroup_directories};
-use crate::cluster::image::PAUSE;
+use crate::cluster::image::{PAUSE, REGISTRY, registry_on_the_segment};
 use crate::network::Host;
 use crate::system::sandbox::remove_cgroup;
 use crate::system::site::{self, Site};
@@ -19,12 +19,15 @@ const CLUSTER_RANGES: &str = "10.244.0.0/16,fd00:10:244::/48";
 
 /// Writes the files of the node into `directory`.
 pub(super) fn write(site: &Site, host: &Host, directory: &Path) -> Result<()> {
-    for name in ["containerd", "kubelet", "cni", "cni-bin", "log/pods", "pki", "volume-plugins"] {
+    let registry = format!("registries/{REGISTRY}");
+    for name in ["containerd", "kubelet", "cni", "cni-bin", "log/pods", "pki", "volume-plugins", &registry] {
         let path = directory.join(name);
         fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
     }
     let file = |name: &str, content: &Value| site::write(&directory.join(name), format!("{content:#}\n"));
     site::write(&directory.join("containerd.toml"), containerd(directory))?;
+    let mirror = format!("[host.\"http://{}\"]\n", registry_on_the_segment());
+    site::write(&directory.join(registry).join("hosts.toml"), mirror)?;
     file("cni/10-lab.conflist", &cni(host))?;
     site::write_program(&directory.join("cni-bin/lab-ptp"), PTP)?;
     for plugin in ["host-local", "loopback"] {
@@ -59,6 +62,8 @@ state = "/run/containerd"
   sandbox_image = "{PAUSE}"
   # Without CAP_SYS_RESOURCE runc dies with "can't get final child's PID from pipe: EOF".
   restrict_oom_score_adj = true
+  [plugins."io.containerd.grpc.v1.cri".registry]
+    config_path = "{directory}/registries"
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "{directory}/cni-bin"
     conf_dir = "{directory}/cni"

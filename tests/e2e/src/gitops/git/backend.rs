@@ -12,6 +12,9 @@ use axum::http::{Response, StatusCode, header, request};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
+/// [`super::USER`] and [`super::PASSWORD`] as a client sends them (RFC 7617).
+const LOGIN: &str = "Basic cGxhdGZvcm06Z2l0LXBhc3N3b3Jk";
+
 /// The directory of the repositories, and the CGI program that serves them.
 #[derive(Clone)]
 pub(super) struct Root {
@@ -46,6 +49,10 @@ pub(super) async fn serve(State(root): State<Root>, request: Request) -> Respons
 async fn run(root: &Root, head: &request::Parts, body: Body) -> Result<Response<Body>> {
     let body = to_bytes(body, usize::MAX).await.context("reading the request")?;
     let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if header(header::AUTHORIZATION.as_str()) != LOGIN {
+        let refusal = Response::builder().status(StatusCode::UNAUTHORIZED);
+        return Ok(refusal.header(header::WWW_AUTHENTICATE, "Basic realm=\"git\"").body(Body::empty())?);
+    }
     let mut child = Command::new(&root.program)
         .env("GIT_PROJECT_ROOT", &root.directory)
         .env("GIT_HTTP_EXPORT_ALL", "1")

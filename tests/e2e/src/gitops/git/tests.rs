@@ -12,10 +12,18 @@ fn pushed_commit_appears_in_a_shallow_clone() {
     let second = server.commit("Widen it", &[("clusters/lab/stack.yaml", Some("a: 2\n"))]).unwrap();
     assert_ne!(first, second);
     assert_eq!(server.head().unwrap(), second);
-    git(&directory, &["clone", "--quiet", "--depth", "1", server.url(), "copy"]).unwrap();
+    git(&directory, &["clone", "--quiet", "--depth", "1", &server.url_with_login(), "copy"]).unwrap();
     let copy = directory.join("copy");
     assert_eq!(std::fs::read_to_string(copy.join("clusters/lab/stack.yaml")).unwrap(), "a: 2\n");
     assert_eq!(git(&copy, &["rev-parse", "HEAD"]).unwrap().trim(), second);
+}
+
+#[test]
+fn clone_without_the_login_is_refused() {
+    let directory = Scratch::new("git-private");
+    let server = GitServer::start(&directory, local()).unwrap();
+    let error = format!("{:#}", git(&directory, &["clone", &server.url(), "copy"]).unwrap_err());
+    assert!(error.contains("could not read Username"), "{error}");
 }
 
 #[test]
@@ -33,7 +41,7 @@ fn plain_commit_and_push_work_without_configuration() {
         let output = command.output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     }
-    git(&directory, &["clone", "--quiet", server.url(), "copy"]).unwrap();
+    git(&directory, &["clone", "--quiet", &server.url_with_login(), "copy"]).unwrap();
     assert_eq!(std::fs::read_to_string(directory.join("copy/a.yaml")).unwrap(), "a: 2\n");
 }
 
@@ -61,7 +69,7 @@ fn push_larger_than_a_pipe_buffer_succeeds() {
     .take(4 << 20)
     .collect();
     server.commit("Add noise", &[("noise", Some(&noise))]).unwrap();
-    git(&directory, &["clone", "--quiet", server.url(), "copy"]).unwrap();
+    git(&directory, &["clone", "--quiet", &server.url_with_login(), "copy"]).unwrap();
     assert!(std::fs::read_to_string(directory.join("copy/noise")).unwrap() == noise, "the clone has different content");
 }
 
