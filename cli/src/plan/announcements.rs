@@ -81,15 +81,14 @@ pub(super) fn content_of(decision: &Decision) -> &Content {
 
 /// How each held address is announced.
 fn ways<'a>(decision: &Decision, reach: &Reach<'a>, speakers: &Speakers<'_>) -> BTreeMap<IpAddr, BTreeSet<Way<'a>>> {
-    let mut announcers = Announcers::new(reach, speakers.nodes.as_deref());
-    let mut ways: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    let mut holders: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (key, outcome) in decision.services.iter().filter(|(_, outcome)| speakers.are_running && is_served(outcome)) {
-        let labels = Labels::from_iter(outcome.labels.clone());
         for address in &outcome.addresses {
-            ways.entry(*address).or_default().extend(announcers.ways(*address, key, &labels));
+            holders.entry(*address).or_default().push((key, Labels::from_iter(outcome.labels.clone())));
         }
     }
-    ways
+    let mut announcers = Announcers::new(reach, speakers.nodes.as_deref());
+    holders.into_iter().map(|(address, holders)| (address, announcers.ways(address, &holders))).collect()
 }
 
 fn reason(address: IpAddr, outcome: &Outcome, reach: &Reach<'_>, speakers: &Speakers<'_>) -> String {

@@ -93,32 +93,39 @@ impl<'r, 'a> Announcers<'r, 'a> {
         }
     }
 
-    /// The ways by which at least one node announces an address for a Service.
-    pub fn ways(&mut self, address: IpAddr, service: &ServiceKey, labels: &Labels) -> BTreeSet<Way<'a>> {
+    /// The ways by which at least one node announces an address, which these Services with these labels hold.
+    pub fn ways(&mut self, address: IpAddr, holders: &[(&ServiceKey, Labels)]) -> BTreeSet<Way<'a>> {
         let reach = self.reach;
-        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
-        let ignores_label = self.api_server.as_ref() == Some(service);
-        let advertisements = reach.advertisements(address, std::slice::from_ref(labels));
+        let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(|it| it.1.clone())));
         let paths = advertisements.into_iter().flat_map(|it| reach.paths(it, Family::of(address)));
-        paths.filter(|path| self.has_node(*path, address, ignores_label)).map(Path::way).collect()
-    }
-
-    fn has_node(&mut self, path: Path<'_, 'a>, address: IpAddr, ignores_label: bool) -> bool {
-        let Some(speakers) = &self.speakers else { return true };
-        let is_selected = |at: &usize| path.node_selectors().iter().all(|it| any_matches(it, &speakers[*at].labels));
-        let key = (path.advertisement.name, path.advertisement.origin, path.way());
-        let selected = self.selected.entry(key).or_insert_with(|| (0..speakers.len()).filter(is_selected).collect());
-        let mut admitted = selected.iter().map(|at| &speakers[*at]).filter(|it| ignores_label || !it.is_excluded);
-        admitted.any(|speaker| path.peer.is_some() || speaker.can_answer(address, path.interfaces()))
+        let Some(speakers) = &self.speakers else { return paths.map(Path::way).collect() };
+        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
+        let ignores_label = holders.iter().all(|(key, _)| self.api_server.as_ref() == Some(*key));
+        // The interfaces that each layer-2 path names, by the position of the speaker.
+        let (mut ways, mut layer2) = (BTreeSet::new(), BTreeMap::<usize, Vec<_>>::new());
+        for path in paths {
+            let selects = |at: &usize| path.node_selectors().iter().all(|it| any_matches(it, &speakers[*at].labels));
+            let key = (path.advertisement.name, path.advertisement.origin, path.way());
+            let selected = self.selected.entry(key).or_insert_with(|| (0..speakers.len()).filter(selects).collect());
+            let mut admitted = selected.iter().copied().filter(|at| ignores_label || !speakers[*at].is_excluded);
+            match path.way() {
+                Way::Layer2 => admitted.for_each(|at| layer2.entry(at).or_default().push(path.interfaces())),
+                way @ Way::Peer(_) => ways.extend(admitted.next().map(|_| way)),
+            }
+        }
+        ways.extend(layer2.iter().any(|(at, named)| speakers[*at].can_answer(address, named)).then_some(Way::Layer2));
+        ways
     }
 }
 
 impl Speaker<'_> {
-    /// Whether the node has one of the `named` interfaces, or, if none is named, one that leads to the address.
-    fn can_answer(&self, address: IpAddr, named: &[String]) -> bool {
-        let answers = |interface: &Interface<'_>| match named {
-            [] => interface.has_default_route || interface.subnets.iter().any(|subnet| subnet.contains(&address)),
-            _ => named.iter().any(|name| name == interface.name),
+    /// Whether the node has an interface that a path names. If one of its paths names none, the speaker ignores the names
+    /// of the others, and needs an interface that leads to the address.
+    fn can_answer(&self, address: IpAddr, named: &[&[String]]) -> bool {
+        let is_free = named.iter().any(|names| names.is_empty());
+        let answers = |interface: &Interface<'_>| match is_free {
+            true => interface.has_default_route || interface.subnets.iter().any(|subnet| subnet.contains(&address)),
+            false => named.iter().copied().flatten().any(|name| name == interface.name),
         };
         self.interfaces.as_ref().is_none_or(|interfaces| interfaces.iter().any(answers))
     }

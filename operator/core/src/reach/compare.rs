@@ -20,10 +20,17 @@ pub fn lost_ways<'a>(
     for path in new.advertisements_of(new_pool).flat_map(|it| new.paths(it, family)) {
         remaining.entry(path.way()).or_default().push(path);
     }
-    let before = old.advertisements_of(old_pool).flat_map(|it| old.paths(it, family));
-    let is_lost =
-        |path: &Path<'_, 'a>| !remaining.get(&path.way()).into_iter().flatten().any(|now| covers(*now, *path));
-    before.filter(is_lost).map(Path::way).collect()
+    let before: Vec<_> = old.advertisements_of(old_pool).flat_map(|it| old.paths(it, family)).collect();
+    // A layer-2 path without interfaces makes a node ignore those that other paths name. The node then answers only where
+    // the address is on-link, or else on its default route, and that may be another segment.
+    let is_new = |now: &Path<'_, 'a>| !before.iter().any(|path| path.way() == Way::Layer2 && covers(*path, *now));
+    let drops_names =
+        remaining.get(&Way::Layer2).into_iter().flatten().any(|it| it.interfaces().is_empty() && is_new(it));
+    let is_lost = |path: &Path<'_, 'a>| {
+        (drops_names && !path.interfaces().is_empty())
+            || !remaining.get(&path.way()).into_iter().flatten().any(|now| covers(*now, *path))
+    };
+    before.iter().copied().filter(is_lost).map(Path::way).collect()
 }
 
 /// Whether a path has all the Services, nodes and interfaces of another one on the same way.
