@@ -4,6 +4,8 @@ use speaker_core::view::{Labels, any_matches};
 use super::*;
 use crate::testing::document_with;
 
+mod reach;
+
 #[test]
 fn a_pool_has_its_ranges_minus_exclusions_plus_draining_ranges() {
     let pool = read(json!({"pools": [{
