@@ -1,4 +1,4 @@
-//! `validate` and `plan`, run as a user runs them: in a git repository, without a cluster.
+//! The commands, run as a user runs them: in a git repository, without a real cluster.
 
 #![expect(clippy::unwrap_used, reason = "what cannot be set up fails the test")]
 
@@ -12,6 +12,8 @@ use tempfile::TempDir;
 
 #[path = "commands/action.rs"]
 mod action;
+#[path = "commands/api_server.rs"]
+mod api_server;
 #[path = "commands/approval.rs"]
 mod approval;
 #[path = "commands/bgp.rs"]
@@ -20,6 +22,8 @@ mod bgp;
 mod cases;
 #[path = "commands/layouts.rs"]
 mod layouts;
+#[path = "commands/names.rs"]
+mod names;
 #[path = "commands/node_addresses.rs"]
 mod node_addresses;
 #[path = "commands/plan.rs"]
@@ -63,6 +67,15 @@ fn lbstack(directory: &Path, line: &str) -> Run {
     let mut command = Command::new(env!("CARGO_BIN_EXE_lbstack"));
     command.env_clear().env("PATH", directory).env("KUBECONFIG", directory.join("absent"));
     Run::of(command.args(line.split(' ')).current_dir(directory))
+}
+
+/// The root of lbstack's own repository.
+fn repository() -> std::path::PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(repository().join(file)).unwrap()
 }
 
 struct Checkout(TempDir);

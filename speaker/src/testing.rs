@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use rtnetlink::{Handle, LinkUnspec, LinkVeth};
@@ -16,6 +17,18 @@ use crate::cluster::snapshot::{
     DrainSignals, HeldService, Identity, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint,
 };
 use crate::host::links::Link;
+
+/// The releases whose speakers pass their sessions on.
+pub(crate) const RELEASES_WITH_BGP: [&str; 2] = ["0.2.0", "0.3.0"];
+
+/// The directory of what a release stored and sent.
+pub(crate) fn fixtures(release: &str) -> PathBuf {
+    [env!("CARGO_MANIFEST_DIR"), "../tests/fixtures/releases", release].iter().collect()
+}
+
+pub(crate) fn fixture(release: &str, name: &str) -> Value {
+    serde_json::from_slice(&std::fs::read(fixtures(release).join(name)).unwrap()).unwrap()
+}
 
 /// A configuration document with one pool, 192.0.2.100–192.0.2.199, that every node may announce.
 pub(crate) fn document(number: u64) -> String {

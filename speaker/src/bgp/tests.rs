@@ -9,7 +9,9 @@ use crds::speaker::{BFDState, SessionState};
 use ipnet::IpNet;
 use prometheus_client::registry::Registry;
 use rtnetlink::{LinkUnspec, RouteMessageBuilder};
-use serde_json::json;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 use socket2::SockRef;
 use speaker_core::bfd::{self, Packet, Profile};
 use speaker_core::bgp::{Family, Password, Peer, PeerAsn, PeerConfig, Target};
@@ -20,7 +22,7 @@ use tokio::time;
 use super::*;
 use crate::handover::{socket, transfer};
 use crate::host::socket_options::set_md5_password;
-use crate::testing::{cable, in_own_network, netlink};
+use crate::testing::{RELEASES_WITH_BGP, cable, fixture, in_own_network, netlink};
 
 const ROUTER: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 const NODE: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 10);
@@ -374,44 +376,28 @@ fn old_speaker_reconnects_when_the_new_one_ends() {
 }
 
 #[test]
-fn state_of_handover_version_1_stays_readable() {
-    let local = json!({"connection": "192.0.2.10", "ipv4": "192.0.2.10", "ipv6": null});
-    let session = json!({
-        "name": "router",
-        "path": {"peer": "192.0.2.1", "scope": 0, "local": local, "on_link": true},
-        "since": "2026-01-01T00:00:00Z",
-        "connection": {
-            "fingerprint": 1,
-            "offer": {"router_id": "192.0.2.10", "over": "V4", "restarted": true, "capabilities": true},
-            "local": local,
-            "router": {
-                "asn": 64500, "hold_time": 90, "router_id": "192.0.2.1", "families": ["V4"],
-                "four_byte_asn": true, "extended_next_hop": false
-            },
-            "sent": ["198.51.100.1/32"], "inbox": [255], "outbox": []
-        }
-    });
-    assert_eq!(serde_json::from_value::<session::Frozen>(session).unwrap().name, "router");
+fn handover_state_of_each_release_is_read_whole() {
+    fn read_whole<T: Serialize + DeserializeOwned>(stored: &Value) -> transfer::Sockets<T> {
+        let states: Vec<T> = serde_json::from_value(stored.clone()).unwrap();
+        assert!(!states.is_empty());
+        assert!(is_within(stored, &json!(states)), "{stored} became {}", json!(states));
+        states.into_iter().map(|state| (state, std::fs::File::open("/dev/null").unwrap().into())).collect()
+    }
+    for release in RELEASES_WITH_BGP {
+        let stored = fixture(release, "handover-bgp.json");
+        read_whole::<session::Frozen>(&stored["bgpSessions"]);
+        let (ports, sessions) = (read_whole(&stored["bfdPorts"]), read_whole(&stored["bfdSessions"]));
+        drop(crate::bfd::Handover { ports, sessions });
+    }
+}
 
-    let time = json!({"secs": 0, "nanos": 300_000_000});
-    let bfd = json!({
-        "endpoints": {"local": "192.0.2.10", "peer": "192.0.2.1", "scope": 0, "multihop": false, "device": null},
-        "session": {
-            "profile": {
-                "receive_interval": time, "transmit_interval": time, "detect_multiplier": 3,
-                "passive": false, "minimum_ttl": 254
-            },
-            "state": "Up", "diagnostic": 0, "discriminator": 7, "unconfirmed": null,
-            "remote": {
-                "discriminator": 8, "intervals": {"transmit": time, "receive": time},
-                "detect_multiplier": 3, "demand": false
-            }
+/// Whether `new` has every field of `old` with the same value. It may have more.
+fn is_within(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), _) => old.iter().all(|(key, value)| is_within(value, &new[key])),
+        (Value::Array(old), Value::Array(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_within(old, new))
         }
-    });
-    let socket = || std::fs::File::open("/dev/null").unwrap().into();
-    let handover = crate::bfd::Handover {
-        ports: vec![(serde_json::from_value(json!({"family": "V4", "number": 3784})).unwrap(), socket())],
-        sessions: vec![(serde_json::from_value(bfd).unwrap(), socket())],
-    };
-    assert_eq!(serde_json::to_value(&handover.sessions[0].0).unwrap()["session"]["state"], "Up");
+        _ => old == new,
+    }
 }

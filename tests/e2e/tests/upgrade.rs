@@ -1,12 +1,15 @@
 //! An install of an earlier release upgrades to this version by one commit, while clients probe.
 //!
 //! This is a binary of its own, so that only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
-//! also makes the test of 0.1.0 rewrite `tests/fixtures/previous-release`, which unit tests read.
+//! also makes each test rewrite its directory in `tests/fixtures/releases`, which unit tests read.
+
+#[path = "upgrade/fixtures.rs"]
+mod fixtures;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::gitops::flux::{self, Delivery};
 use e2e::harness;
 use e2e::lab::{Lab, LabOptions};
@@ -16,8 +19,6 @@ use e2e::platform::{
     DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, definitions, spec,
     workload,
 };
-use e2e::system::site;
-use e2e::system::tools::repository;
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -25,9 +26,16 @@ use serde_json::{Value, json};
 const SHOP: &str = "shop";
 const SERVICES: [(&str, u16); 4] = [("web", 80), ("shared-a", 81), ("shared-b", 82), ("draining", 83)];
 
-/// The commits of the earlier releases, as `tools/sets/released.sh` names them.
-const RELEASE_0_1: &str = "0086110";
-const RELEASE_0_2: &str = "e183123";
+#[derive(Clone, Copy, PartialEq)]
+struct Release {
+    version: &'static str,
+    /// As `tools/sets/released.sh` names it.
+    commit: &'static str,
+}
+
+const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
+const RELEASE_0_2: Release = Release { version: "0.2.0", commit: "e183123" };
+const RELEASE_0_3: Release = Release { version: "0.3.0", commit: "41575260" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -47,23 +55,41 @@ fn main() {
     let tests: &[(&str, harness::Test)] = &[
         ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
         ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
+        ("long::from_0_3_no_bgp_session_resets_and_no_connection_fails", from_0_3),
     ];
     harness::main(&[("upgrade", tests)], &LabOptions { tool_sets: &["released", "routers"], ..LabOptions::default() });
 }
 
 fn from_0_1(lab: &Lab) -> Result<()> {
-    let platform = Platform::new(lab)?;
+    let platform = without_last_install(lab)?;
     install(&platform, RELEASE_0_1, &spec::usual())?;
-    if std::env::var_os("LBSTACK_WRITE_FIXTURES").is_some() {
-        write_fixtures(&platform)?;
-    }
+    fixtures::write_if_requested(&platform, RELEASE_0_1)?;
     upgrade(&platform)
 }
 
 fn from_0_2(lab: &Lab) -> Result<()> {
-    let platform = Platform::new(lab)?;
+    let platform = without_last_install(lab)?;
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
-    let spec = json!({
+    install(&platform, RELEASE_0_2, &routed_spec())?;
+    upgrade_with_sessions(&platform, &router, RELEASE_0_2)?;
+    cidr_with_leading_zero_is_served(&platform)
+}
+
+/// The switches make 0.3.0 store and send what it added to the formats.
+fn from_0_3(lab: &Lab) -> Result<()> {
+    let platform = without_last_install(lab)?;
+    let router = Router::<Frr>::start(lab, 2, ROUTER)?;
+    let mut spec = routed_spec();
+    spec["fastFailover"] = json!({"routes": true});
+    spec["speakers"] = json!({"preempt": false});
+    install(&platform, RELEASE_0_3, &spec)?;
+    spec["requireApproval"] = true.into();
+    platform.change_stack("Require approval", &stack(&spec)?)?;
+    upgrade_with_sessions(&platform, &router, RELEASE_0_3)
+}
+
+fn routed_spec() -> Value {
+    json!({
         "pools": [spec::usual_pool()],
         "valuesFrom": [{"kind": "ConfigMap", "name": "values", "optional": true}],
         "bfdProfiles": [{"name": "slow", "receiveInterval": 500, "transmitInterval": 500, "detectMultiplier": 10}],
@@ -71,19 +97,21 @@ fn from_0_2(lab: &Lab) -> Result<()> {
             "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
             "password": "secret", "bfdProfile": "slow",
         }],
-    });
-    install(&platform, RELEASE_0_2, &spec)?;
+    })
+}
+
+fn upgrade_with_sessions(platform: &Platform<'_>, router: &Router<'_, Frr>, release: Release) -> Result<()> {
     let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
     router.wait_route(&address, &["a", "b", "c"])?;
     until("BFD to be up", DEFAULT_TIMEOUT, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
+    fixtures::write_if_requested(platform, release)?;
     let since = Timestamp::now();
 
-    upgrade(&platform)?;
+    upgrade(platform)?;
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.is_empty(), "the route changed: {changes:?}");
     of_each_node(&router.daemon.show("bgp neighbors")?, "connectionsDropped", &json!(0))?;
-    of_each_node(&router.daemon.show("bfd peers counters")?, "session-down", &json!(0))?;
-    cidr_with_leading_zero_is_served(&platform)
+    of_each_node(&router.daemon.show("bfd peers counters")?, "session-down", &json!(0))
 }
 
 fn cidr_with_leading_zero_is_served(platform: &Platform<'_>) -> Result<()> {
@@ -151,8 +179,7 @@ fn upgrade(platform: &Platform<'_>) -> Result<()> {
 }
 
 /// Installs a release with this spec and the pool `old`, creates the Services, and removes that pool again.
-fn install(platform: &Platform<'_>, release: &str, spec: &Value) -> Result<()> {
-    remove_last_install(platform)?;
+fn install(platform: &Platform<'_>, Release { commit: release, .. }: Release, spec: &Value) -> Result<()> {
     let (released, mirror) =
         (platform.lab.site().tools.path(&format!("release-{release}")), format!("mirrors/{release}"));
     platform.lab.import(&released.join("image.tar"))?;
@@ -173,15 +200,17 @@ fn install(platform: &Platform<'_>, release: &str, spec: &Value) -> Result<()> {
     SERVICES.into_iter().try_for_each(|(name, _)| platform.wait_reason((SHOP, name), ANNOUNCED, "Announced").map(drop))
 }
 
-fn remove_last_install(platform: &Platform<'_>) -> Result<()> {
-    let lab = platform.lab;
+/// Call this before a router starts, which would otherwise count the sessions of the last test's speakers as dropped.
+fn without_last_install(lab: &Lab) -> Result<Platform<'_>> {
+    let platform = Platform::new(lab)?;
     if platform.stack().is_err() {
-        return Ok(());
+        return Ok(platform);
     }
     lab.remove_namespace(SHOP)?;
     lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, KUSTOMIZATION, "--timeout=300s"])?;
     lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=300s"])?;
-    definitions::wait_ours_gone(lab)
+    definitions::wait_ours_gone(lab)?;
+    Ok(platform)
 }
 
 fn stack(spec: &Value) -> Result<String> {
@@ -216,25 +245,4 @@ fn service(name: &str, port: u16, annotations: &Value) -> Value {
 
 fn addresses(platform: &Platform<'_>) -> Result<BTreeMap<&'static str, String>> {
     SERVICES.into_iter().map(|(name, _)| Ok((name, platform.addresses(SHOP, name)?.join(",")))).collect()
-}
-
-fn write_fixtures(platform: &Platform<'_>) -> Result<()> {
-    let (lab, directory) = (platform.lab, repository().join("tests/fixtures/previous-release"));
-    platform.wait_idle(Duration::from_secs(3))?;
-    std::fs::create_dir_all(&directory)?;
-    for (file, arguments) in [
-        ("configuration", &["configmap", "lbstack-configuration", "-n", NAMESPACE][..]),
-        ("ledger", &["configmap", "lbstack-ledger", "-n", NAMESPACE]),
-        ("stack", &["lbs", "lbstack", "-n", NAMESPACE]),
-        ("speakers", &["speakers", "-n", NAMESPACE]),
-        ("services", &["services", "-n", SHOP, "--show-managed-fields"]),
-    ] {
-        site::write(&directory.join(format!("{file}.json")), format!("{}\n", lab.get_json(arguments)?))?;
-    }
-    let pods = ["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=speaker", "--field-selector=spec.nodeName=a"];
-    let pods = lab.get_json(&pods)?;
-    let pod = pods["items"][0]["metadata"]["name"].as_str().context("node a has no speaker")?;
-    let pid = lab.pod_processes(NAMESPACE, pod, "lbstack")?.iter().map(|process| process.pid).min();
-    let state = format!("/proc/{}/root/var/lib/lbstack/view.json", pid.context("no process")?);
-    site::write(&directory.join("view.json"), std::fs::read(state)?)
 }

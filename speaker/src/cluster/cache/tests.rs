@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::testing::{document_with, endpoint, link, published, record_of, service, snapshot};
+use crate::testing::{document_with, endpoint, fixture, fixtures, link, published, record_of, service, snapshot};
 
 #[test]
 fn a_snapshot_comes_back_as_it_was_written() {
@@ -29,19 +29,20 @@ fn a_snapshot_comes_back_as_it_was_written() {
 }
 
 #[test]
-fn state_file_of_the_previous_release_is_read_whole() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/previous-release");
-    let stored: serde_json::Value = serde_json::from_slice(&fs::read(directory.join(FILE)).unwrap()).unwrap();
-    let written = SystemTime::UNIX_EPOCH + Duration::from_secs(stored["writtenAt"].as_u64().unwrap());
-    let snapshot = read(&directory, &"a".into(), written).unwrap();
-    assert_eq!(snapshot.services.len(), 4);
-    assert!(snapshot.configuration.is_some() && snapshot.speakers.values().all(|speaker| speaker.record.is_some()));
+fn state_file_of_each_release_is_read_whole() {
+    for release in ["0.1.0", "0.2.0", "0.3.0"] {
+        let stored = fixture(release, FILE);
+        let written = SystemTime::UNIX_EPOCH + Duration::from_secs(stored["writtenAt"].as_u64().unwrap());
+        let snapshot = read(&fixtures(release), &"a".into(), written).unwrap();
+        assert_eq!(snapshot.services.len(), 4);
+        assert!(snapshot.configuration.is_some() && snapshot.speakers.values().all(|speaker| speaker.record.is_some()));
 
-    let copy = Directory::new("previous");
-    write(&copy.0, &"a".into(), &snapshot).unwrap();
-    let rewritten: serde_json::Value = serde_json::from_slice(&fs::read(copy.0.join(FILE)).unwrap()).unwrap();
-    for part in ["configuration", "services", "nodes", "speakers", "endpoints"] {
-        assert_eq!(rewritten[part], stored[part], "{part}");
+        let copy = Directory::new(release);
+        write(&copy.0, &"a".into(), &snapshot).unwrap();
+        let rewritten: serde_json::Value = serde_json::from_slice(&fs::read(copy.0.join(FILE)).unwrap()).unwrap();
+        for part in ["configuration", "services", "nodes", "speakers", "endpoints"] {
+            assert_eq!(rewritten[part], stored[part], "{part} of {release}");
+        }
     }
 }
 

@@ -87,8 +87,11 @@ pub(crate) fn watch(client: Client, namespace: &str) -> Updates {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use speaker_core::bgp::{Peer, PeerConfig, RouteTable, Session};
 
     use super::*;
+    use crate::cluster::observe;
+    use crate::testing::{RELEASES_WITH_BGP, fixture};
 
     #[test]
     fn digest_depends_on_the_uid_of_the_secret_and_on_the_password() {
@@ -100,5 +103,23 @@ mod tests {
         assert_eq!(digest("one", "secret")[..4], [245, 127, 79, 29]);
         assert_ne!(digest("one", "secret"), digest("two", "secret"));
         assert_ne!(digest("one", "secret"), digest("one", "other"));
+    }
+
+    #[test]
+    fn session_of_each_release_continues_with_its_stored_secret_and_no_other_password() {
+        for release in RELEASES_WITH_BGP {
+            let stored = fixture(release, "configuration.json");
+            let accepted = observe::configuration(stored["data"]["configuration.json"].as_str().unwrap()).unwrap();
+            let continues = |password: Password| {
+                let config = PeerConfig { password: Some(password), ..accepted.peers[0].config.clone() };
+                let snapshot = fixture(release, "handover-bgp.json")["bgpSessions"][0]["connection"].take();
+                let (peer, snapshot) =
+                    (Peer { config, routes: RouteTable::default() }, serde_json::from_value(snapshot).unwrap());
+                Session::resume(peer, snapshot, 1, std::time::Instant::now()).snapshot().is_some()
+            };
+            let secret: SecretObject = serde_json::from_value(fixture(release, "passwords.json")).unwrap();
+            assert!(continues(secret.passwords()["router"].clone()), "{release}");
+            assert!(!continues(Password::new(b"other".to_vec())), "{release}");
+        }
     }
 }

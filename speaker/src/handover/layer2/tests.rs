@@ -1,4 +1,5 @@
 use super::*;
+use crate::testing::{RELEASES_WITH_BGP, fixtures};
 use std::net::Ipv4Addr;
 
 /// A port that is unique to this test, because abstract socket names are shared by all processes.
@@ -76,4 +77,14 @@ async fn old_speaker_sees_the_exit_of_a_release_that_leaves_the_counter_unread()
     assert_eq!(read, STATE_OF_0_2);
     drop(new);
     time::timeout(TIMEOUT, old.closed()).await.unwrap();
+}
+
+#[tokio::test]
+async fn captured_answer_of_each_release_is_read_whole() {
+    for release in RELEASES_WITH_BGP {
+        let answer = std::fs::read(fixtures(release).join("handover-layer2.bin")).unwrap();
+        let (mut old, mut new) = UnixStream::pair().unwrap();
+        old.write_all(&answer[1..]).await.unwrap();
+        assert_eq!(encode_state(&read_state(&mut new).await.unwrap()), answer, "{release}");
+    }
 }

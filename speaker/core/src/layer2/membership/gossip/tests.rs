@@ -7,6 +7,7 @@ use crate::testing::epoch;
 
 mod incarnations;
 mod properties;
+mod releases;
 
 pub(super) const CLUSTER: ClusterId = ClusterId(7);
 const SECOND: Duration = Duration::from_secs(1);
