@@ -1,6 +1,6 @@
 //! Reads objects from a cluster, found as kubectl finds it. Nothing here writes.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
@@ -18,6 +18,8 @@ use tokio::runtime::{Builder, Runtime};
 const PAGE_SIZE: u32 = 500;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// The kubeconfigs of distributions that write none to `~/.kube/config`, below the root directory.
+const DISTRIBUTION_KUBECONFIGS: [&str; 2] = ["etc/rancher/k3s/k3s.yaml", "etc/rancher/rke2/rke2.yaml"];
 
 /// The flags that select a cluster.
 #[derive(Debug, Default, clap::Args)]
@@ -37,7 +39,7 @@ pub(crate) struct ClusterArgs {
 impl ClusterArgs {
     /// Connects to the cluster that the flags or the environment name.
     pub(crate) fn connect(&self) -> anyhow::Result<Cluster> {
-        self.connect_if_configured()?.context("no cluster is configured; set KUBECONFIG or pass --kubeconfig")
+        self.connect_if_configured()?.with_context(|| no_cluster(Path::new("/")))
     }
 
     /// Like [`Self::connect`], but `None` if nothing names a cluster.
@@ -70,6 +72,15 @@ impl ClusterArgs {
         let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
         Config::from_custom_kubeconfig(kubeconfig, &options).await.map(Some)
     }
+}
+
+/// The error for a missing kubeconfig. k3s' own kubectl finds its file unaided, so users may not know of that file.
+fn no_cluster(root: &Path) -> String {
+    let fix = match DISTRIBUTION_KUBECONFIGS.iter().map(|file| root.join(file)).find(|file| file.exists()) {
+        Some(file) => format!("run `export KUBECONFIG={}`, a file that by default only root may read", file.display()),
+        None => "set KUBECONFIG or pass --kubeconfig".to_owned(),
+    };
+    format!("no cluster is configured; {fix}")
 }
 
 fn kubeconfig_error(error: KubeconfigError) -> anyhow::Error {
@@ -179,3 +190,6 @@ fn resource(api_version: &str, plural: &str, namespace: Option<&str>) -> Request
     let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
     Request::new(format!("/{root}/{api_version}/{scope}{plural}"))
 }
+
+#[cfg(test)]
+mod tests;

@@ -45,6 +45,8 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
+    // The kubectl that applies the stack may use another kubeconfig, as that of k3s does.
+    eprintln!("Reading the cluster at {}", output::safe(&cluster.server));
     operator::ensure_supported(&cluster.version()?)?;
     let proposal = propose(&Survey::read(&cluster)?, args)?;
     output::print(&proposal.stack)?;

@@ -20,6 +20,8 @@ mod approval;
 mod bgp;
 #[path = "commands/cases.rs"]
 mod cases;
+#[path = "commands/init.rs"]
+mod init;
 #[path = "commands/layouts.rs"]
 mod layouts;
 #[path = "commands/names.rs"]
