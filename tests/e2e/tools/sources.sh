@@ -55,6 +55,17 @@ from_debian() {
   echo "$out"
 }
 
+# missing_libraries PACKAGE...: unpacks the libraries that the packages need and this machine lacks, and prints their
+# search path. Their names differ between releases, so apt names them.
+missing_libraries() {
+  local missing libraries unpacked
+  missing=$(apt-get install --simulate --no-install-recommends "$@" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  [ -n "$missing" ] || return 0
+  mapfile -t libraries <<< "$missing"
+  unpacked=$(from_debian "${libraries[@]}")
+  find "$unpacked" -name 'lib*.so.*' -printf '%h\n' | sort -u | paste -sd:
+}
+
 # from_debian_release RELEASE PACKAGE...: unpacks packages of one Debian release with all that they depend on, including
 # the C library, so that they run on any host. apt gets package lists and a cache of its own.
 from_debian_release() {

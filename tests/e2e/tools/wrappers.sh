@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Writes the scripts that start routing daemons from unpacked packages.
+# Writes the scripts that start programs from unpacked packages.
 
 # wrap DIRECTORY LAUNCHER PROGRAM [COMMANDS]: writes a script that runs COMMANDS, then `LAUNCHER PROGRAM`.
 wrap() {

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # tools/build sets `bin`
+# shellcheck shell=bash disable=SC2154 # tools/build sets `tools` and `bin`
 # The programs that install, release and monitor lbstack: Helm, Flux's command and helm-controller, OpenTofu with its Helm
 # provider, a registry, skopeo, promtool, Lua (for Argo CD's health check) and podinfo's chart.
 
@@ -6,6 +6,8 @@ if ! has_conda || ! has_apt; then
   log "the set 'installers' needs apt-get, and micromamba, mamba or conda on the PATH"
   exit 1
 fi
+# shellcheck source=tests/e2e/tools/wrappers.sh
+source "$tools/wrappers.sh"
 
 prefix=$(from_conda kubernetes-helm=4.2.0 flux=2.8.8 opentofu=1.11.5 terraform-provider-helm=3.1.2)
 for name in helm flux tofu; do provide "$prefix/bin/$name"; done
@@ -15,7 +17,10 @@ provide "$prefix/plugins" tofu-providers
 provide "$(from_conda skopeo=1.22.0)/bin/skopeo"
 
 prefix=$(from_debian docker-registry lua5.1)
-for name in docker-registry lua5.1; do provide "$prefix/usr/bin/$name"; done
+provide "$prefix/usr/bin/docker-registry"
+# A minimal Debian 13 has no libreadline.
+libraries=$(missing_libraries lua5.1)
+wrap "$bin" "env LD_LIBRARY_PATH=\"$libraries\"" "$prefix/usr/bin/lua5.1"
 
 # Debian 13 and Ubuntu 25.10 moved promtool into a package of its own. The download above has fetched the package lists.
 if apt-cache show promtool 2> /dev/null | grep '^Filename:' > /dev/null; then package=promtool; else package=prometheus; fi

@@ -8,14 +8,7 @@ source "$tools/wrappers.sh"
 packages=(frr bird2 gobgpd)
 prefix=$(from_debian "${packages[@]}")
 library_path=$(dirname "$prefix"/usr/lib/*/frr/libfrr.so.0)
+libraries=$(missing_libraries "${packages[@]}")
 
-# The names of the libraries differ between releases, so apt names those that this machine lacks.
-missing=$(apt-get install --simulate --no-install-recommends "${packages[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
-if [ -n "$missing" ]; then
-  mapfile -t libraries <<< "$missing"
-  unpacked=$(from_debian "${libraries[@]}")
-  library_path+=$(find "$unpacked" -name 'lib*.so.*' -printf ':%h\n' | sort -u | tr -d '\n')
-fi
-
-wrap_routers "$bin" "env LD_LIBRARY_PATH=\"$library_path\"" "$prefix"
+wrap_routers "$bin" "env LD_LIBRARY_PATH=\"$library_path${libraries:+:$libraries}\"" "$prefix"
 for name in gobgpd gobgp; do provide "$prefix/usr/bin/$name"; done
