@@ -174,8 +174,8 @@ fn warn_if_overlooked(object: &Object) {
 
 /// Validates the stack, and returns it with its variables at their defaults if it is valid and complete.
 fn check(stack: &Value, notes: &Notes) -> Option<Value> {
-    let mut stack = stack.clone();
-    let mut unset = Vars::default().substitute(&mut stack);
+    let stack = Vars::default().apply(Document::new("result", stack.clone()));
+    let (stack, mut unset) = (stack.document.value, stack.variables);
     // Text that looks like a variable may be part of the password.
     unset.retain(|variable| !variable.field.ends_with(".password"));
     if !unset.is_empty() {

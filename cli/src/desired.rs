@@ -1,7 +1,10 @@
 //! The desired state that a set of manifests describes: the stack, the separate objects, their values and Services.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
+use gitops::substitute::{Unset, Variable};
+use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Problem, is_kustomization};
 use operator_core::address::input::request::Request;
 use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
 use operator_core::simulation::Commit;
@@ -11,19 +14,22 @@ use serde_json::{Value, json};
 
 use crate::finding::Finding;
 use crate::input::field::follow;
-use crate::input::vars::Unset;
-use crate::input::{Document, Place};
+use crate::input::{self, Document, Place};
+use crate::repository::Unread;
 use crate::repository::kinds::{
-    STACK, chart_sources, embeds_load_balancer, is_any_release, is_core, is_gateway, is_lbstack, is_load_balancer,
-    is_operator, is_release, items, references,
+    Configuration, STACK, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
+    is_load_balancer, is_release, items, mentions_lbstack, mentions_load_balancer, references,
 };
+use crate::repository::unread::LoadBalancer;
 use crate::repository::values::{Layer, stack_of};
-use crate::repository::{Contents, Entry, LeftOut, Unread};
 
 mod check;
-mod inferred;
+pub(crate) mod inferred;
 mod secrets;
 pub(crate) mod service;
+
+/// Words of the files that may make a Service or apply other files.
+const APP_WORDS: [&str; 5] = ["oadBalancer", "HelmRelease", "Kustomization", "kind: Gateway", "argoproj.io"];
 
 pub(crate) type Labels = BTreeMap<String, String>;
 
@@ -99,45 +105,46 @@ pub(crate) struct Desired {
     /// The problems of other applications. Each command decides whether they are errors.
     pub(crate) apps: AppFindings,
     pub(crate) unread: Vec<Unread>,
-    /// What installs lbstack's operator.
-    pub(crate) installations: Vec<Place>,
+    /// The charts, Gateways and other objects that can make Services, by their index in `entries`.
+    pub(crate) makers: BTreeMap<usize, inferred::Maker>,
+    /// The indices in `entries` of the objects that install lbstack's operator.
+    pub(crate) installation: BTreeSet<usize>,
+    pub(crate) configuration: Configuration,
     /// An object is defined twice with different content, as in a directory with several clusters.
     pub(crate) is_ambiguous: bool,
-    /// ConfigMaps and Secrets.
-    sources: Vec<Entry>,
+    /// Every object of the cluster.
+    pub(crate) entries: Vec<Entry>,
 }
 
 impl Desired {
     /// Sorts manifests by their role. `namespace` is the operator's; by default it is the stack's.
     pub(crate) fn collect(contents: Contents, namespace: Option<&str>) -> Self {
-        let charts = chart_sources(contents.documents());
-        let Contents { entries, findings, app_findings, unread, installations } = contents;
-        let is_source = |entry: &Entry| is_core(&entry.document, "ConfigMap") || is_core(&entry.document, "Secret");
-        let (sources, entries): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_source);
-        let (repositories, entries): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|entry| entry.document.kind() == "OCIRepository");
-        let apps = AppFindings { broken: app_findings, ..AppFindings::default() };
-        let mut desired = Self { sources, findings, apps, unread, installations, ..Self::default() };
-        for entry in entries {
+        let Contents { objects: mut entries, problems } = contents;
+        entries.retain(|entry| entry.left_out != Some(LeftOut::Foreign) || !is_lbstack(&entry.document));
+        let mut desired = Self { configuration: Configuration::among(&entries), ..Self::default() };
+        problems.into_iter().for_each(|problem| desired.add_problem(problem));
+        let stack = entries.iter().find(|entry| is_lbstack(&entry.document));
+        for (index, entry) in entries.iter().enumerate() {
             let document = &entry.document;
+            desired.findings.extend(build_error(entry).filter(|_| desired.configuration.has(document)));
             if is_lbstack(document) {
-                desired.findings.extend(text_errors(&entry, |_| true));
-                desired.add(Object::new(entry.document));
-            } else if is_operator(document) {
-                desired.installations.push(document.place());
-            } else if is_release(document, &charts) {
-                desired.installations.push(document.place());
-                desired.add_release(entry);
+                desired.findings.extend(text_errors(entry, |_| true));
+                desired.add(Object::new(document.clone()));
+            } else if is_installation(entry, stack.is_some_and(|stack| stack.applied_by == entry.applied_by)) {
+                desired.installation.insert(index);
+            } else if is_release(document, &desired.configuration.charts) {
+                desired.add_release(entry, &entries);
             } else if is_core(document, "Service") {
                 desired.add_service(entry);
             } else if is_core(document, "Namespace") {
                 desired.namespaces.insert(document.name().to_owned(), namespace_labels(&document.value));
-            } else if is_any_release(document) {
-                desired.add_chart(&entry, &repositories);
-            } else if is_gateway(document) || embeds_load_balancer(document) {
-                desired.add_controlled(&entry);
+            } else if entry.opaque.is_some()
+                || [is_any_release, is_gateway, embeds_load_balancer].iter().any(|is| is(document))
+            {
+                desired.add_maker(index, &entries);
             }
         }
+        desired.entries = entries;
         let named = desired.stack().into_iter().chain(&desired.objects).find_map(|object| object.document.namespace());
         desired.namespace = namespace.or(named).map(str::to_owned);
         desired.add_values();
@@ -154,6 +161,10 @@ impl Desired {
         entries.filter_map(|text| crds::resolve::range(text).ok()).collect()
     }
 
+    pub(crate) fn operator_namespace(&self) -> &str {
+        self.namespace.as_deref().unwrap_or(crate::live::DEFAULT_NAMESPACE)
+    }
+
     pub(crate) fn stack(&self) -> Option<&Object> {
         self.objects.iter().find(|object| object.document.kind() == STACK)
     }
@@ -167,7 +178,7 @@ impl Desired {
         let (kind, name) = (document.kind(), document.name());
         (kind == STACK && self.stack().is_some())
             || self.object(kind, name).is_some()
-            || find(&self.sources, kind, name, self.namespace.as_deref()).is_some()
+            || find(&self.entries, kind, name, self.namespace.as_deref()).is_some()
     }
 
     /// Adds an object that is in the cluster and is managed elsewhere.
@@ -175,7 +186,7 @@ impl Desired {
         if is_lbstack(&document) {
             self.objects.push(Object { is_unmanaged: true, ..Object::new(document) });
         } else {
-            self.sources.push(Entry::new(document));
+            self.entries.push(Entry::new(document));
         }
         self.add_values();
     }
@@ -187,22 +198,50 @@ impl Desired {
         let layers = self.objects.iter().flat_map(|object| &object.layers).filter(|layer| layer.prefix.is_empty());
         let layers: Vec<_> = layers.map(|layer| json!({"spec": layer.document.value})).collect();
         for name in values.chain(&layers).flat_map(references).collect::<BTreeSet<_>>() {
-            let source = |kind| find(&self.sources, kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
+            let source = |kind| find(&self.entries, kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
             manifests.extend(source("ConfigMap").map(|found| found.value.clone()));
             manifests.push(secrets::stored(name, source("Secret")));
         }
         Commit { stack: self.stack().map(|stack| Stack::read(&stack.document.value)), manifests, ..Commit::default() }
     }
 
-    fn add_release(&mut self, release: Entry) {
-        let mut findings = text_errors(&release, |field| field.starts_with("spec.values.stack"));
+    /// A file that cannot be parsed is an error only if it concerns lbstack, and is ignored if it cannot make a Service.
+    fn add_problem(&mut self, problem: Problem) {
+        let (error, text) = match problem {
+            Problem::Missing(error) => return self.findings.push(Finding::from(error).into_warning()),
+            Problem::Refused(error) => return self.apps.malformed.push(error.into()),
+            Problem::Unparsable(error, text) => (error, text),
+        };
+        let is_essential = error.is_over_limit || is_kustomization(Path::new(&*error.place.file));
+        let (is_template, finding) = (!is_essential && input::is_template(&text), Finding::from(error));
+        let reason = if is_template { "is a template" } else { "cannot be parsed" };
+        let unread = Unread::new(finding.place.clone(), "file", reason);
+        if mentions_lbstack(&text) {
+            self.findings.push(if is_template { finding.into_warning() } else { finding });
+        } else if is_essential || (text.contains("LoadBalancer") && !is_template) {
+            self.apps.broken.push(finding);
+        } else if !APP_WORDS.iter().any(|word| text.contains(word)) {
+            return;
+        }
+        self.unread.push(unread);
+    }
+
+    /// Whether the configuration cannot be read because it has a variable whose value is secret.
+    pub(crate) fn is_sealed(&self) -> bool {
+        let own = self.entries.iter().filter(|entry| self.configuration.has(&entry.document));
+        let is_secret = |it: &Variable| it.unset == Some(Unset::Secret) && !it.field.ends_with(".password");
+        self.has_errors() && own.flat_map(|entry| &entry.variables).any(is_secret)
+    }
+
+    fn add_release(&mut self, release: &Entry, entries: &[Entry]) {
+        let mut findings = text_errors(release, |field| field.starts_with("spec.values.stack"));
         let mut used: Vec<&Entry> = Vec::new();
         let lookup = |kind: &str, name: &str| {
-            let source = find(&self.sources, kind, name, release.document.namespace())?;
+            let source = find(entries, kind, name, release.document.namespace())?;
             used.push(source);
             Some(&source.document)
         };
-        let stack = stack_of(&release, lookup, &mut findings);
+        let stack = stack_of(release, lookup, &mut findings);
         used.retain(|source| source.document.kind() != "Secret");
         findings.extend(used.into_iter().flat_map(|source| text_errors(source, |_| true)));
         self.findings.extend(findings);
@@ -233,41 +272,45 @@ impl Desired {
         }
     }
 
-    fn add_service(&mut self, mut entry: Entry) {
-        let facts = service::facts(&mut entry.document);
+    fn add_service(&mut self, entry: &Entry) {
         let document = &entry.document;
-        let (place, has_namespace) = (document.place(), document.namespace().is_some());
-        let unset = unset_errors(&entry, service::affects_address);
-        let unresolved = unset.first().map(|finding| LeftOut::Unresolved(finding.message.clone()));
-        let left_out = entry.left_out.clone().or(unresolved);
+        let (place, facts) = (document.place(), service::facts(&mut document.clone()));
+        let unset = unset_errors(entry, service::affects_address);
         let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
-        if let Some(reason) = left_out.filter(|_| is_load_balancer(document) || has_variable_type) {
-            self.apps.unset.extend(unset.into_iter().filter(|_| entry.left_out.is_none() && !has_variable_type));
-            let shape = json!([format!("{:?}", facts.as_ref().ok()), entry.ciphertexts]);
-            let key = facts.ok().map(|facts| facts.key);
-            return self.unread.push(Unread::service(place, document.qualified_title(), key, &reason, shape));
+        let reason = why_unread(entry).or(unset.first().map(|finding| finding.message.clone()));
+        if let Some(reason) = reason.filter(|_| is_load_balancer(document) || has_variable_type) {
+            self.apps.unset.extend(unset.into_iter().filter(|_| why_unread(entry).is_none() && !has_variable_type));
+            return self.leave_out(entry, Unread::of(document, reason), facts.ok().map(|facts| facts.key));
         }
         if is_load_balancer(document) {
             self.apps.malformed.extend(duplicate_keys(document).chain(facts.clone().err()));
+            let is_assumed = entry.variables.iter().any(|it| it.is_default && service::affects_address(&it.field));
+            let is_guessed = is_assumed || document.is_encrypted() || entry.bases().next().is_some();
+            self.unread.extend(is_guessed.then(|| Unread::of(document, "its request is a guess")));
         }
         if let (Ok(facts), None) = (facts, &entry.left_out) {
-            let service = Service { facts, place, has_namespace, origin: None };
+            let service = Service { facts, place, has_namespace: document.namespace().is_some(), origin: None };
             let refusal = Request::of(&service.facts).err().filter(|_| service.facts.load_balancer);
             self.apps.malformed.extend(refusal.map(|refusal| service.error(refusal.message)));
-            self.insert(service);
+            self.insert(entry, service);
         }
     }
 
+    /// Records a `LoadBalancer` Service of `entry` that the simulation does not get.
+    fn leave_out(&mut self, entry: &Entry, unread: Unread, service: Option<ServiceKey>) {
+        let load_balancer = if entry.left_out.is_some() { LoadBalancer::Unapplied } else { LoadBalancer::Known };
+        self.unread.push(Unread { load_balancer, service, ..unread });
+    }
+
     /// Adds a Service. A second one of the same name, as in another overlay, is left out.
-    fn insert(&mut self, service: Service) {
+    fn insert(&mut self, entry: &Entry, service: Service) {
         let key = service.facts.key.clone();
         match self.services.get(&key) {
             None => _ = self.services.insert(key, service),
             Some(first) if first.facts == service.facts || !service.facts.load_balancer => {}
             Some(first) => {
-                let why = LeftOut::Unresolved(format!("{} defines it too", first.place));
-                let (object, shape) = (format!("Service {}", service.name()), format!("{:?}", service.facts).into());
-                self.unread.push(Unread::service(service.place, object, Some(key), &why, shape));
+                let (object, why) = (format!("Service {}", service.name()), format!("{} defines it too", first.place));
+                self.leave_out(entry, Unread::new(service.place, object, why), Some(key));
             }
         }
     }
@@ -279,7 +322,7 @@ impl Desired {
         let strongest = stack.layers.len();
         for reference in items(&stack.document.value["spec"]["valuesFrom"]) {
             let name = reference["name"].as_str().unwrap_or_default();
-            let Some(source) = find(&self.sources, "ConfigMap", name, self.namespace.as_deref()) else { continue };
+            let Some(source) = find(&self.entries, "ConfigMap", name, self.namespace.as_deref()) else { continue };
             let key = reference["valuesKey"].as_str().unwrap_or("values.yaml");
             let field = format!("data.{key}");
             self.findings.extend(text_errors(source, |found| found == field));
@@ -310,9 +353,25 @@ pub(crate) fn namespace_labels(namespace: &Value) -> Labels {
     labels
 }
 
-/// A ConfigMap or Secret. One without a namespace is taken to be in every namespace.
-fn find<'a>(sources: &'a [Entry], kind: &str, name: &str, namespace: Option<&str>) -> Option<&'a Entry> {
-    sources.iter().find(|Entry { document, .. }| {
+/// The error of an object of lbstack's configuration that only the real kustomize can build.
+fn build_error(Entry { document, guesses, .. }: &Entry) -> Option<Finding> {
+    let guess = guesses.iter().find(|guess| guess.accuracy != Accuracy::Approximate)?;
+    let message = format!("{} affects {}, but {}", guess.field, document.title(), guess.failure.as_ref()?);
+    Some(Finding::at(guess.place.clone(), message))
+}
+
+/// Why the Services of an object cannot be taken as they are written.
+fn why_unread(entry: &Entry) -> Option<String> {
+    entry.left_out.map(|why| why.to_string()).or_else(|| {
+        let guess = entry.guesses.iter().find(|guess| guess.accuracy == Accuracy::Skipped)?;
+        let failure = guess.failure.as_ref().filter(|_| mentions_load_balancer(&entry.document.value))?;
+        Some(format!("{} at {} affects it, but {failure}", guess.field, guess.place))
+    })
+}
+
+/// An object of some kind. One without a namespace is taken to be in every namespace.
+pub(crate) fn find<'a>(entries: &'a [Entry], kind: &str, name: &str, namespace: Option<&str>) -> Option<&'a Entry> {
+    entries.iter().find(|Entry { document, .. }| {
         let is_here = document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
         document.kind() == kind && document.name() == name && is_here
     })
@@ -325,9 +384,13 @@ fn text_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
 
 /// Passwords need no value.
 fn unset_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
-    let is_needed = |unset: &&Unset| matters(&unset.field) && !unset.field.ends_with(".password");
-    let errors = entry.unset.iter().filter(is_needed).map(|Unset { field, name }| {
-        let message = format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE");
+    let is_needed = |it: &&Variable| it.unset.is_some() && matters(&it.field) && !it.field.ends_with(".password");
+    let errors = entry.variables.iter().filter(is_needed).map(|Variable { field, name, unset, .. }| {
+        let message = if *unset == Some(Unset::NoPostBuild) {
+            format!("${{{name}}} stays in the text, default and all; give the Flux Kustomization a postBuild variable")
+        } else {
+            format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE")
+        };
         Finding::error(&entry.document, field, message)
     });
     errors.collect()

@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use anyhow::ensure;
 
 use self::clusters::Change;
-use self::report::{Impact, Plan};
+use self::outcome::{Effects, Impact};
+use self::report::Plan;
 use self::revision::Reader;
 use self::simulate::History;
 use self::world::World;
@@ -17,18 +18,25 @@ use crate::output::Format;
 use crate::repository::tree::discover;
 use crate::schema::Schemas;
 
+mod account;
 mod announcements;
 mod approval;
 mod clusters;
 mod configuration;
+mod files;
 mod matching;
+mod outcome;
 mod render;
+mod rendered;
 mod report;
 mod revision;
+mod roles;
+mod rules;
 mod services;
 mod sessions;
 mod simulate;
 mod unknown;
+mod view;
 mod world;
 
 /// The exit code for a change that is or may be disruptive. 2 is the exit code for a wrong command line.
@@ -61,7 +69,13 @@ pub(crate) struct Args {
     /// Take the Services from the repository, even if a cluster is configured
     #[arg(long, conflicts_with = "services")]
     offline: bool,
-    /// List every Service, also if there are many
+    /// The charts of both versions, as files or directories from flate, flux-local, `argocd app manifests` or `helm template`
+    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], action = clap::ArgAction::Set)]
+    rendered: Vec<PathBuf>,
+    /// The values of the old version's variables, in place of --vars-from
+    #[arg(long, value_name = "FILE", requires = "vars_from")]
+    base_vars_from: Vec<PathBuf>,
+    /// List every Service, also if there are many, and why each other change is harmless
     #[arg(long)]
     all: bool,
     /// The output format
@@ -95,7 +109,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         _ => format.print(&report::several(&plans), |_| render(&plans, args.all))?,
     }
     Ok(match report::worst(&plans) {
-        Impact::Safe => ExitCode::SUCCESS,
+        Impact::Safe(_) => ExitCode::SUCCESS,
         Impact::Unknown | Impact::Disruptive => ExitCode::from(DISRUPTIVE),
         Impact::Invalid => ExitCode::FAILURE,
     })
@@ -105,7 +119,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
 fn plans(args: &Args) -> anyhow::Result<Vec<Plan>> {
     let repository = discover(args.path.as_deref().unwrap_or(Path::new(".")));
     let (base, head) = revision::resolve(repository.as_ref(), &args.base, args.head.as_deref())?;
-    let mut reader = Reader::new(args.path.as_deref(), &args.vars, args.cluster.namespace.as_deref());
+    let mut reader = Reader::new(args);
     let (layout, mut changes) = clusters::read(&mut reader, &base, &head)?;
     let mut live = load_world(args, &changes)?;
     let has_live = live.is_some();
@@ -121,7 +135,7 @@ fn plans(args: &Args) -> anyhow::Result<Vec<Plan>> {
     );
     let blank = || Plan { base: base.to_string(), head: head.to_string(), ..Plan::default() };
     let (mut plans, mut schemas) = (Vec::new(), Schemas::new());
-    for change in changes.into_iter().filter(|change| change.is_touched || change.name.is_none()) {
+    for change in changes.into_iter().filter(|change| change.is_touched() || change.name.is_none()) {
         let world = live.take_if(|_| live_index == Some(change.index));
         let mut plan = Plan { cluster: change.name.clone(), ..blank() };
         if has_live && world.is_none() {
@@ -134,7 +148,8 @@ fn plans(args: &Args) -> anyhow::Result<Vec<Plan>> {
         plans.push(plan);
     }
     if plans.is_empty() {
-        plans.push(Plan { notes: vec!["The change touches no cluster that has lbstack.".to_owned()], ..blank() });
+        let notes = vec!["The change touches no cluster that has lbstack.".to_owned()];
+        plans.push(Plan { result: outcome::conclude(&[], Effects::Harmless), notes, ..blank() });
     }
     Ok(plans)
 }

@@ -1,96 +1,82 @@
-//! Finds the objects that Flux or Argo CD would apply from a repository, and the cluster to which each belongs.
-//!
-//! Data flows one way: a [`tree`] holds files, [`files`] parses them, and [`kustomize`] builds a directory. The
-//! [`survey`] follows [`appliers`] from one build to the next, and the [`layout`] assigns the results to clusters.
-//! Whatever may make a Service and cannot be read is recorded as [`Unread`], so that no command takes it for absent.
+//! Tells the `gitops` crate which objects of a repository concern lbstack.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use gitops::cluster::Root;
+use gitops::files::Files;
+use gitops::snapshot::Snapshot;
+pub(crate) use gitops::tree;
+use gitops::yaml::{Error, Place};
+use gitops::{Contents, Interest, Object, Options, Problem, helm};
 
-use self::files::Cache;
-pub(crate) use self::kustomize::is_kustomization;
-use self::survey::Survey;
-use self::tree::Tree;
-pub(crate) use self::unread::{LeftOut, Unread};
-use crate::finding::Finding;
-use crate::input::vars::{Unset, Vars};
-use crate::input::{Document, Place};
+use self::kinds::{CHART, Configuration, STACK, is_gateway, is_lbstack, mentions_load_balancer};
+pub(crate) use self::unread::Unread;
+use crate::input::vars::Vars;
 
-pub(crate) mod appliers;
-pub(crate) mod charts;
-pub(crate) mod files;
 pub(crate) mod kinds;
-mod kustomize;
-pub(crate) mod layout;
-mod patch;
-mod render;
-pub(crate) mod survey;
-pub(crate) mod tree;
 pub(crate) mod unread;
 pub(crate) mod values;
 
-/// An object, and what the repository reveals about it.
-#[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) document: Document,
-    /// For a Helm release, its files of values, weakest first.
-    pub(crate) values: Vec<Document>,
-    /// The variables in it that have no value.
-    pub(crate) unset: Vec<Unset>,
-    /// The SOPS ciphertexts of such variables, by name. They show whether a commit changes the value.
-    pub(crate) ciphertexts: Vec<(String, Value)>,
-    /// Why the cluster may not get the object as it is written.
-    pub(crate) left_out: Option<LeftOut>,
+/// The real kustomize builds the units that read a `changed` file, and those that cannot be built without it.
+pub(crate) fn options(vars: Vars, changed: BTreeSet<PathBuf>) -> Options {
+    Options { vars, changed: Some(changed), interest: Some(interest) }
 }
 
-impl Entry {
-    pub(crate) fn new(document: Document) -> Self {
-        Self { document, values: Vec::new(), unset: Vec::new(), ciphertexts: Vec::new(), left_out: None }
-    }
-
-    pub(crate) fn substituted(mut self, vars: &Vars) -> Self {
-        self.unset = vars.apply(&mut self.document);
-        self.values.iter_mut().for_each(|values| _ = vars.apply(values));
-        self
+fn interest(objects: &[Object]) -> Interest {
+    let (configuration, documents) = (Configuration::among(objects), || objects.iter().map(|object| &object.document));
+    if documents().any(|document| configuration.has(document)) {
+        Interest::Essential
+    } else if documents().any(|document| is_gateway(document) || mentions_load_balancer(&document.value)) {
+        Interest::Some
+    } else {
+        Interest::None
     }
 }
 
-/// The objects of a repository, or of a part of it.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Contents {
-    pub(crate) entries: Vec<Entry>,
-    /// Problems of files that concern lbstack's own objects.
-    pub(crate) findings: Vec<Finding>,
-    /// Problems of other applications' files. They must not block a change of lbstack.
-    pub(crate) app_findings: Vec<Finding>,
-    pub(crate) unread: Vec<Unread>,
-    /// What installs lbstack's operator.
-    pub(crate) installations: Vec<Place>,
-}
-
-impl Contents {
-    pub(crate) fn of(entries: impl IntoIterator<Item = Entry>) -> Self {
-        Self { entries: entries.into_iter().collect(), ..Self::default() }
-    }
-
-    pub(crate) fn documents(&self) -> impl Iterator<Item = &Document> {
-        self.entries.iter().map(|entry| &entry.document)
-    }
-
-    pub(crate) fn append(&mut self, other: Self) {
-        self.entries.extend(other.entries);
-        self.findings.extend(other.findings);
-        self.app_findings.extend(other.app_findings);
-        self.unread.extend(other.unread);
-        self.installations.extend(other.installations);
-    }
-}
-
-/// Reads the file or directory at the absolute `path` as one cluster. A path that does not exist has no objects.
-pub(crate) fn read(tree: &Tree<'_>, path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
-    let survey = Survey::new(&files::Files::new(tree, &Cache::default()), path, vars)?;
-    let mut contents = Contents::default();
-    survey.branches.into_iter().for_each(|branch| contents.append(branch.contents));
+/// Reads the file or directory at the absolute `path` as one cluster.
+pub(crate) fn read(tree: &tree::Tree<'_>, path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
+    let mut contents = gitops::read(tree, path, &options(vars.clone(), BTreeSet::new()))?;
+    add_own_dependencies(&mut contents);
     Ok(contents)
+}
+
+/// Marks the roots that have a stack. If the stack is managed elsewhere, the separate objects mark the clusters.
+pub(crate) fn mark(roots: &mut [Root]) {
+    roots.iter_mut().for_each(|root| add_own_dependencies(&mut root.contents));
+    let all: Vec<_> = roots.iter().flat_map(|root| root.contents.documents()).collect();
+    let charts = kinds::chart_sources(all.iter().copied());
+    let marks: Vec<_> = roots.iter().map(|root| values::has_stack(&root.contents, &all, &charts)).collect();
+    for (root, has_stack) in roots.iter_mut().zip(marks) {
+        (root.is_marked, root.is_weakly_marked) = (has_stack, root.contents.documents().any(is_lbstack));
+    }
+}
+
+/// Gives lbstack's chart a release of its own where an umbrella chart depends on it.
+fn add_own_dependencies(contents: &mut Contents) {
+    let mut added = Vec::new();
+    for umbrella in &mut contents.objects {
+        let (own, others): (Vec<_>, Vec<_>) = helm::dependencies(umbrella).partition(|(name, _)| *name == CHART);
+        let mut templates = umbrella.document.value["spec"]["templates"].as_object().into_iter().flatten();
+        let is_all = !own.is_empty() && others.is_empty() && !templates.any(|(name, _)| name.starts_with("templates/"));
+        for (name, key) in own {
+            let (applied_by, variables) = (umbrella.applied_by.clone(), umbrella.variables.clone());
+            added.push(Object { applied_by, variables, ..helm::dependency(umbrella, name, key) });
+        }
+        umbrella.is_expanded |= is_all;
+    }
+    contents.objects.extend(added);
+}
+
+/// The stacks below `path` that a snapshot has not come across, because a kustomization beside them omits them.
+pub(crate) fn omitted_stacks(files: &Files<'_>, path: &Path, options: &Options) -> anyhow::Result<Vec<Root>> {
+    let has_stack = |text: &str| text.contains(STACK) || (text.contains("HelmRelease") && text.contains(CHART));
+    let mut roots = Snapshot::read_omitted(files, path, options, has_stack)?.roots;
+    mark(&mut roots);
+    roots.retain(|root| root.is_marked);
+    for Root { contents, path, .. } in &mut roots {
+        let message = "nothing applies this stack; list the file in the kustomization above it";
+        contents.problems.push(Problem::Missing(Error::new(Place::new(&tree::name_of(path), 0), message)));
+    }
+    Ok(roots)
 }

@@ -5,6 +5,11 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::ensure;
+use gitops::cluster::{Cluster, Layout, Root};
+use gitops::files::{Cache, Files};
+use gitops::snapshot::Snapshot;
+use gitops::tree::{Tree, absolute, discover};
+use gitops::{Contents, Object, Problem};
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::Allocation;
 use operator_core::simulation::{Inputs, Simulation};
@@ -16,11 +21,7 @@ use crate::finding::Finding;
 use crate::input::vars::{VarArgs, Vars};
 use crate::input::{self, Document};
 use crate::output::{Format, Tone, count, list};
-use crate::repository::files::{Cache, Files};
-use crate::repository::layout::{Branch, Cluster, Layout};
-use crate::repository::survey::Survey;
-use crate::repository::tree::{Tree, absolute, discover};
-use crate::repository::{self, Contents, Entry, Unread};
+use crate::repository::{self, Unread};
 use crate::schema::Schemas;
 
 mod overlap;
@@ -64,21 +65,21 @@ struct Report {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let vars = args.vars.load()?;
-    let (mut branches, mut strays) = (Vec::new(), Vec::new());
+    let (mut roots, mut omitted) = (Vec::new(), Vec::new());
     for path in &args.paths {
-        let (found, omitted) = read(path, &vars)?;
-        branches.extend(found);
-        strays.extend(omitted);
+        let (found, stacks) = read(path, &vars)?;
+        roots.extend(found);
+        omitted.extend(stacks);
     }
     // Where Flux applies the files, a variable may come from a Secret that only the cluster can read.
-    let needs_variables = !branches.iter().any(|branch| branch.is_applied);
+    let needs_variables = !roots.iter().any(|root| root.is_applied);
     let (mut schemas, mut report) =
         (Schemas::new(), Report { valid: false, objects: 0, services: 0, findings: Vec::new() });
     let mut clusters = Vec::new();
-    for (stack, contents) in by_cluster(&branches, &strays) {
+    for (stack, contents) in by_cluster(&roots, &omitted) {
         let desired = check_cluster(contents, args.namespace.as_deref(), &mut schemas);
         report.objects += desired.objects.len();
-        report.services += desired.services.values().filter(|it| it.facts.load_balancer && it.origin.is_none()).count();
+        report.services += desired.services.values().filter(|it| it.facts.load_balancer).count();
         report.findings.extend(desired.findings.iter().cloned().chain(app_findings(&desired, needs_variables)));
         clusters.extend(stack.map(|stack| (stack, desired)));
     }
@@ -92,51 +93,55 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
 
 /// Checks the documents of one cluster, whose variables are already substituted.
 pub(crate) fn check(documents: &[Document]) -> Vec<Finding> {
-    check_cluster(Contents::of(documents.iter().cloned().map(Entry::new)), None, &mut Schemas::new()).findings
+    let objects = documents.iter().cloned().map(Object::new).collect();
+    check_cluster(Contents { objects, problems: Vec::new() }, None, &mut Schemas::new()).findings
 }
 
-/// The branches at a path, and the stacks there that nothing applies.
-fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Branch>, Vec<Branch>)> {
+/// The roots at a path, and the stacks there that nothing applies.
+fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Root>, Vec<Root>)> {
     ensure!(path == Path::new("-") || path.exists(), "{} does not exist", path.display());
-    if path.is_dir() || repository::is_kustomization(path) {
+    let (mut roots, omitted) = if path.is_dir() || gitops::is_kustomization(path) {
         let repository = discover(path).ok();
         let tree = repository.as_ref().map_or_else(|| Ok(Tree::directory(path)), Tree::working_tree)?;
-        let cache = Cache::default();
+        let (cache, options) = (Cache::default(), repository::options(vars.clone(), Default::default()));
         let (files, path) = (Files::new(&tree, &cache), absolute(path));
-        return Ok((Survey::new(&files, &path, vars)?.branches, Survey::strays(&files, &path, vars)?));
-    }
-    let contents = match input::read(path).map_err(anyhow::Error::downcast::<input::Error>) {
-        Ok(documents) => Contents::of(documents.into_iter().map(|document| Entry::new(document).substituted(vars))),
-        Err(error) => Contents { findings: vec![error?.into()], ..Contents::default() },
+        (Snapshot::read(&files, &path, &options)?.roots, repository::omitted_stacks(&files, &path, &options)?)
+    } else {
+        let mut contents = Contents::default();
+        match input::read(path).map_err(anyhow::Error::downcast::<input::Error>) {
+            Ok(documents) => contents.objects.extend(documents.into_iter().map(|document| vars.apply(document))),
+            // The user has named this file, so its error counts like that of a stack.
+            Err(error) => contents.problems.push(Problem::Unparsable(error?, repository::kinds::STACK.into())),
+        }
+        (vec![Root::new(&Tree::directory(path), &absolute(path), contents)], Vec::new())
     };
-    let has_stack = repository::values::has_stack(&contents, &contents.documents().collect::<Vec<_>>());
-    let branch = Branch::new(&Tree::directory(path), &absolute(path), contents);
-    Ok((vec![Branch { has_stack, ..branch }], Vec::new()))
+    repository::mark(&mut roots);
+    Ok((roots, omitted))
 }
 
-/// One set of manifests for each stack, with the branch that has the stack. The other branches join the nearest stack.
+/// One set of manifests for each stack, with the root that has the stack. The other roots join the nearest stack.
 /// Those for which none is nearest form a last set.
-fn by_cluster<'a>(branches: &'a [Branch], strays: &'a [Branch]) -> Vec<(Option<&'a Branch>, Contents)> {
-    let stacks: Vec<_> = branches.iter().filter(|branch| branch.has_stack).collect();
-    let others = Layout::of(branches).clusters.into_iter().filter(|cluster| !cluster.has_stack);
+fn by_cluster<'a>(roots: &'a [Root], omitted: &'a [Root]) -> Vec<(Option<&'a Root>, Contents)> {
+    let stacks: Vec<_> = roots.iter().filter(|root| root.is_marked).collect();
+    let others = Layout::of(roots).clusters.into_iter().filter(|cluster| !cluster.is_marked);
     let layout = Layout { clusters: stacks.iter().map(|stack| Cluster::of(stack)).chain(others).collect() };
     let mut sets: Vec<_> = stacks.iter().map(|stack| (Some(*stack), stack.contents.clone())).collect();
     sets.resize_with(layout.clusters.len() + 1, Default::default);
-    for branch in branches.iter().filter(|branch| !branch.has_stack) {
-        match layout.nearest(branch)[..] {
-            [only] if !layout.clusters[only].is_foreign(branch) => {
+    for root in roots.iter().filter(|root| !root.is_marked) {
+        match layout.nearest(root)[..] {
+            [only] if !layout.clusters[only].is_foreign(root) => {
                 let (stack, contents) = &mut sets[only];
-                contents.append(layout.clusters[only].share(branch, stack.is_some_and(|stack| stack.is_applied)));
+                contents.append(layout.clusters[only].share(root, stack.is_some_and(|stack| stack.is_applied)));
             }
-            _ => sets[layout.clusters.len()].1.append(branch.contents.clone()),
+            _ => sets[layout.clusters.len()].1.append(root.contents.clone()),
         }
     }
-    sets.extend(strays.iter().map(|stray| (None, stray.contents.clone())));
-    let is_shared = |entry: &&Entry| ["ConfigMap", "Secret", "OCIRepository"].contains(&entry.document.kind());
-    let shared = || branches.iter().flat_map(|branch| &branch.contents.entries).filter(is_shared).cloned();
+    sets.extend(omitted.iter().map(|stray| (None, stray.contents.clone())));
+    let is_shared = |entry: &&Object| ["ConfigMap", "Secret", "OCIRepository"].contains(&entry.document.kind());
+    let shared = || roots.iter().flat_map(|root| &root.contents.objects).filter(is_shared).cloned();
     sets.iter_mut()
-        .filter(|(_, it)| !it.entries.is_empty())
-        .for_each(|(_, contents)| contents.entries.extend(shared()));
+        .filter(|(_, it)| !it.objects.is_empty())
+        .for_each(|(_, contents)| contents.objects.extend(shared()));
     sets
 }
 

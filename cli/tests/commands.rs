@@ -10,6 +10,8 @@ use git2::{IndexAddOption, Repository, Signature};
 use serde_json::Value;
 use tempfile::TempDir;
 
+#[path = "commands/accounts.rs"]
+mod accounts;
 #[path = "commands/action.rs"]
 mod action;
 #[path = "commands/api_server.rs"]

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::bail;
+use gitops::cluster::{is_shared, shared_depth, site};
+use gitops::tree::Tree;
 
 use super::source::Object;
 use super::{from_cluster, helm};
 use crate::input::{self, Document};
 use crate::output::list;
-use crate::repository::layout::{is_shared, shared_depth, site};
 
 /// Words, in lower case, of the files that may configure one of the products.
 const PRODUCT_WORDS: [&str; 16] = [
@@ -47,7 +48,7 @@ pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
     let mut input = Input::default();
     for path in paths {
         if path.is_dir() {
-            input::manifest_files(path)?.iter().try_for_each(|file| input.add_found(file))?;
+            Tree::directory(path).manifests(path)?.iter().try_for_each(|file| input.add_found(file))?;
         } else {
             input.documents.extend(input::read(path)?);
         }

@@ -2,17 +2,15 @@
 
 use std::path::Path;
 
+use gitops::files::{Cache, Files};
+use gitops::tree::{Tree, absolute, discover};
+use gitops::{Object as Entry, helm};
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
 use super::source::{Field, Object, of_kind};
-use crate::input::field::nest;
+use crate::input::field::{items, merge, nest};
 use crate::input::{self, Document};
-use crate::repository::files::{Cache, Files};
-use crate::repository::kinds::items;
-use crate::repository::tree::{Tree, absolute, discover};
-use crate::repository::values::merge;
-use crate::repository::{Contents, Entry, appliers, charts};
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
 const CHARTS: [&str; 4] = ["kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
@@ -58,17 +56,17 @@ fn releases_in(document: &Document) -> Vec<Entry> {
     let directory = absolute(&document.directory().join("."));
     let repository = discover(&directory).ok();
     let tree = Tree::directory(repository.as_ref().and_then(|found| found.workdir()).unwrap_or(Path::new(".")));
-    let (cache, problems) = (Cache::default(), &mut Contents::default());
+    let (cache, problems) = (Cache::default(), &mut Vec::new());
     let files = Files::new(&tree, &cache);
     if is_chart {
-        let umbrellas = charts::local(&files, &directory, None, problems);
-        let parts = |it| charts::dependencies(it).map(move |(name, key)| charts::dependency(it, name, key));
+        let umbrellas = helm::local(&files, &directory, None, problems);
+        let parts = |it| helm::dependencies(it).map(move |(name, key)| helm::dependency(it, name, key));
         umbrellas.iter().flat_map(parts).collect()
     } else if is_application {
-        let sources = appliers::sources(document).into_iter().filter(|source| source.value["chart"].is_string());
-        sources.map(|source| charts::of_application(&files, (document, &source), None, problems)).collect()
+        let sources = gitops::sources(document).into_iter().filter(|source| source.value["chart"].is_string());
+        sources.map(|source| helm::of_application(&files, (document, &source), None, problems)).collect()
     } else {
-        charts::of_kustomization(&files, &directory, document, problems)
+        helm::of_kustomization(&files, &directory, document, problems)
     }
 }
 

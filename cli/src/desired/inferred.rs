@@ -2,18 +2,19 @@
 //!
 //! Charts agree on little but the names of a Service's own fields, so values are searched for those at any depth.
 
+use gitops::{Object, helm};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde_json::{Value, json};
 
-use super::{Desired, Service, find, service};
-use crate::input::field::{join, nest};
+use super::{Desired, Service, find, service, why_unread};
+use crate::input::field::{join, merge, nest, text};
 use crate::input::vars::has_variable;
 use crate::input::{Document, is_template};
-use crate::repository::kinds::{is_gateway, items};
-use crate::repository::unread::Owner;
-use crate::repository::values::{Values, all_values, merge};
-use crate::repository::{Entry, LeftOut, Unread, charts};
+use crate::repository::Unread;
+use crate::repository::kinds::{is_any_release, is_gateway, items};
+use crate::repository::unread::{LoadBalancer, Owner};
+use crate::repository::values::{Values, all_values};
 
 /// Charts whose Service is a `LoadBalancer` by default, and the path of its values.
 const LOAD_BALANCER_CHARTS: [(&str, &str); 4] = [
@@ -48,105 +49,104 @@ struct Block {
     manifest: Value,
 }
 
+/// An object that can make Services which have no manifest: a chart, a remote source, a Gateway or a custom resource.
+#[derive(Debug)]
+pub(crate) struct Maker {
+    pub(crate) owner: Owner,
+    pub(crate) load_balancer: LoadBalancer,
+}
+
 impl Desired {
-    /// Adds the Services in a release's values, and the release as unread.
-    pub(super) fn add_chart(&mut self, release: &Entry, sources: &[Entry]) {
-        let document = &release.document;
-        let spec = &document.value["spec"];
-        let mut ciphertexts = release.ciphertexts.clone();
-        let mut values = all_values(release, |kind, name| {
-            let source = find(&self.sources, kind, name, document.namespace())?;
-            ciphertexts.extend(source.ciphertexts.clone());
-            Some(&source.document)
-        });
-        let source =
-            find(sources, "OCIRepository", spec["chartRef"]["name"].as_str().unwrap_or_default(), document.namespace());
-        let source = source.map_or(&Value::Null, |source| &source.document.value["spec"]);
-        let chart = [&spec["chart"]["spec"]["chart"], &source["url"], &spec["chartRef"]["name"], &spec["chart"]];
-        let chart =
-            chart.into_iter().find_map(Value::as_str).unwrap_or_default().rsplit('/').next().unwrap_or_default();
-        add_defaults(&mut values.merged, charts::dependencies(release).chain([(chart, "")]));
-
-        let namespace = spec["targetNamespace"].as_str().or(document.namespace());
-        let name = spec["releaseName"].as_str().unwrap_or(document.name());
-        let owner = Owner::default().or_labels("helm.toolkit.fluxcd.io/", document);
-        let owner = owner.or_label("app.kubernetes.io/instance", name, namespace).or_label("release", name, namespace);
-        let blocks = blocks(&values.merged);
-        let service_values = json!(subtrees(&values.merged, &|key| is_about_services(key)));
-        let templates = items(&spec["loadBalancerTemplates"]).collect::<Vec<_>>();
-        let shape = json!({
-            "chart": [chart, spec["chart"]["spec"]["version"], spec["version"], source["ref"], spec["dependencies"]],
-            "names": [name, namespace, subtrees(&values.merged, &|key| key.to_lowercase().ends_with("nameoverride"))],
-            "templates": [templates, (blocks.is_empty() && !templates.is_empty()).then_some(&service_values)],
-            "unread": [spec["postRenderers"], values.unread],
-        });
-        let unread = Unread {
-            makes_load_balancer: !blocks.is_empty() || !templates.is_empty(),
-            shape,
-            service_values,
-            owner,
-            ..Unread::of(document, "its chart is not rendered")
-        };
-        let entry = Entry { ciphertexts, left_out: release.left_out.clone(), ..Entry::new(document.clone()) };
-        self.add_blocks(&entry, (namespace, name), (blocks, &values), unread);
-    }
-
-    /// Adds the Service of a Gateway, or of another object whose controller makes one.
-    pub(super) fn add_controlled(&mut self, entry: &Entry) {
-        let document = &entry.document;
-        let (spec, name) = (&document.value["spec"], document.name());
-        let (mut blocks, mut owner) = (self::blocks(&json!({"spec": spec})), Owner::default());
-        if is_gateway(document) {
-            blocks = gateway(&document.value, "").into_iter().collect();
-            owner = owner.or_labels("gateway.envoyproxy.io/owning-gateway-", document);
-            for label in ["gateway.networking.k8s.io/gateway-name", "io.cilium.gateway/owning-gateway"] {
-                owner = owner.or_label(label, name, document.namespace());
-            }
-        } else if blocks.is_empty() {
+    /// Adds the Services that can be inferred from `entries[index]`, and the object itself as unread.
+    pub(super) fn add_maker(&mut self, index: usize, entries: &[Object]) {
+        let (entry, document) = (&entries[index], &entries[index].document);
+        let (spec, owner) = (&document.value["spec"], owner_of(entry));
+        let mut values = Values { layers: vec![document.clone()], ..Values::default() };
+        let (blocks, is_known, reason) = if entry.is_expanded {
             return;
-        }
-        let unread = Unread {
-            makes_load_balancer: true,
-            shape: json!([spec["gatewayClassName"], spec["infrastructure"]["parametersRef"]]),
-            service_values: json!([spec["addresses"], spec["infrastructure"]]),
-            owner,
-            ..Unread::of(document, "its controller makes the Service")
+        } else if let Some(reason) = entry.opaque {
+            let text = spec.to_string();
+            let is_known = text.contains("oadBalancer") || LOAD_BALANCER_CHARTS.iter().any(|it| text.contains(it.0));
+            (Vec::new(), is_known, reason)
+        } else if is_any_release(document) {
+            values = all_values(entry, |kind, name| Some(&find(entries, kind, name, document.namespace())?.document));
+            add_defaults(&mut values.merged, helm::dependencies(entry).chain([(chart_of(document, entries), "")]));
+            let is_templated = ["type: LoadBalancer", "kind: Gateway", "lbstack.dev/v1"]
+                .iter()
+                .any(|it| text(&spec["templates"]).contains(it));
+            let is_patched = text(&spec["postRenderers"]).contains("oadBalancer");
+            (blocks(&values.merged), is_templated || is_patched, "its chart is not rendered")
+        } else if is_gateway(document) {
+            (Vec::from_iter(gateway(&document.value, "")), true, "its controller makes the Service")
+        } else {
+            (blocks(&json!({"spec": spec})), true, "its controller makes the Service")
         };
-        let values = Values { layers: vec![document.clone()], ..Values::default() };
-        self.add_blocks(entry, (document.namespace(), name), (blocks, &values), unread);
+        let load_balancer = if is_known || !blocks.is_empty() { LoadBalancer::Known } else { LoadBalancer::Possible };
+        blocks.into_iter().for_each(|block| self.add_block(entry, block, (&values, &owner)));
+        if entry.left_out.is_none() || (is_known && entry.opaque.is_some()) {
+            self.unread.push(Unread { load_balancer, ..Unread::of(document, reason) });
+        }
+        self.makers.insert(index, Maker { owner, load_balancer });
     }
 
-    fn add_blocks(
-        &mut self,
-        entry: &Entry,
-        (namespace, name): (Option<&str>, &str),
-        (blocks, values): (Vec<Block>, &Values),
-        maker: Unread,
-    ) {
-        for Block { path, evidence, mut manifest, .. } in blocks {
-            let place = values.place_of(&evidence).unwrap_or_else(|| entry.document.place());
-            let (namespace, has_namespace) = (namespace.unwrap_or("default"), namespace.is_some());
-            let key = ServiceKey::new(namespace, format!("{name}:{path}").trim_end_matches(':'));
-            manifest["metadata"]["name"] = key.name().into();
-            manifest["metadata"]["namespace"] = namespace.into();
-            match entry.left_out.clone().map_or_else(|| facts_of(&manifest).map_err(LeftOut::Unresolved), Err) {
-                Ok(facts) => {
-                    let (object, name) = (maker.object.clone(), format!("{namespace}/{name}"));
-                    let origin = Some(Origin { object, field: path, name, owner: maker.owner.clone() });
-                    self.insert(Service { facts, place, has_namespace, origin });
-                }
-                Err(why) => {
-                    let text = manifest.to_string();
-                    let ciphertexts: Vec<_> =
-                        entry.ciphertexts.iter().filter(|(name, _)| text.contains(name)).collect();
-                    let (object, shape) = (format!("Service of {}", maker.object), json!([manifest, ciphertexts]));
-                    let unread = Unread::service(place, object, Some(key), &why, shape);
-                    self.unread.push(Unread { owner: maker.owner.clone(), ..unread });
-                }
-            }
+    fn add_block(&mut self, entry: &Object, block: Block, (values, owner): (&Values, &Owner)) {
+        let (Block { path, evidence, mut manifest, .. }, document) = (block, &entry.document);
+        let place = values.place_of(&evidence).unwrap_or_else(|| document.place());
+        let ((namespace, name), object) = (installed_as(document), document.qualified_title());
+        let (namespace, has_namespace) = (namespace.unwrap_or("default"), namespace.is_some());
+        let key = ServiceKey::new(namespace, format!("{name}:{path}").trim_end_matches(':'));
+        merge(&mut manifest, &json!({"metadata": {"name": key.name(), "namespace": namespace}}));
+        // A pool may select the labels that a Gateway's controller puts on its Service.
+        for (label, value) in owner.labels().filter(|_| is_gateway(document)) {
+            manifest["metadata"]["labels"][label] = value.as_str().into();
         }
-        if entry.left_out.is_none() {
-            self.unread.push(maker);
+        match why_unread(entry).map_or_else(|| facts_of(&manifest), Err) {
+            Ok(facts) => {
+                let origin = Origin { object, field: path, name: format!("{namespace}/{name}"), owner: owner.clone() };
+                self.insert(entry, Service { facts, place, has_namespace, origin: Some(origin) });
+            }
+            Err(why) => self.leave_out(entry, Unread::new(place, format!("Service of {object}"), why), Some(key)),
+        }
+    }
+}
+
+/// The namespace and the name under which a maker installs its objects.
+pub(crate) fn installed_as(document: &Document) -> (Option<&str>, &str) {
+    let spec = &document.value["spec"];
+    let namespace = spec["targetNamespace"].as_str().or(spec["destination"]["namespace"].as_str());
+    (namespace.or(document.namespace()), spec["releaseName"].as_str().unwrap_or(document.name()))
+}
+
+/// The labels by which the objects of a maker are recognized.
+pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
+    let (prefix, labels) = if is_gateway(document) {
+        let labels = ["gateway.networking.k8s.io/gateway-name", "io.cilium.gateway/owning-gateway"];
+        ("gateway.envoyproxy.io/owning-gateway-", labels)
+    } else {
+        let prefix = if opaque.is_some() { "kustomize.toolkit.fluxcd.io/" } else { "helm.toolkit.fluxcd.io/" };
+        (prefix, ["app.kubernetes.io/instance", "release"])
+    };
+    let (namespace, name) = installed_as(document);
+    labels.iter().fold(Owner::default().or_labels(prefix, document), |it, label| it.or_label(label, name, namespace))
+}
+
+/// The name of a release's chart. A `HelmChartConfig` of k3s is named after its chart.
+pub(crate) fn chart_of<'a>(release: &'a Document, entries: &'a [Object]) -> &'a str {
+    let (spec, namespace) = (&release.value["spec"], release.namespace());
+    let source = spec["chartRef"]["name"].as_str().and_then(|name| find(entries, "OCIRepository", name, namespace));
+    let url = source.map_or(&Value::Null, |source| &source.document.value["spec"]["url"]);
+    let chart = [&spec["chart"]["spec"]["chart"], url, &spec["chartRef"]["name"], &spec["chart"]];
+    let configured = (release.kind() == "HelmChartConfig").then(|| release.name());
+    chart.into_iter().find_map(Value::as_str).or(configured).and_then(|it| it.rsplit('/').next()).unwrap_or_default()
+}
+
+/// Whether a field of a chart's values or of a Gateway goes into the request of an inferred Service.
+pub(crate) fn is_request(field: &str) -> bool {
+    match field.split_once("nnotations.") {
+        Some((_, key)) => is_request_annotation(key),
+        None => {
+            let parts = ["serviceLabels.", ".labels.", "spec.addresses"];
+            !field.starts_with("metadata.") && SPEC_FIELDS.iter().chain(&parts).any(|name| field.contains(name))
         }
     }
 }
@@ -173,19 +173,6 @@ fn add_defaults<'a>(values: &mut Value, charts: impl Iterator<Item = (&'a str, &
             *values = defaults;
         }
     }
-}
-
-fn is_about_services(key: &str) -> bool {
-    let key = key.to_lowercase();
-    (key.contains("service") || key.contains("loadbalancer")) && !key.contains("account") && !key.contains("monitor")
-}
-
-/// The outermost values whose key `is_wanted` selects.
-fn subtrees<'a>(value: &'a Value, is_wanted: &dyn Fn(&str) -> bool) -> Vec<(&'a String, &'a Value)> {
-    let fields = value.as_object().into_iter().flatten();
-    fields
-        .flat_map(|(key, inner)| if is_wanted(key) { vec![(key, inner)] } else { subtrees(inner, is_wanted) })
-        .collect()
 }
 
 fn blocks(values: &Value) -> Vec<Block> {
@@ -260,10 +247,6 @@ fn block(map: &Value, path: &str) -> Option<Block> {
     let manifest =
         json!({"metadata": {"name": "inferred", "annotations": annotations, "labels": labels}, "spec": spec});
     Some(Block { path: path.to_owned(), evidence: join(path, &evidence), has_type: type_of(map).is_some(), manifest })
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// The Service of a Gateway that requests an address or a pool. Controllers copy `infrastructure` to the Service.

@@ -41,9 +41,9 @@ pub(super) fn assume_families(facts: &mut ServiceFacts) {
 }
 
 /// Whether the address of a Service may depend on a field.
-pub(super) fn affects_address(field: &str) -> bool {
+pub(crate) fn affects_address(field: &str) -> bool {
     match field.strip_prefix("metadata.annotations.") {
-        Some(key) => is_request_annotation(key),
+        Some(key) => is_request_annotation(key) || key.contains("${"),
         None => ["metadata.name", "spec.type", "spec.loadBalancerIP", "spec.loadBalancerClass", "spec.ipFamil"]
             .iter()
             .any(|prefix| field.starts_with(prefix)),

@@ -1,13 +1,12 @@
 //! Finds the clusters of two versions, and the one to which the live Services belong.
 
+use gitops::cluster::{Cluster, Layout, best};
 use operator_core::address::ServiceFacts;
-use serde_json::Value;
 
+use super::outcome::Line;
 use super::revision::{Reader, Version};
+use super::{files, rendered};
 use crate::desired::Desired;
-use crate::finding::Finding;
-use crate::repository::Contents;
-use crate::repository::layout::{Cluster, Layout, best};
 
 /// One cluster in both versions.
 pub(super) struct Change {
@@ -17,8 +16,19 @@ pub(super) struct Change {
     pub(super) name: Option<String>,
     pub(super) old: Desired,
     pub(super) new: Desired,
-    /// Something that was read for it differs between the versions.
-    pub(super) is_touched: bool,
+    /// The accounts of the changed files from which no objects come.
+    pub(super) files: Vec<Line>,
+}
+
+impl Change {
+    /// Whether something that concerns this cluster differs. A configuration that cannot be read may differ.
+    pub(super) fn is_touched(&self) -> bool {
+        let Self { old, new, files, .. } = self;
+        (new.has_errors() && !new.is_sealed())
+            || (old.entries.len(), old.unread.len()) != (new.entries.len(), new.unread.len())
+            || !old.entries.iter().zip(&new.entries).all(|(old, new)| old.is_same(new))
+            || files.iter().any(Line::is_gap)
+    }
 }
 
 /// Reads both versions. If the reader has a path, that is one cluster.
@@ -27,30 +37,23 @@ pub(super) fn read(
     base: &Version<'_>,
     head: &Version<'_>,
 ) -> anyhow::Result<(Layout, Vec<Change>)> {
-    let [old, new] = reader.read_both(base, head)?;
+    let (([old, new], changed), args) = (reader.read_both(base, head)?, reader.args);
+    let rendered = args.rendered.iter().map(|path| rendered::read(path)).collect::<anyhow::Result<Vec<_>>>()?;
     let mut layout = Layout::of_both(&old, &new);
-    if layout.clusters.is_empty() || reader.is_one_cluster() {
+    if layout.clusters.is_empty() || args.path.is_some() {
         layout.clusters = vec![Cluster::default()];
     }
     let change = |index| {
-        let (old, new) = (layout.contents(index, &old), layout.contents(index, &new));
+        let mut versions = [&old, &new].map(|roots| layout.contents(index, roots));
+        rendered::expand(&mut versions, &rendered);
+        let [old, new] = versions.map(|contents| Desired::collect(contents, args.cluster.namespace.as_deref()));
         let name = layout.name(index).display().to_string();
         let name = (layout.clusters.len() > 1).then(|| if name.is_empty() { ".".to_owned() } else { name });
-        Change { index, name, is_touched: differ(&old, &new), old: reader.collect(old), new: reader.collect(new) }
+        let ranges = old.ranges();
+        Change { index, name, old, new, files: changed.iter().map(|file| files::account(file, &ranges)).collect() }
     };
     let changes = (0..layout.clusters.len()).map(change).collect();
     Ok((layout, changes))
-}
-
-fn differ(old: &Contents, new: &Contents) -> bool {
-    fn values(contents: &Contents) -> impl Iterator<Item = &Value> {
-        let documents = contents.entries.iter().flat_map(|entry| entry.values.iter().chain([&entry.document]));
-        documents.map(|document| &document.value).chain(contents.unread.iter().map(|unread| &unread.shape))
-    }
-    let problems = |contents: &Contents| (contents.app_findings.len(), contents.installations.len());
-    // A configuration that cannot be read may have changed.
-    let is_unreadable = new.findings.iter().any(Finding::is_error);
-    is_unreadable || values(old).ne(values(new)) || problems(old) != problems(new)
 }
 
 /// The index of the cluster whose pools hold the most addresses of live Services, if one stands out.

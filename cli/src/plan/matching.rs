@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use operator_core::address::{ServiceFacts, ServiceKey};
 
+use super::outcome::{Account, Fix, Line};
 use crate::desired::service::named_addresses;
 use crate::desired::{Desired, Service};
-use crate::repository::Unread;
 
 /// The result of matching.
 #[derive(Default)]
@@ -14,7 +14,7 @@ pub(super) struct Matches {
     /// The live Services that were inferred.
     pub(super) matched: BTreeSet<ServiceKey>,
     /// The inferred Services that the change edits or removes, and that match no live one.
-    pub(super) unmatched: Vec<Unread>,
+    pub(super) unmatched: Vec<Line>,
 }
 
 /// Replaces each inferred Service by its live one: as it is in `old`, and with the change's edits in `new`.
@@ -28,7 +28,8 @@ pub(super) fn adopt(old: &mut Desired, new: &mut Desired, live: &[ServiceFacts])
         let Some(facts) = find(former, is_only, live.iter().filter(is_free)) else {
             if edited.is_none_or(|edited| edited.facts != former.facts) {
                 let object = format!("Service of {}", former.origin.as_ref().map_or("", |origin| &origin.object));
-                matches.unmatched.push(Unread::new(former.place.clone(), object, "it matches no live Service"));
+                let (place, reason) = (former.place.clone(), "it matches no live Service".to_owned());
+                matches.unmatched.push(Line { place, object, reason, account: Account::Gap(Fix::Render) });
             }
             continue;
         };

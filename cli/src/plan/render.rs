@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use super::announcements::Withdrawal;
 use super::configuration::{self, Edit};
-use super::report::{Approval, Impact, Plan, worst};
+use super::outcome::Impact;
+use super::report::{Approval, Plan, worst};
 use super::services::Action;
 use crate::finding::Finding;
 use crate::output::{self, Tone, count, list, safe, table};
@@ -136,6 +137,8 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
         ),
         Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all)),
         unread("Changed, with an unknown effect", &plan.unknown.edited, limit(all)),
+        unread("Assumed to be harmless", &plan.assumed, if all { usize::MAX } else { MAX_UNREAD }),
+        unread("Harmless", &plan.harmless, if all { usize::MAX } else { 0 }),
         unread("Not read", &plan.unknown.not_read, if all { usize::MAX } else { MAX_UNREAD }),
         Section::new("Needs approval", &["THE CHANGE"], reasons, limit(all)),
     ]
@@ -172,7 +175,7 @@ fn word(variant: impl Serialize) -> String {
 
 fn impact(result: Impact) -> String {
     match result {
-        Impact::Safe => Tone::Good.paint("Safe:"),
+        Impact::Safe(_) => Tone::Good.paint("Safe:"),
         Impact::Unknown => Tone::Warning.paint("Unknown:"),
         Impact::Disruptive => Tone::Bad.paint("Disruptive:"),
         Impact::Invalid => Tone::Bad.paint("Invalid:"),

@@ -1,6 +1,6 @@
 //! The result of a plan. Its JSON form is an interface for scripts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use operator_core::simulation::Decision;
@@ -9,22 +9,14 @@ use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
 use super::configuration::{self, Edit};
+pub(super) use super::outcome::Impact;
+use super::outcome::{self, Account, Effects, Line};
 use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
 use super::unknown::{self, Unknown};
 use crate::desired::Desired;
 use crate::finding::Finding;
-
-/// The worst comes last.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Impact {
-    #[default]
-    Safe,
-    Unknown,
-    Disruptive,
-    Invalid,
-}
+use crate::repository::Unread;
 
 /// Where the Services come from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -87,12 +79,37 @@ pub(super) struct Plan {
     pub(super) unknown: Unknown,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) approval: Option<Approval>,
+    /// The changes that count as harmless only under an assumption.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) assumed: Vec<Unread>,
+    /// The changes that a rule proves harmless.
+    #[serde(skip)]
+    pub(super) harmless: Vec<Unread>,
     pub(super) findings: Vec<Finding>,
     /// The assumptions that a reader should know. They hold no text of the user's.
     pub(super) notes: Vec<String>,
 }
 
 impl Plan {
+    /// Sets the result, and lists the accounts with a note for each assumption and fix.
+    pub(super) fn conclude(&mut self, mut lines: Vec<Line>, effects: Effects) {
+        self.result = outcome::conclude(&lines, effects);
+        self.changed |= !matches!(self.result, Impact::Safe(_));
+        let notes: BTreeSet<_> = lines.iter().filter_map(|line| line.account.note()).collect();
+        self.notes.extend(notes.into_iter().map(str::to_owned));
+        lines.sort();
+        lines.dedup();
+        for Line { place, object, reason, account } in lines {
+            let list = match account {
+                Account::Harmless => &mut self.harmless,
+                Account::Assumed(_) => &mut self.assumed,
+                Account::Gap(_) => &mut self.unknown.edited,
+                Account::Built | Account::Simulated => continue,
+            };
+            list.push(Unread::new(place, object, reason));
+        }
+    }
+
     /// Fills in the differences between two states.
     pub(super) fn compare(
         &mut self,
@@ -100,7 +117,7 @@ impl Plan {
         after: &Decision,
         nodes: &[Node],
         (old, new): (&Desired, &Desired),
-    ) {
+    ) -> Effects {
         // Speakers run only while there is a stack. If neither version has one, it is assumed to be elsewhere.
         let (had_stack, has_stack) = (old.stack().is_some(), new.stack().is_some());
         let is_suspended = new.commit().stack.is_some_and(|stack| stack.is_suspended);
@@ -123,14 +140,8 @@ impl Plan {
         if self.services_from == Source::Repository && (unknown::removes(former, next) || (had_stack && !has_stack)) {
             self.unknown.add_removal(old);
         }
-        self.result = match (is_disruptive, self.unknown.is_empty()) {
-            (true, _) => Impact::Disruptive,
-            (false, false) => Impact::Unknown,
-            (false, true) => Impact::Safe,
-        };
         let is_new = |change: &ServiceChange| !matches!(change.action, Action::Keep | Action::Wait);
-        self.changed = self.result != Impact::Safe
-            || is_suspended != old.commit().stack.is_some_and(|stack| stack.is_suspended)
+        self.changed = is_suspended != old.commit().stack.is_some_and(|stack| stack.is_suspended)
             || before.evaluation.spec != after.evaluation.spec
             || !self.configuration.is_empty()
             || !self.sessions.is_empty()
@@ -155,13 +166,14 @@ impl Plan {
              answer, plan with a cluster, or pass the output of `kubectl get svc -A -o yaml` to --services.",
         );
         note(
-            !self.unknown.edited.is_empty(),
-            "For a certain answer on the edits, render both versions, as with `helm template`, and plan those two directories.",
-        );
-        note(
             self.services_from == Source::Repository && !self.unknown.removes,
             "The addresses are those that a new cluster would give out. For the real ones, use a cluster or --services FILE.",
         );
+        match (is_disruptive, self.unknown.removes) {
+            (true, _) => Effects::Disruptive,
+            (false, true) => Effects::PartlySeen,
+            (false, false) => Effects::Harmless,
+        }
     }
 }
 

@@ -1,20 +1,20 @@
 //! The two versions that a plan compares.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, ensure};
 use git2::{Commit, ErrorCode, Repository};
+use gitops::cluster::Root;
+use gitops::files::{Cache, Files};
+use gitops::snapshot::Snapshot;
+use gitops::tree::{Tree, absolute, name_of, normalize};
 
-use crate::desired::Desired;
-use crate::input::vars::VarArgs;
+use super::Args;
+use super::files::ChangedFile;
 use crate::input::{MAX_FILE_BYTES, read_bytes};
-use crate::repository::Contents;
-use crate::repository::files::{Cache, Files};
-use crate::repository::layout::Branch;
-use crate::repository::survey::Survey;
-use crate::repository::tree::{Tree, absolute, normalize};
+use crate::repository;
 
 /// A version of the manifests.
 pub(super) enum Version<'repo> {
@@ -43,7 +43,16 @@ impl fmt::Display for Version<'_> {
     }
 }
 
-impl Version<'_> {
+impl<'repo> Version<'repo> {
+    fn tree(&self) -> anyhow::Result<Tree<'repo>> {
+        match self {
+            Self::Commit { repository, commit, .. } => Tree::commit(repository, commit),
+            Self::WorkingTree(repository) => Tree::working_tree(repository),
+            Self::Path(root) => Ok(Tree::directory(root)),
+            Self::Empty => Ok(Tree::default()),
+        }
+    }
+
     /// The first parent of a commit.
     pub(super) fn parent(&self) -> Option<Self> {
         let Self::Commit { repository, commit, .. } = self else { return None };
@@ -120,79 +129,102 @@ fn shallow_hint(repository: &Repository) -> &'static str {
 
 /// Reads the manifests of versions.
 pub(super) struct Reader<'a> {
-    /// The directory of one cluster. Without it, reading starts at the root.
-    path: Option<&'a Path>,
-    vars: &'a VarArgs,
-    namespace: Option<&'a str>,
+    pub(super) args: &'a Args,
     /// Files of variables from outside the repository. A pipe can be read only once.
     outside: BTreeMap<PathBuf, Vec<u8>>,
-    cache: Cache,
 }
 
 /// A version as it was read.
-#[derive(Default)]
 struct Reading {
-    root: PathBuf,
-    survey: Survey,
-    /// If the survey found no stack, those that a kustomization omits.
-    strays: Vec<Branch>,
+    directory: PathBuf,
+    snapshot: Snapshot,
+    /// If the snapshot has nothing of lbstack, the stacks that a kustomization omits.
+    omitted: Option<Vec<Root>>,
 }
 
 impl Reading {
-    /// The branches, with paths that can be compared between versions.
-    fn branches(mut self, with_strays: bool) -> Vec<Branch> {
-        self.survey.branches.extend(self.strays.into_iter().filter(|_| with_strays));
-        self.survey.branches.iter_mut().for_each(|branch| branch.strip_prefix(&self.root));
-        self.survey.branches
+    /// The roots, with paths that can be compared between versions.
+    fn roots(self, with_omitted: bool) -> Vec<Root> {
+        let mut roots = self.snapshot.roots;
+        roots.extend(self.omitted.into_iter().flatten().filter(|_| with_omitted));
+        roots.iter_mut().for_each(|root| root.strip_prefix(&self.directory));
+        roots
     }
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(path: Option<&'a Path>, vars: &'a VarArgs, namespace: Option<&'a str>) -> Self {
-        Self { path, vars, namespace, outside: BTreeMap::new(), cache: Cache::default() }
+    pub(super) fn new(args: &'a Args) -> Self {
+        Self { args, outside: BTreeMap::new() }
     }
 
-    pub(super) fn is_one_cluster(&self) -> bool {
-        self.path.is_some()
+    /// Reads the old and the new version, and the changed files from which neither got objects. A stack that nothing
+    /// applies counts only if neither version has another one.
+    pub(super) fn read_both(
+        &mut self,
+        base: &Version<'_>,
+        head: &Version<'_>,
+    ) -> anyhow::Result<([Vec<Root>; 2], Vec<ChangedFile>)> {
+        let (args, trees, cache) = (self.args, [base.tree()?, head.tree()?], Cache::default());
+        let changed = gitops::diff::files(&trees[0], &trees[1])?;
+        let files = trees.each_ref().map(|tree| Files::new(tree, &cache));
+        let old = self.read_version((base, &trees[0], &files[0]), &changed, &args.base_vars_from)?;
+        let mut new = self.read_version((head, &trees[1], &files[1]), &changed, &[])?;
+        new.snapshot.drop_orphans(&old.snapshot, (&old.directory, &new.directory));
+
+        let named = args.vars.vars_from.iter().chain(&args.services).chain(&args.rendered);
+        let (named, scope): (Vec<_>, _) = (named.map(|file| absolute(file)).collect(), self.path(base, &trees[0])?);
+        let unused = changed.into_iter().filter_map(|path| {
+            let [before, after] = trees.each_ref().map(|tree| normalize(&tree.root.join(&path)));
+            let is_used = files[0].was_used(&before) || files[1].was_used(&after);
+            let counts = !is_used && before.starts_with(&scope) && !named.iter().any(|it| after.starts_with(it));
+            let texts = counts.then(|| [files[0].peek(&before), files[1].peek(&after)])?;
+            Some(ChangedFile { name: name_of(&after), path, texts })
+        });
+        let (unused, with_omitted) = (unused.collect(), old.omitted.is_some() && new.omitted.is_some());
+        trees.iter().try_for_each(Tree::ensure_delivered)?;
+        Ok(([old, new].map(|reading| reading.roots(with_omitted)), unused))
     }
 
-    pub(super) fn collect(&self, contents: Contents) -> Desired {
-        Desired::collect(contents, self.namespace)
+    /// Reads a commit before the old version.
+    pub(super) fn read(&mut self, version: &Version<'_>) -> anyhow::Result<Vec<Root>> {
+        let (args, tree, cache) = (self.args, version.tree()?, Cache::default());
+        let source = (version, &tree, &Files::new(&tree, &cache));
+        Ok(self.read_version(source, &BTreeSet::new(), &args.base_vars_from)?.roots(true))
     }
 
-    /// Reads the old and the new version. A stack that nothing applies counts only if neither has another one.
-    pub(super) fn read_both(&mut self, base: &Version<'_>, head: &Version<'_>) -> anyhow::Result<[Vec<Branch>; 2]> {
-        let (old, mut new) = (self.survey(base)?, self.survey(head)?);
-        new.survey.drop_orphans(&old.survey, (&old.root, &new.root));
-        let with_strays = !old.survey.has_lbstack() && !new.survey.has_lbstack();
-        Ok([old, new].map(|reading| reading.branches(with_strays)))
+    /// `own_vars` are files of variables that take the place of `--vars-from`.
+    fn read_version(
+        &mut self,
+        (version, tree, files): (&Version<'_>, &Tree<'_>, &Files<'_>),
+        changed: &BTreeSet<PathBuf>,
+        own_vars: &[PathBuf],
+    ) -> anyhow::Result<Reading> {
+        let (args, path) = (self.args, self.path(version, tree)?);
+        let sources = if own_vars.is_empty() { &args.vars.vars_from } else { own_vars };
+        let mut vars = args.vars.load_with(sources, |file| self.read_variables(tree, file))?;
+        vars.is_per_version = !args.base_vars_from.is_empty();
+        let options = repository::options(vars, changed.iter().map(|name| tree.root.join(name)).collect());
+        let mut snapshot = Snapshot::read(files, &path, &options)?;
+        // The rendered output may lie in the working tree.
+        let rendered: Vec<_> = args.rendered.iter().map(|output| absolute(output)).collect();
+        snapshot.roots.retain(|root| !rendered.iter().any(|output| root.path.starts_with(output)));
+        repository::mark(&mut snapshot.roots);
+        let has_lbstack = snapshot.roots.iter().any(|root| root.is_marked || root.is_weakly_marked);
+        let omitted = (!has_lbstack).then(|| repository::omitted_stacks(files, &path, &options)).transpose()?;
+        Ok(Reading { directory: tree.root.clone(), snapshot, omitted })
     }
 
-    pub(super) fn read(&mut self, version: &Version<'_>) -> anyhow::Result<Vec<Branch>> {
-        Ok(self.survey(version)?.branches(true))
-    }
-
-    fn survey(&mut self, version: &Version<'_>) -> anyhow::Result<Reading> {
-        let tree = match version {
-            Version::Commit { repository, commit, .. } => Tree::commit(repository, commit)?,
-            Version::WorkingTree(repository) => Tree::working_tree(repository)?,
-            Version::Path(root) => Tree::directory(root),
-            Version::Empty => return Ok(Reading::default()),
-        };
-        let path = match (self.path, version) {
-            (None, _) => tree.root.clone(),
+    /// The directory at which reading starts.
+    fn path(&self, version: &Version<'_>, tree: &Tree<'_>) -> anyhow::Result<PathBuf> {
+        match (&self.args.path, version) {
+            (None, _) => Ok(tree.root.clone()),
             (Some(path), Version::Path(root)) => {
                 let path = normalize(&tree.root.join(path));
                 ensure!(path.starts_with(&tree.root), "--path must be relative to {}", root.display());
-                path
+                Ok(path)
             }
-            (Some(path), _) => absolute(path),
-        };
-        let vars = self.vars.load_with(|file| self.read_variables(&tree, file))?;
-        let files = Files::new(&tree, &self.cache);
-        let survey = Survey::new(&files, &path, &vars)?;
-        let strays = if survey.has_lbstack() { Vec::new() } else { Survey::strays(&files, &path, &vars)? };
-        Ok(Reading { root: tree.root.clone(), survey, strays })
+            (Some(path), _) => Ok(absolute(path)),
+        }
     }
 
     /// A file of variables that is in the repository is read at each version, since the commit may change it.

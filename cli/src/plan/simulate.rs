@@ -3,18 +3,20 @@
 use std::iter::successors;
 use std::path::Path;
 
+use gitops::cluster::Layout;
 use operator_core::simulation::{Commit, Decision, Simulation};
 use operator_core::stack::configuration::accept::digest_of_offered;
 
-use super::approval;
+use super::account::Accounts;
 use super::clusters::Change;
 use super::matching::{self, Matches};
-use super::report::{Impact, Plan};
+use super::outcome::{Effects, Impact};
+use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
+use super::{approval, services, unknown};
 use crate::desired::Desired;
 use crate::finding::Finding;
-use crate::repository::layout::Layout;
 use crate::schema::Schemas;
 
 /// How many commits before an invalid base are searched for a valid one.
@@ -30,17 +32,27 @@ pub(super) struct History<'a, 'args> {
 /// Works out the effect of a change, and writes it into `plan`.
 pub(super) fn fill(
     plan: &mut Plan,
-    Change { index, mut old, mut new, .. }: Change,
+    Change { index, mut old, mut new, files: mut lines, .. }: Change,
     mut world: World,
     history: History<'_, '_>,
     schemas: &mut Schemas,
 ) -> anyhow::Result<()> {
     plan.services_from = world.source.clone();
-    plan.unknown.keep_left_out(&old, &mut new);
-    let live = world.live_services();
+    lines.extend(unknown::keep_left_out(&old, &mut new));
+    let live = world.live_services().map(|all| Vec::from_iter(all.iter().filter(|it| it.load_balancer).cloned()));
+    let live = live.as_deref();
     let Matches { matched, unmatched } = live.map(|live| matching::adopt(&mut old, &mut new, live)).unwrap_or_default();
-    plan.unknown.edited.extend(unmatched);
-    plan.unknown.add_edits((&old, &new), live, &matched);
+    lines.extend(unmatched);
+    if is_sealed_and_unchanged(&old, &new) {
+        new.findings = new.findings.into_iter().map(Finding::into_warning).collect();
+        new.report(app_findings(&old, &new));
+        lines.extend(Accounts { versions: [&old, &new], live, matched: &matched, waiting: None }.of_objects());
+        plan.notes.push("The configuration has a secret variable, so no address was simulated.".to_owned());
+        plan.conclude(lines, Effects::Harmless);
+        plan.result = if new.has_errors() { Impact::Invalid } else { plan.result };
+        plan.findings = new.findings;
+        return Ok(());
+    }
     let active = world.inputs.configuration.clone();
     let mut simulation = world.start(&old, &new);
 
@@ -54,7 +66,7 @@ pub(super) fn fill(
         && let Some(ancestor) = ancestors.next()
     {
         let contents = history.layout.contents(index, &history.reader.read(&ancestor)?);
-        before = apply_base(&mut simulation, &mut history.reader.collect(contents), schemas);
+        before = apply_base(&mut simulation, &mut Desired::collect(contents, old.namespace.as_deref()), schemas);
         start = format!("commit {ancestor}");
     }
 
@@ -66,7 +78,7 @@ pub(super) fn fill(
         new.report(errors_of_base(&old, before.configuration.is_some()));
     }
     if new.has_errors() {
-        (plan.result, plan.changed, plan.unknown) = (Impact::Invalid, true, Default::default());
+        (plan.result, plan.changed) = (Impact::Invalid, true);
     } else {
         if old.has_errors() {
             plan.notes.push(format!("The old version is invalid, so this plan starts from {start}."));
@@ -74,11 +86,22 @@ pub(super) fn fill(
             let note = "The cluster does not run the old version. This plan shows only what the new one adds to it.";
             plan.notes.push(note.to_owned());
         }
-        plan.compare(&before, &after, &world.nodes, (&old, &new));
+        let waiting = Some(services::waiting(&before).collect());
+        let accounts = Accounts { versions: [&old, &new], live, matched: &matched, waiting };
+        lines.extend(accounts.of_objects());
+        lines.extend(accounts.of_stack([&before, &after], &world.nodes));
+        let effects = plan.compare(&before, &after, &world.nodes, (&old, &new));
+        plan.conclude(lines, effects);
         approval::add(plan, &before, &after, new.stack().is_some());
     }
     plan.findings = new.findings;
     Ok(())
+}
+
+/// Whether the configuration cannot be read without a secret, and the change leaves its text as it is.
+fn is_sealed_and_unchanged(old: &Desired, new: &Desired) -> bool {
+    let errors = |it: &Desired| Vec::from_iter(it.findings.iter().filter(|it| it.is_error()).map(Finding::description));
+    old.is_sealed() && errors(old) == errors(new) && old.commit().manifests == new.commit().manifests
 }
 
 /// The problems of other applications. One is an error only if this change brings it.

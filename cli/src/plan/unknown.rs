@@ -1,13 +1,10 @@
-//! Decides whether a plan knows enough to call a change safe.
-
-use std::collections::BTreeSet;
-use std::path::Path;
+//! What a plan does not know, as its output shows it.
 
 use crds::configuration::{AcceptedPool, Content};
-use operator_core::address::{ServiceFacts, ServiceKey};
 use operator_core::stack::configuration::approval::losses::{PoolChange, includes, pool_changes};
 use serde::Serialize;
 
+use super::outcome::{Account, Fix, Line};
 use crate::desired::Desired;
 use crate::repository::Unread;
 
@@ -19,7 +16,7 @@ pub(super) struct Unknown {
     pub(super) removes: bool,
     /// In that case, what may make those Services.
     pub(super) not_read: Vec<Unread>,
-    /// What makes a `LoadBalancer` Service and changes with an effect that cannot be worked out.
+    /// The changes whose effect cannot be worked out.
     pub(super) edited: Vec<Unread>,
 }
 
@@ -32,58 +29,22 @@ impl Unknown {
     pub(super) fn add_removal(&mut self, old: &Desired) {
         self.removes = !old.unread.is_empty() || !old.services.values().any(|service| service.facts.load_balancer);
         self.not_read.clone_from(&old.unread);
-        self.not_read.sort_by_key(|unread| {
-            (unread.is_unapplied, unread.service.is_none(), !unread.makes_load_balancer, unread.place.clone())
-        });
+        self.not_read.sort_by_key(|unread| (unread.load_balancer, unread.service.is_none(), unread.place.clone()));
         self.not_read.dedup_by(|a, b| (&a.place, &a.object) == (&b.place, &b.object));
     }
+}
 
-    /// Records the unread parts that change. `matched` are the `live` Services whose change was worked out.
-    pub(super) fn add_edits(
-        &mut self,
-        (old, new): (&Desired, &Desired),
-        live: Option<&[ServiceFacts]>,
-        matched: &BTreeSet<ServiceKey>,
-    ) {
-        let (is_offline, live) = (live.is_none(), live.unwrap_or_default());
-        // A Service that nothing applied is new if the change applies it, and of no interest if the cluster lacks it.
-        let may_exist = |unread: &&Unread| {
-            let Some(key) = unread.service.as_ref().filter(|_| unread.is_unapplied) else { return true };
-            let is_live = live.iter().any(|facts| facts.key.name() == key.name() || unread.owner.owns(facts));
-            is_live || (is_offline && !new.services.keys().any(|other| other.name() == key.name()))
-        };
-        for former in old.unread.iter().filter(may_exist) {
-            let owned: Vec<_> = live.iter().filter(|facts| facts.load_balancer && former.owner.owns(facts)).collect();
-            let has_others = owned.iter().any(|facts| !matched.contains(&facts.key));
-            let successors: Vec<_> = new.unread.iter().filter(|unread| unread.object == former.object).collect();
-            let is_same =
-                |it: &&Unread| it.shape == former.shape && (!has_others || it.service_values == former.service_values);
-            // The list of Services shows the removal of an object whose Services were all inferred.
-            let is_inferred =
-                || old.services.values().any(|it| it.origin.as_ref().is_some_and(|it| it.object == former.object));
-            let is_shown = successors.is_empty() && !has_others && is_inferred();
-            if (former.makes_load_balancer || !owned.is_empty()) && !successors.iter().any(is_same) && !is_shown {
-                let file = |unread: &Unread| Path::new(&*unread.place.file).file_name().map(ToOwned::to_owned);
-                self.edited.push(successors.into_iter().find(|it| file(it) == file(former)).unwrap_or(former).clone());
-            }
-        }
-        // The speakers belong to the stack's CRD, so they go if that is pruned with the operator.
-        if let Some(place) = old.installations.first().filter(|_| new.installations.is_empty() && new.stack().is_some())
-        {
-            self.edited.push(Unread::new(place.clone(), "lbstack's operator", "is removed, while the stack stays"));
+/// Keeps the Services that only the new version leaves out as they were, so that they do not look deleted.
+pub(super) fn keep_left_out(old: &Desired, new: &mut Desired) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for Unread { place, object, reason, service, .. } in new.unread.iter().cloned() {
+        let key = service.filter(|key| !new.services.contains_key(key));
+        if let Some((key, former)) = key.and_then(|key| old.services.get_key_value(&key)) {
+            new.services.insert(key.clone(), former.clone());
+            lines.push(Line { place, object, reason, account: Account::Gap(Fix::Diff) });
         }
     }
-
-    /// Keeps the Services that only the new version leaves out as they were, so that they do not look deleted.
-    pub(super) fn keep_left_out(&mut self, old: &Desired, new: &mut Desired) {
-        for unread in &new.unread {
-            let key = unread.service.as_ref().filter(|key| !new.services.contains_key(key));
-            if let Some((key, former)) = key.and_then(|key| old.services.get_key_value(key)) {
-                new.services.insert(key.clone(), former.clone());
-                self.edited.push(unread.clone());
-            }
-        }
-    }
+    lines
 }
 
 /// Whether some Service could have an address or an announcement under `old` that it does not have under `new`.

@@ -1,5 +1,9 @@
 //! Selects the objects of a repository that concern lbstack.
 
+use std::collections::BTreeSet;
+
+use gitops::helm::RELEASE;
+use gitops::{Object, is_applier};
 use operator_core::address::input::request::is_request_annotation;
 pub(crate) use operator_core::json::items;
 use serde_json::Value;
@@ -9,10 +13,14 @@ use crate::input::Document;
 pub(crate) const STACK: &str = "LoadBalancerStack";
 /// The name of the Helm chart.
 pub(crate) const CHART: &str = "lbstack";
-/// The kind that stands for a Helm release which is not Flux's. It is no valid kind, so no manifest has it.
-pub(crate) const RELEASE: &str = "Helm release";
 /// Groups whose objects describe Services without making any.
-const POLICY_GROUPS: [&str; 3] = ["apiextensions.k8s.io", "kyverno.io", "admissionregistration.k8s.io"];
+pub(crate) const POLICY_GROUPS: [&str; 5] = [
+    "policies.kyverno.io",
+    "mutations.gatekeeper.sh",
+    "apiextensions.k8s.io",
+    "kyverno.io",
+    "admissionregistration.k8s.io",
+];
 
 /// Whether an object is meant for lbstack's API, even with a mistake in its `apiVersion` or `kind`.
 pub(crate) fn is_lbstack(document: &Document) -> bool {
@@ -27,21 +35,6 @@ pub(crate) fn is_load_balancer(document: &Document) -> bool {
     is_core(document, "Service") && document.value["spec"]["type"] == "LoadBalancer"
 }
 
-pub(crate) fn is_flux_kustomization(document: &Document) -> bool {
-    document.group() == "kustomize.toolkit.fluxcd.io" && document.kind() == "Kustomization"
-}
-
-/// Whether an object applies other files.
-pub(super) fn is_applier(document: &Document) -> bool {
-    is_flux_kustomization(document)
-        || (document.group() == "argoproj.io" && ["Application", "ApplicationSet"].contains(&document.kind()))
-}
-
-/// Whether an object is the Deployment of lbstack's operator.
-pub(crate) fn is_operator(document: &Document) -> bool {
-    document.kind() == "Deployment" && document.name().contains("lbstack-operator")
-}
-
 pub(crate) fn is_gateway(document: &Document) -> bool {
     document.group() == "gateway.networking.k8s.io" && document.kind() == "Gateway"
 }
@@ -51,19 +44,14 @@ pub(crate) fn is_any_release(document: &Document) -> bool {
     ["HelmRelease", RELEASE].contains(&document.kind()) || document.group() == "helm.cattle.io"
 }
 
-/// Whether the text of one document is a CustomResourceDefinition.
-pub(super) fn is_definition(text: &str) -> bool {
-    text.contains("\nkind: CustomResourceDefinition")
-}
-
 /// Whether a text that cannot be parsed concerns lbstack itself. An annotation of a Service does not count.
-pub(super) fn mentions_lbstack(text: &str) -> bool {
+pub(crate) fn mentions_lbstack(text: &str) -> bool {
     let is_annotation = |rest: &str| rest.starts_with(".dev/") && !rest.starts_with(".dev/v1");
     text.contains(STACK) || text.split(CHART).skip(1).any(|rest| !is_annotation(rest))
 }
 
 /// Whether a value asks for a `LoadBalancer` Service or for an address, at any depth.
-pub(super) fn mentions_load_balancer(value: &Value) -> bool {
+pub(crate) fn mentions_load_balancer(value: &Value) -> bool {
     let is_request = |(key, inner): (&String, &Value)| {
         key == "loadBalancerIP" || is_request_annotation(key) || mentions_load_balancer(inner)
     };
@@ -100,16 +88,42 @@ fn names_chart(path: &Value) -> bool {
     path.as_str().is_some_and(|path| path.trim_end_matches('/').rsplit('/').next() == Some(CHART))
 }
 
-/// Whether an object may affect addresses or sessions, so that it is worth keeping in memory.
-pub(crate) fn may_matter(document: &Document) -> bool {
-    is_lbstack(document)
-        || is_operator(document)
-        || is_applier(document)
-        || is_any_release(document)
-        || is_gateway(document)
-        || document.kind() == "OCIRepository"
-        || ["Service", "ConfigMap", "Secret", "Namespace", "Node"].iter().any(|kind| is_core(document, kind))
-        || embeds_load_balancer(document)
+/// Recognizes lbstack's configuration: its objects, its release, and the ConfigMaps and Secrets that they name.
+#[derive(Debug, Default)]
+pub(crate) struct Configuration {
+    /// The names of the OCIRepositories that hold lbstack's chart.
+    pub(crate) charts: Vec<String>,
+    referenced: BTreeSet<String>,
+}
+
+impl Configuration {
+    pub(crate) fn among(objects: &[Object]) -> Self {
+        let documents = objects.iter().map(|object| &object.document);
+        let mut found = Self { charts: chart_sources(documents.clone()), referenced: BTreeSet::new() };
+        let own = documents.filter(|document| found.has(document));
+        found.referenced = own.flat_map(|document| references(&document.value)).map(Into::into).collect();
+        found
+    }
+
+    pub(crate) fn has(&self, document: &Document) -> bool {
+        is_lbstack(document)
+            || is_release(document, &self.charts)
+            || (["ConfigMap", "Secret"].contains(&document.kind()) && self.referenced.contains(document.name()))
+    }
+}
+
+/// Whether an object is part of lbstack's installation: its CRDs, operator, RBAC and policies, or their remote source.
+/// A mirror may have dropped the name from the URL of `install.yaml`, so `is_beside_stack` counts too.
+pub(crate) fn is_installation(Object { document, opaque, .. }: &Object, is_beside_stack: bool) -> bool {
+    let (spec, name, group) = (&document.value["spec"], document.name(), document.group());
+    let mut origins =
+        [&spec["url"], &spec["repoURL"], &spec["sourceRef"]["name"]].into_iter().filter_map(Value::as_str);
+    let is_part = ["lbstack-operator", "lbstack-speaker"].iter().any(|part| name.contains(part));
+    match opaque {
+        Some(_) => origins.any(|it| it.contains(CHART) || (is_beside_stack && it.ends_with("/install.yaml"))),
+        None if document.kind() == "CustomResourceDefinition" => name.ends_with(".lbstack.dev"),
+        None => is_part && (group == "apps" || group.ends_with(".k8s.io") || document.kind() == "ServiceAccount"),
+    }
 }
 
 /// The names of the ConfigMaps and Secrets from which an object takes values or passwords.

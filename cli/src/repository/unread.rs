@@ -2,21 +2,8 @@
 
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::input::{Document, Place};
-
-/// Why a Service in the repository does not count.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum LeftOut {
-    #[error("nothing in the repository applies it to this cluster")]
-    Unused,
-    #[error("its directory is named after another cluster")]
-    Foreign,
-    /// The cluster gets it, but its request cannot be worked out.
-    #[error("{0}")]
-    Unresolved(String),
-}
 
 /// A chart, a Gateway, a remote resource, or a file that cannot be parsed.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -25,35 +12,26 @@ pub(crate) struct Unread {
     pub(crate) place: Place,
     pub(crate) object: String,
     pub(crate) reason: String,
-    /// The repository shows that it makes a `LoadBalancer` Service. Otherwise it only may.
     #[serde(skip)]
-    pub(crate) makes_load_balancer: bool,
-    /// The part of it that can change its Services in ways that cannot be worked out. It may hold secrets.
-    #[serde(skip)]
-    pub(crate) shape: Value,
-    /// Its values about Services. They count like the shape if it has a Service that could not be inferred.
-    #[serde(skip)]
-    pub(crate) service_values: Value,
-    #[serde(skip)]
-    pub(crate) owner: Owner,
+    pub(crate) load_balancer: LoadBalancer,
     /// The Service, if a single one is left out.
     #[serde(skip)]
     pub(crate) service: Option<ServiceKey>,
-    /// That Service probably does not exist in the cluster.
-    #[serde(skip)]
-    pub(crate) is_unapplied: bool,
+}
+
+/// Whether an unread part has a `LoadBalancer` Service in the cluster. The most certain comes first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LoadBalancer {
+    Known,
+    #[default]
+    Possible,
+    /// The repository defines one, but nothing seems to apply it to this cluster.
+    Unapplied,
 }
 
 impl Unread {
     pub(crate) fn new(place: Place, object: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { place, object: object.into(), reason: reason.into(), ..Self::default() }
-    }
-
-    /// A `LoadBalancer` Service that is left out.
-    pub(crate) fn service(place: Place, object: String, key: Option<ServiceKey>, why: &LeftOut, shape: Value) -> Self {
-        let is_unapplied = !matches!(why, LeftOut::Unresolved(_));
-        let unread = Self::new(place, object, why.to_string());
-        Self { makes_load_balancer: true, shape, service: key, is_unapplied, ..unread }
     }
 
     /// An object, named with its namespace.
@@ -94,10 +72,21 @@ impl Owner {
     }
 
     pub(crate) fn owns(&self, service: &ServiceFacts) -> bool {
-        let label = |key: &String| service.labels.get(key).map(String::as_str);
-        self.0.iter().any(|Mark { name: (key, name), namespace, namespace_label }| {
-            let found = namespace_label.as_ref().map_or(Some(service.key.namespace()), label);
-            label(key) == Some(name) && namespace.as_deref().zip(found).is_none_or(|(wanted, found)| wanted == found)
+        self.matches(|key| service.labels.get(key).map(String::as_str), Some(service.key.namespace()))
+    }
+
+    /// Whether an object with these labels and this namespace has one of the marks.
+    pub(crate) fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>, namespace: Option<&'a str>) -> bool {
+        self.0.iter().any(|mark| {
+            let found = mark.namespace_label.as_deref().map_or(namespace, &label);
+            let is_there = mark.namespace.as_deref().zip(found).is_none_or(|(wanted, found)| wanted == found);
+            label(&mark.name.0).is_some_and(|name| name == mark.name.1) && is_there
         })
+    }
+
+    /// The labels of all marks.
+    pub(crate) fn labels(&self) -> impl Iterator<Item = (&String, &String)> {
+        let namespaces = self.0.iter().filter_map(|mark| mark.namespace_label.as_ref().zip(mark.namespace.as_ref()));
+        self.0.iter().map(|mark| (&mark.name.0, &mark.name.1)).chain(namespaces)
     }
 }

@@ -1,12 +1,12 @@
 //! Merges the values of Helm releases, and derives the stack that a release of lbstack's chart installs.
 
 use crds::names::{GROUP, VERSION};
+use gitops::{Contents, Object};
 use serde_json::{Value, json};
 
-use super::kinds::{CHART, STACK, chart_sources, is_any_release, is_release, items};
-use super::{Contents, Entry};
+use super::kinds::{CHART, STACK, is_release, items};
 use crate::finding::Finding;
-use crate::input::field::{follow, nest};
+use crate::input::field::{follow, merge, nest};
 use crate::input::{Document, Place};
 
 /// A document that contributes to a stack's spec.
@@ -29,23 +29,21 @@ impl Layer {
 }
 
 /// Whether `contents` have a stack, or a release of lbstack's chart that may make one. `all` has their ConfigMaps.
-pub(crate) fn has_stack(contents: &Contents, all: &[&Document]) -> bool {
-    let makes_stack = |release: &Entry| {
+pub(crate) fn has_stack(contents: &Contents, all: &[&Document], charts: &[String]) -> bool {
+    let makes_stack = |release: &Object| {
         let find = |kind: &str, name: &str| all.iter().copied().find(|it| it.kind() == kind && it.name() == name);
         let mut findings = Vec::new();
         stack_of(release, find, &mut findings).is_some() || findings.iter().any(Finding::is_error)
     };
-    let releases: Vec<_> = contents.entries.iter().filter(|entry| is_any_release(&entry.document)).collect();
-    let charts = if releases.is_empty() { Vec::new() } else { chart_sources(all.iter().copied()) };
     contents.documents().any(|document| document.kind() == STACK)
-        || releases.into_iter().any(|entry| is_release(&entry.document, &charts) && makes_stack(entry))
+        || contents.objects.iter().any(|object| is_release(&object.document, charts) && makes_stack(object))
 }
 
 /// The stack of a release with its layers, strongest first; `None` if the value `stack`, which is its spec, is empty.
 ///
 /// `find` looks up a ConfigMap or Secret by kind and name.
 pub(crate) fn stack_of<'a>(
-    Entry { document: release, values: files, .. }: &Entry,
+    Object { document: release, values: files, .. }: &Object,
     mut find: impl FnMut(&str, &str) -> Option<&'a Document>,
     findings: &mut Vec<Finding>,
 ) -> Option<(Document, Vec<Layer>)> {
@@ -92,8 +90,8 @@ pub(crate) struct Values {
     pub(crate) merged: Value,
     /// Weakest first.
     pub(crate) layers: Vec<Document>,
-    /// The sources that cannot be read, such as encrypted Secrets.
-    pub(crate) unread: Vec<Value>,
+    /// The sources that cannot be read, such as encrypted Secrets, each with the field that it may set.
+    pub(crate) unread: Vec<(String, Value)>,
 }
 
 impl Values {
@@ -104,7 +102,7 @@ impl Values {
 }
 
 /// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both.
-pub(crate) fn all_values<'a>(release: &Entry, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
+pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
     let mut values = Values { merged: json!({}), layers: release.values.clone(), unread: Vec::new() };
     let (release, mut targeted) = (&release.document, Vec::new());
     for reference in items(&release.value["spec"]["valuesFrom"]) {
@@ -118,11 +116,12 @@ pub(crate) fn all_values<'a>(release: &Entry, mut find: impl FnMut(&str, &str) -
             let placeholder = || format!("${{{}}}", text("valuesKey")).into();
             let known = value.filter(|_| is_readable).cloned().unwrap_or_else(placeholder);
             targeted.push(Document::new(&release.place().file, nest(text("targetPath"), known)));
-            values.unread.extend(value.filter(|_| !is_readable && text("targetPath").contains("oadBalancer")).cloned());
+            let field = format!("spec.values.{}", text("targetPath").replace('\\', ""));
+            values.unread.extend((!is_readable).then(|| (field, json!(value.unwrap_or(reference)))));
         } else if let Ok(document) = read(reference, source) {
             values.layers.extend(document);
         } else {
-            values.unread.push(json!([reference, data]));
+            values.unread.push(("spec.valuesFrom".to_owned(), data.map_or_else(|| reference.clone(), |it| json!(it))));
         }
     }
     values.layers.extend(release.embedded(&["spec", "valuesContent"]).and_then(Result::ok).unwrap_or_default());
@@ -155,15 +154,5 @@ fn read(reference: &Value, source: Option<&Document>) -> Result<Option<Document>
         Some(Ok(documents)) => Ok(documents.into_iter().find(|document| document.value.is_object())),
         Some(Err(error)) => Err(Problem::Syntax(error.into())),
         None => unavailable(&format!("has no readable {map} with the key {key}, so its values are left out")),
-    }
-}
-
-/// Merges as Helm does: maps key by key, and everything else is replaced.
-pub(crate) fn merge(under: &mut Value, over: &Value) {
-    match (under.as_object_mut(), over.as_object()) {
-        (Some(under), Some(over)) => {
-            over.iter().for_each(|(key, value)| merge(under.entry(key).or_insert(Value::Null), value))
-        }
-        _ => over.clone_into(under),
     }
 }

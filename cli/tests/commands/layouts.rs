@@ -4,19 +4,19 @@ use std::fs;
 
 use crate::{Checkout, pool, service, services, stack};
 
-fn flux(name: &str, path: &str, more: &str) -> String {
+pub(crate) fn flux(name: &str, path: &str, more: &str) -> String {
     format!(
         "---\napiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}}}\n\
          spec: {{path: {path}, {more}}}\n"
     )
 }
 
-fn argo(kind: &str, name: &str, spec: &str) -> String {
+pub(crate) fn argo(kind: &str, name: &str, spec: &str) -> String {
     format!("---\napiVersion: argoproj.io/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec: {{{spec}}}\n")
 }
 
 /// The release `web/a` of a chart.
-fn release(chart: &str, more: &str) -> String {
+pub(crate) fn release(chart: &str, more: &str) -> String {
     format!(
         "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: a, namespace: web}}\n\
          spec: {{chart: {{spec: {{chart: {chart}}}}}, {more}}}\n"
@@ -24,18 +24,18 @@ fn release(chart: &str, more: &str) -> String {
 }
 
 /// Values that pin an address.
-fn pinned(address: &str) -> String {
+pub(crate) fn pinned(address: &str) -> String {
     format!("{{service: {{type: LoadBalancer, loadBalancerIP: '{address}'}}}}")
 }
 
 /// A Service of the release `web/a` as the cluster lists it.
-fn live(name: &str, last: u8) -> String {
+pub(crate) fn live(name: &str, last: u8) -> String {
     service(name, "labels: {helm.toolkit.fluxcd.io/name: a, helm.toolkit.fluxcd.io/namespace: web}")
         + &format!("status: {{loadBalancer: {{ingress: [{{ip: 192.0.2.{last}}}]}}}}\n")
 }
 
 /// A repository with these files and a pool of 192.0.2.1 to 192.0.2.9.
-fn with_stack(files: &[(&str, &str)]) -> Checkout {
+pub(crate) fn with_stack(files: &[(&str, &str)]) -> Checkout {
     Checkout::with(&[files, &[("lb/stack.yaml", &stack(&pool(1, 9)))]].concat())
 }
 

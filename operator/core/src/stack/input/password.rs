@@ -37,7 +37,8 @@ impl Password {
     /// Why the router probably has another password, with the fix.
     #[must_use]
     pub fn warning(&self) -> Option<&'static str> {
-        resolved::Password::new(&*self.0).ends_in_line_break().then_some(resolved::Password::LINE_BREAK)
+        let space = self.0.ends_with(b" ").then_some("ends in a space, which the router's probably lacks; remove it");
+        resolved::Password::new(&*self.0).ends_in_line_break().then_some(resolved::Password::LINE_BREAK).or(space)
     }
 
     /// Whether a TCP socket accepts the password.

@@ -1,38 +1,62 @@
 //! Applies kustomize's patches, and selects their targets.
 //!
 //! A strategic merge patch is applied as kustomize does for a kind without a schema: maps are merged and lists are
-//! replaced. That is exact for custom resources. Of a Service it can lose ports, which matter only for sharing.
+//! replaced. That is exact for custom resources, and for any patch without lists.
 
 use regex::Regex;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::input::Document;
+use crate::yaml::Document;
 
-/// Whether the `target` of a patch, or the `select` of a replacement, selects an object. `former` has the names and
-/// namespaces that the object had in inner kustomizations.
-pub(super) fn is_target(target: &Value, document: &Document, former: &[String]) -> bool {
+/// Whether the `target` of a patch, or the `select` of a replacement, selects an object. `former` has the namespaces
+/// and names that the object had in inner kustomizations.
+pub(super) fn is_target(target: &Value, document: &Document, former: &[(String, String)]) -> bool {
     let fits = |field: &str, text: &str| matches(target[field].as_str().unwrap_or_default(), text);
-    let fits_once = |field: &str, text: &str| fits(field, text) || former.iter().any(|old| fits(field, old));
     let selects = |field: &str, map: &str| {
         target[field].as_str().is_none_or(|selector| selects(selector, &document.value["metadata"][map]))
     };
     fits("kind", document.kind())
         && fits("group", document.group())
-        && fits_once("name", document.name())
-        && document.namespace().is_none_or(|namespace| fits_once("namespace", namespace))
+        && fits("version", version(document))
+        && (fits("name", document.name()) || former.iter().any(|(_, name)| fits("name", name)))
+        && (fits("namespace", namespace(document)) || former.iter().any(|(namespace, _)| fits("namespace", namespace)))
         && selects("labelSelector", "labels")
         && selects("annotationSelector", "annotations")
 }
 
 /// The target of a patch that has none: the object that it names.
 pub(super) fn own_target(patch: &Document) -> Value {
-    json!({"kind": patch.kind(), "name": patch.name(), "namespace": patch.namespace()})
+    let (group, version, namespace) = (patch.group(), version(patch), namespace(patch));
+    json!({"group": group, "version": version, "kind": patch.kind(), "name": patch.name(), "namespace": namespace})
+}
+
+fn version(document: &Document) -> &str {
+    document.api_version().rsplit('/').next().unwrap_or_default()
+}
+
+/// The namespace by which kustomize selects an object.
+pub(super) fn namespace(document: &Document) -> &str {
+    document.namespace().unwrap_or("default")
+}
+
+/// Whether kustomize may merge a patch differently: it merges the lists of built-in kinds by key, and has directives.
+pub(super) fn is_approximate(patch: &Value, target: &Document) -> bool {
+    fn has(value: &Value, is_built_in: bool) -> bool {
+        let is_directive = |key: &str| key.starts_with('$') && key != "$patch";
+        (value.is_array() && (is_built_in || value.to_string().contains("\"$patch\"")))
+            || value
+                .as_object()
+                .is_some_and(|map| map.iter().any(|(key, it)| is_directive(key) || has(it, is_built_in)))
+    }
+    let group = target.group();
+    let is_built_in = !group.contains('.') || (group.ends_with(".k8s.io") && !group.starts_with("gateway."));
+    patch.is_object() && has(patch, is_built_in)
 }
 
 /// Whether a whole text matches a regular expression. An empty one matches everything.
 fn matches(pattern: &str, text: &str) -> bool {
-    let is_expression = pattern.contains(['*', '+', '?', '|', '[', '(', '^', '$']);
+    let is_expression = pattern.contains(['*', '+', '?', '|', '[', '(', '^', '$', '\\', '{']);
     pattern.is_empty()
         || pattern == text
         || (is_expression && Regex::new(&format!("^(?:{pattern})$")).is_ok_and(|regex| regex.is_match(text)))

@@ -11,15 +11,17 @@ use super::field::{self, Step};
 
 /// A line of a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct Place {
+pub struct Place {
+    /// The name of the file in messages.
     #[serde(serialize_with = "str::serialize")]
-    pub(crate) file: Arc<str>,
+    pub file: Arc<str>,
     /// Counted from 1; 0 if the source has no lines.
-    pub(crate) line: usize,
+    pub line: usize,
 }
 
 impl Place {
-    pub(crate) fn new(file: &str, line: usize) -> Self {
+    /// A line of `file`.
+    pub fn new(file: &str, line: usize) -> Self {
         Self { file: file.into(), line }
     }
 
@@ -38,15 +40,18 @@ impl fmt::Display for Place {
 /// Input that cannot be parsed. The message never quotes the input, which may hold a password.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{place}: {message}")]
-pub(crate) struct Error {
-    pub(crate) place: Place,
-    pub(crate) message: String,
+pub struct Error {
+    /// Where the input is wrong.
+    pub place: Place,
+    /// The problem and its fix.
+    pub message: String,
     /// The input may be valid, but it is too large.
-    pub(crate) is_over_limit: bool,
+    pub is_over_limit: bool,
 }
 
 impl Error {
-    pub(super) fn new(place: Place, message: impl Into<String>) -> Self {
+    /// An error within the limits.
+    pub fn new(place: Place, message: impl Into<String>) -> Self {
         Self { place, message: message.into(), is_over_limit: false }
     }
 }
@@ -84,10 +89,11 @@ impl Lines {
 
 /// One object.
 #[derive(Clone, Debug)]
-pub(crate) struct Document {
-    pub(crate) value: Value,
+pub struct Document {
+    /// The content, as kubectl would send it.
+    pub value: Value,
     /// Keys that a map has twice, with the line of the repetition. The last value counts.
-    pub(crate) duplicate_keys: Vec<(String, usize)>,
+    pub duplicate_keys: Vec<(String, usize)>,
     pub(super) file: Arc<str>,
     pub(super) lines: Lines,
     /// For a generated ConfigMap, the file from which each key was made.
@@ -96,70 +102,85 @@ pub(crate) struct Document {
 
 impl Document {
     /// An object that has no lines, such as one from a cluster. `file` names its source.
-    pub(crate) fn new(file: &str, value: Value) -> Self {
+    pub fn new(file: &str, value: Value) -> Self {
         Self { value, duplicate_keys: Vec::new(), file: file.into(), lines: Lines::default(), key_files: Vec::new() }
     }
 
-    pub(crate) fn api_version(&self) -> &str {
+    /// Group and version; empty if absent, like the kind and the name.
+    pub fn api_version(&self) -> &str {
         self.value["apiVersion"].as_str().unwrap_or_default()
     }
 
     /// The API group; empty for the core group.
-    pub(crate) fn group(&self) -> &str {
+    pub fn group(&self) -> &str {
         self.api_version().split_once('/').map_or("", |(group, _)| group)
     }
 
-    pub(crate) fn kind(&self) -> &str {
+    /// The kind.
+    pub fn kind(&self) -> &str {
         self.value["kind"].as_str().unwrap_or_default()
     }
 
-    pub(crate) fn name(&self) -> &str {
-        operator_core::json::name(&self.value)
+    /// The name.
+    pub fn name(&self) -> &str {
+        self.value["metadata"]["name"].as_str().unwrap_or_default()
     }
 
-    pub(crate) fn namespace(&self) -> Option<&str> {
+    /// The namespace, if the object names one.
+    pub fn namespace(&self) -> Option<&str> {
         self.value["metadata"]["namespace"].as_str().filter(|name| !name.is_empty())
     }
 
     /// The directory of its file.
-    pub(crate) fn directory(&self) -> PathBuf {
+    pub fn directory(&self) -> PathBuf {
         Path::new(&*self.place().file).parent().unwrap_or(Path::new("")).to_owned()
     }
 
     /// Kind and name, for messages.
-    pub(crate) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         format!("{} {}", self.kind(), self.name()).trim().to_owned()
     }
 
     /// Kind, namespace and name.
-    pub(crate) fn qualified_title(&self) -> String {
+    pub fn qualified_title(&self) -> String {
         let namespace = self.namespace().map(|name| format!("{name}/")).unwrap_or_default();
         format!("{} {namespace}{}", self.kind(), self.name())
     }
 
+    /// Group, kind, namespace and name, which identify an object in a cluster.
+    pub fn id(&self) -> String {
+        format!("{} {}", self.group(), self.qualified_title())
+    }
+
+    /// For an ExternalSecret, a SealedSecret or a similar object, the name of the Secret that its controller makes.
+    pub fn secret_name(&self) -> Option<&str> {
+        let makes_secret = self.kind().ends_with("Secret") && self.kind() != "Secret";
+        makes_secret.then(|| self.value["spec"]["target"]["name"].as_str().unwrap_or(self.name()))
+    }
+
     /// Whether SOPS has encrypted some of its values.
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.value["sops"].get("mac").is_some()
+    pub fn is_encrypted(&self) -> bool {
+        ["mac", "version"].iter().any(|key| self.value["sops"].get(key).is_some())
     }
 
     /// The first line of the object.
-    pub(crate) fn place(&self) -> Place {
+    pub fn place(&self) -> Place {
         self.place_of("")
     }
 
     /// The line of a field, or of its nearest parent that exists.
-    pub(crate) fn place_of(&self, path: &str) -> Place {
+    pub fn place_of(&self, path: &str) -> Place {
         let (steps, _) = field::follow(&self.value, path);
         Place { file: Arc::clone(&self.file), line: self.lines.follow(steps).line }
     }
 
     /// The same place with another value: what a tool has made of this object.
-    pub(crate) fn with_value(&self, value: Value) -> Self {
+    pub fn with_value(&self, value: Value) -> Self {
         Self { lines: self.lines.clone(), ..Self::new(&self.file, value) }
     }
 
     /// The value at `path` as a document of its own, with its lines.
-    pub(crate) fn part(&self, path: &str) -> Option<Self> {
+    pub fn part(&self, path: &str) -> Option<Self> {
         let (steps, value) = field::follow(&self.value, path);
         let value = value.filter(|value| !value.is_null())?.clone();
         Some(Self { lines: self.lines.follow(steps).clone(), ..Self::new(&self.file, value) })

@@ -4,24 +4,64 @@ use serde_json::Value;
 
 /// One step of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step<'a> {
+pub enum Step<'a> {
+    /// A key of a map.
     Key(&'a str),
+    /// An item of a list.
     Index(usize),
 }
 
 /// The path of a key below `parent`.
-pub(crate) fn join(parent: &str, key: &str) -> String {
+pub fn join(parent: &str, key: &str) -> String {
     if parent.is_empty() { key.to_owned() } else { format!("{parent}.{key}") }
 }
 
-/// The maps that hold `value` at a path in the notation of `helm --set`, where `\.` is a dot within a key.
-pub(crate) fn nest(path: &str, value: Value) -> Value {
-    let path = path.replace("\\.", "\0");
-    path.rsplit('.').fold(value, |inner, key| serde_json::json!({key.replace('\0', "."): inner}))
+/// The items of a list; none for any other value.
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The text of a string, or the JSON of any other value.
+pub fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// The maps that hold `value` at a path in the notation of `helm --set`.
+pub fn nest(path: &str, value: Value) -> Value {
+    let mut nested = Value::Null;
+    set(&mut nested, path, value);
+    nested
+}
+
+/// Sets a value as `helm --set` does: `[0]` is an item of a list, and `\.` is a dot within a key.
+pub fn set(mut target: &mut Value, path: &str, value: Value) {
+    for step in path.replace("\\.", "\0").split(['.', '[']).take(super::load::MAX_DEPTH) {
+        let index = step.strip_suffix(']').and_then(|index| index.parse::<u16>().ok()).map(usize::from);
+        if let Some(index) = index {
+            let mut list = target.as_array_mut().map(std::mem::take).unwrap_or_default();
+            list.resize(list.len().max(index + 1), Value::Null);
+            *target = list.into();
+            target = &mut target[index];
+        } else {
+            *target = target.as_object_mut().map(std::mem::take).unwrap_or_default().into();
+            target = &mut target[step.replace('\0', ".")];
+        }
+    }
+    *target = value;
+}
+
+/// Merges as Helm does: maps key by key, and everything else is replaced.
+pub fn merge(under: &mut Value, over: &Value) {
+    match (under.as_object_mut(), over.as_object()) {
+        (Some(under), Some(over)) => {
+            over.iter().for_each(|(key, value)| merge(under.entry(key).or_insert(Value::Null), value))
+        }
+        _ => over.clone_into(under),
+    }
 }
 
 /// Calls `each` with the path and the value of every string below `path`.
-pub(crate) fn for_each_string(value: &mut Value, path: &str, each: &mut impl FnMut(&str, &mut Value)) {
+pub fn for_each_string(value: &mut Value, path: &str, each: &mut impl FnMut(&str, &mut Value)) {
     match value {
         Value::Object(map) => map.iter_mut().for_each(|(key, inner)| for_each_string(inner, &join(path, key), each)),
         Value::Array(items) => {
@@ -35,7 +75,7 @@ pub(crate) fn for_each_string(value: &mut Value, path: &str, each: &mut impl FnM
 }
 
 /// Follows `path` as far as it exists. Returns the steps taken, and the value if the whole path exists.
-pub(crate) fn follow<'a>(mut value: &'a Value, mut path: &str) -> (Vec<Step<'a>>, Option<&'a Value>) {
+pub fn follow<'a>(mut value: &'a Value, mut path: &str) -> (Vec<Step<'a>>, Option<&'a Value>) {
     let mut steps = Vec::new();
     while !path.is_empty() {
         let Some((step, inner, rest)) = first_step(value, path) else { return (steps, None) };

@@ -13,7 +13,7 @@ use serde_yaml::granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, 
 use super::document::{Document, Error, Lines, Place};
 
 /// Maximum nesting of maps and lists.
-const MAX_DEPTH: usize = 64;
+pub(super) const MAX_DEPTH: usize = 64;
 /// Maximum size of one object in memory. etcd stores no object of more than 1.5 MiB.
 const MAX_OBJECT_BYTES: usize = 64 << 20;
 /// Maximum size of everything that the anchors and aliases of one file copy.
@@ -217,10 +217,16 @@ impl<'text> Loader<'_, 'text> {
     }
 }
 
-/// Keeps the text of a dotted AS number, so that the check of the field can refuse it and give the plain one.
+/// Whether a field holds an AS number in dotted notation (RFC 5396). As a float, 1.10 could not be told from 1.1.
+pub(crate) fn is_dotted_as_number(path: &str, text: &str) -> bool {
+    let field = || path.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
+    text.split_once('.').is_some_and(|(high, low)| high.parse::<u16>().is_ok() && low.parse::<u16>().is_ok())
+        && (field().ends_with("asn") || ["as", "peeras", "localas"].contains(&&*field()))
+}
+
 fn quote_dotted_asn<'text>(key: &str, mut event: Event<'text>) -> Event<'text> {
     if let Event::Scalar(text, style, ..) = &mut event
-        && resolved::asn::dotted_error_in(key, text).is_some()
+        && is_dotted_as_number(key, text)
     {
         *style = ScalarStyle::DoubleQuoted;
     }
@@ -258,7 +264,7 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Value {
 }
 
 /// The value of an unquoted scalar by the rules of kubectl, which are those of YAML 1.1 without base 60.
-pub(super) fn plain(text: &str) -> Value {
+pub(crate) fn plain(text: &str) -> Value {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => Value::Null,
         "true" | "True" | "TRUE" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" | "y" | "Y" => Value::Bool(true),

@@ -1,0 +1,176 @@
+//! Builds the files of a unit into objects.
+//!
+//! The [`builtin`] builder always runs first, because it knows the line of every field and needs no other program. The real
+//! [`kustomize`] then replaces its result if the unit has changed or the built-in builder had to guess.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use serde_json::Value;
+
+use crate::files::Files;
+use crate::tree::{Tree, absolute, normalize};
+use crate::yaml::Document;
+use crate::yaml::field::{for_each_string, items};
+use crate::{Accuracy, Contents, Guess, Interest, Object, Options, helm};
+
+mod builtin;
+mod generate;
+mod kustomize;
+mod patch;
+mod transform;
+
+const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// The fields of a kustomization that list files and directories of objects.
+const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
+/// The fields that list configurations of plugins, which may name further files.
+const PLUGIN_FIELDS: [&str; 3] = ["transformers", "generators", "validators"];
+
+/// The kustomization file of a directory.
+pub(crate) fn kustomization_in(tree: &Tree<'_>, directory: &Path) -> Option<PathBuf> {
+    let is_directory = tree.is_dir(directory);
+    FILE_NAMES.iter().map(|name| directory.join(name)).find(|file| is_directory && tree.is_file(file))
+}
+
+/// Whether the name of a file is that of a kustomization.
+pub fn is_kustomization(path: &Path) -> bool {
+    FILE_NAMES.iter().any(|name| path.ends_with(name))
+}
+
+fn is_remote(resource: &str) -> bool {
+    let is_url = resource.contains("://") || resource.contains("?ref=");
+    !resource.contains('\n')
+        && (is_url || ["git@", "github.com/", "github.com:"].iter().any(|it| resource.starts_with(it)))
+}
+
+/// The objects of one unit, before variables are substituted.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Build {
+    pub(crate) contents: Contents,
+    /// The files and directories that it reads. Too many cost only time.
+    pub(crate) inputs: BTreeSet<PathBuf>,
+    /// The directory and the kustomization from which it was built, unless it only joins plain files.
+    recipe: Option<(PathBuf, Document)>,
+}
+
+impl Build {
+    /// A build that needs no kustomize.
+    pub(crate) fn of(files: &Files<'_>, contents: Contents) -> Self {
+        let values = contents.objects.iter().flat_map(|object| &object.values);
+        let values = values.filter(|it| contents.documents().all(|own| own.place().file != it.place().file));
+        let values = values.map(|values| absolute(Path::new(&*values.place().file)));
+        let charts = contents.documents().filter_map(|release| helm::directory_of(files.tree, release));
+        Self { inputs: values.chain(charts).collect(), contents, recipe: None }
+    }
+
+    /// Carries out a kustomization with the built-in builder. It fails only if the build exceeds a limit.
+    pub(crate) fn kustomization(files: &Files<'_>, directory: &Path, kustomization: Document) -> anyhow::Result<Self> {
+        let mut build = Self::of(files, builtin::build(files, directory, &kustomization)?);
+        build.inputs.extend(kustomization_in(files.tree, directory));
+        build.add_inputs(files, directory, &kustomization);
+        let is_plain = kustomization.value.as_object().is_some_and(|fields| fields.keys().eq(["resources"]))
+            && !build.inputs.iter().any(|path| is_kustomization(path));
+        build.recipe = (!is_plain).then(|| (directory.to_owned(), kustomization));
+        Ok(build)
+    }
+
+    /// Adds every path that a string names in a kustomization or in a plugin's configuration, recursively.
+    fn add_inputs(&mut self, files: &Files<'_>, directory: &Path, kustomization: &Document) {
+        let mut pending = vec![(directory.to_owned(), kustomization.value.clone(), false)];
+        while let Some((directory, mut fields, is_in_plugin)) = pending.pop() {
+            for_each_string(&mut fields, "", &mut |field, text| {
+                let is_plugin = is_in_plugin || PLUGIN_FIELDS.iter().any(|name| field.starts_with(name));
+                let is_listed = is_plugin || RESOURCE_FIELDS.iter().any(|name| field.starts_with(name));
+                let text = text.as_str().unwrap_or_default();
+                let words = text.split(|it: char| it == '=' || (is_plugin && it.is_whitespace()));
+                for path in words.chain([text]).filter(|it| !it.is_empty()).map(|it| normalize(&directory.join(it))) {
+                    let inner = kustomization_in(files.tree, &path).filter(|_| is_listed);
+                    let file = inner.clone().unwrap_or_else(|| path.clone());
+                    if files.tree.is_file(&file) && self.inputs.insert(file.clone()) && (is_plugin || inner.is_some()) {
+                        let base = if inner.is_some() { &path } else { &directory };
+                        let documents = files.documents(&file, &mut Vec::new());
+                        pending.extend(documents.into_iter().map(|it| (base.clone(), it.value, is_plugin)));
+                        self.inputs.insert(path);
+                    }
+                }
+            });
+        }
+    }
+
+    /// Has the real kustomize build it where that is needed. Guesses that remain get their basis and the reason.
+    pub(crate) fn verify(&mut self, files: &Files<'_>, options: &Options) {
+        let Some((directory, kustomization)) = self.recipe.take() else { return };
+        let objects = &self.contents.objects;
+        let is_essential = options.interest.is_some_and(|rate| rate(objects) == Interest::Essential);
+        let is_changed = options.changed.as_ref().is_none_or(|changed| !changed.is_disjoint(&self.inputs));
+        // Patches of workloads are common and nearly always merge lists, and a process for each unit would be slow.
+        let needs_kustomize = |object: &Object| {
+            let is_workload = ["apps", "batch"].contains(&object.document.group());
+            !is_workload && object.guesses.iter().any(|guess| is_essential || guess.accuracy > Accuracy::Names)
+        };
+        let (is_needed, is_partial) = (objects.iter().any(needs_kustomize), objects.iter().any(is_stand_in));
+        let is_skipped = objects.iter().flat_map(|it| &it.guesses).any(|guess| guess.accuracy == Accuracy::Skipped);
+        let mut failure = None;
+        if is_needed || (is_changed && objects.len() <= kustomize::MAX_OBJECTS) {
+            let run = |may_fetch| kustomize::build(files, self, (&directory, &kustomization), may_fetch);
+            match run(false).or_else(|error| if is_essential && is_skipped { run(true) } else { Err(error) }) {
+                Ok(documents) => self.replace(documents),
+                // Without its remote parts and charts, a correct kustomization may fail.
+                Err(_) if is_partial && !is_skipped => {}
+                Err(error) => failure = Some(error),
+            }
+        }
+        self.explain_guesses(files, &kustomization, failure);
+    }
+
+    /// Gives each document the lines of the built-in builder's object. Charts and remote parts stay as they are.
+    fn replace(&mut self, documents: Vec<Document>) {
+        let known = &self.contents.objects;
+        let locate = |built: Document| {
+            // kustomize may have added a prefix and a suffix to the name, so the longest name that fits is taken.
+            let sources = known.iter().map(|object| &object.document);
+            let fitting = sources.filter(|it| it.kind() == built.kind() && built.name().contains(it.name()));
+            let source = fitting.max_by_key(|it| (it.name().len(), it.namespace() == built.namespace()));
+            let mut located = source.unwrap_or(&built).clone();
+            located.value = built.value;
+            Object::new(located)
+        };
+        let stand_ins = known.iter().filter(|object| is_stand_in(object)).cloned();
+        self.contents.objects = documents.into_iter().map(locate).chain(stand_ins).collect();
+    }
+
+    fn explain_guesses(&mut self, files: &Files<'_>, kustomization: &Document, failure: Option<Rc<str>>) {
+        let mut all_inputs: Option<Rc<str>> = None;
+        for object in &mut self.contents.objects {
+            if failure.as_deref().is_some_and(|why| why != kustomize::NOT_INSTALLED) {
+                object.guesses.push(Guess::new(kustomization, "resources", Accuracy::Approximate));
+            }
+            for guess in &mut object.guesses {
+                guess.failure.clone_from(&failure);
+                if guess.accuracy > Accuracy::Names && guess.basis.is_none() {
+                    let texts = self.inputs.iter().filter_map(|path| files.text(path));
+                    let join = || Rc::from(texts.chain([kustomization.value.to_string()]).collect::<String>());
+                    guess.basis = Some(Rc::clone(all_inputs.get_or_insert_with(join)));
+                }
+            }
+        }
+    }
+}
+
+/// Whether an object stands for a chart or a remote resource, which kustomize would have to fetch.
+fn is_stand_in(object: &Object) -> bool {
+    object.opaque.is_some() || object.document.kind() == helm::RELEASE
+}
+
+/// The strings in a list.
+fn texts(list: &Value) -> impl Iterator<Item = &str> {
+    items(list).filter_map(Value::as_str)
+}
+
+impl Guess {
+    /// A guess whose basis is every input of the unit.
+    pub(crate) fn new(owner: &Document, field: &str, accuracy: Accuracy) -> Self {
+        Self { place: owner.place_of(field), field: field.to_owned(), accuracy, basis: None, failure: None }
+    }
+}

@@ -1,0 +1,113 @@
+//! Parses the files of a tree. Clusters and versions share most files, so each content is parsed once.
+
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use crate::tree::{Tree, name_of};
+use crate::yaml::{self, Document, Error, Place};
+use crate::{Problem, is_kustomization};
+
+/// The output of the real kustomize, or why it failed.
+type Built = Result<Vec<Document>, Rc<str>>;
+type Parsed = Rc<Result<Vec<Document>, Error>>;
+
+/// The work that the versions of a repository share.
+#[derive(Default)]
+pub struct Cache {
+    /// By path and hash of the content.
+    parsed: RefCell<HashMap<(PathBuf, u64), Parsed>>,
+    /// By the hash of its input.
+    pub(crate) built: RefCell<HashMap<u64, Built>>,
+}
+
+/// The parsed files of one version.
+pub struct Files<'a> {
+    pub(crate) tree: &'a Tree<'a>,
+    pub(crate) cache: &'a Cache,
+    parsed: RefCell<HashMap<PathBuf, Parsed>>,
+    used: RefCell<HashSet<PathBuf>>,
+}
+
+pub(crate) fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+impl<'a> Files<'a> {
+    /// Files are parsed when they are first needed.
+    pub fn new(tree: &'a Tree<'a>, cache: &'a Cache) -> Self {
+        Self { tree, cache, parsed: RefCell::default(), used: RefCell::default() }
+    }
+
+    /// Whether the content of a file went into the objects, so that comparing the objects covers an edit of it.
+    pub fn was_used(&self, path: &Path) -> bool {
+        self.used.borrow().contains(path)
+    }
+
+    pub(crate) fn mark_used(&self, path: &Path) {
+        self.used.borrow_mut().insert(path.to_owned());
+    }
+
+    /// The text of a file, which does not count as a use. Empty if it cannot be read.
+    pub fn peek(&self, path: &Path) -> String {
+        let bytes = self.tree.read(path).unwrap_or_default();
+        yaml::decode("", bytes.clone()).unwrap_or_else(|_| bytes.escape_ascii().to_string().replace("\\n", "\n"))
+    }
+
+    /// The text of a file; `None` if it does not exist.
+    pub(crate) fn text(&self, path: &Path) -> Option<String> {
+        self.mark_used(path);
+        self.tree.is_file(path).then(|| self.peek(path))
+    }
+
+    /// The documents of a file. If it cannot be parsed, `problems` records that.
+    pub(crate) fn documents(&self, path: &Path, problems: &mut Vec<Problem>) -> Vec<Document> {
+        let documents = (*self.parsed(path)).clone().unwrap_or_else(|error| {
+            let siblings = path.parent().filter(|_| is_kustomization(path)).and_then(|it| self.tree.entries(it).ok());
+            let siblings = siblings.iter().flat_map(|all| all.iter()).filter(|file| yaml::is_manifest(file));
+            let text: String = siblings.map(PathBuf::as_path).chain([path]).map(|file| self.peek(file)).collect();
+            problems.push(Problem::Unparsable(error, text.into()));
+            Vec::new()
+        });
+        if documents.iter().any(|document| !document.kind().is_empty()) {
+            self.mark_used(path);
+        }
+        documents
+    }
+
+    /// The map in a kustomization, a `Chart.yaml` or a file of values.
+    pub(crate) fn map(&self, path: &Path, problems: &mut Vec<Problem>) -> Option<Document> {
+        let found = self.documents(path, problems).into_iter().find(|document| document.value.is_object());
+        found.inspect(|_| self.mark_used(path))
+    }
+
+    fn parsed(&self, path: &Path) -> Parsed {
+        let read = || match self.tree.read(path) {
+            Ok(bytes) => {
+                let mut cache = self.cache.parsed.borrow_mut();
+                let entry = cache.entry((path.to_owned(), hash(&bytes)));
+                Rc::clone(entry.or_insert_with(|| Rc::new(parse(&name_of(path), bytes))))
+            }
+            Err(error) => {
+                let message = format!("{error:#}");
+                let cause = message.rsplit_once(": ").map_or(message.as_str(), |(_, cause)| cause);
+                Rc::new(Err(Error { is_over_limit: true, ..Error::new(Place::new(&name_of(path), 0), cause) }))
+            }
+        };
+        Rc::clone(self.parsed.borrow_mut().entry(path.to_owned()).or_insert_with(read))
+    }
+}
+
+/// Parses a file, with a hash in place of the spec of each CustomResourceDefinition. Vendored CRDs are most of the YAML
+/// in many repositories.
+pub(crate) fn parse(name: &str, bytes: Vec<u8>) -> Result<Vec<Document>, Error> {
+    let shorten = |part: &str| match part.split_once("\nspec:") {
+        Some((head, spec)) if head.contains("\nkind: CustomResourceDefinition") && head.contains("\nmetadata:") => {
+            format!("{head}\nspec: hash-{}{}", hash(spec.trim_end()), "\n".repeat(spec.matches('\n').count()))
+        }
+        _ => part.to_owned(),
+    };
+    yaml::parse(name, &yaml::decode(name, bytes)?.split("\n---").map(shorten).collect::<Vec<_>>().join("\n---"))
+}

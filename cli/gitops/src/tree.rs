@@ -1,0 +1,241 @@
+//! A tree of files: a directory on disk, or a commit.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+use std::rc::Rc;
+
+use anyhow::{Context as _, bail};
+use git2::{FileMode, IndexEntryExtendedFlag, ObjectType, Oid, Repository};
+
+use crate::yaml::{MAX_FILE_BYTES, check_size, display_name, is_manifest, read_bytes};
+
+/// Maximum number of symbolic links in one path of a commit.
+const MAX_LINKS: usize = 16;
+const FETCH_ALL: &str = "this clone is partial; run `git fetch --refetch --no-filter`, or clone without --filter";
+
+/// Files, addressed by the absolute paths that they have in the working tree. The default has no files.
+#[derive(Default)]
+pub struct Tree<'repo> {
+    /// The directory to which the paths of Flux Kustomizations are relative.
+    pub root: PathBuf,
+    repository: Option<&'repo Repository>,
+    reads_disk: bool,
+    /// What git supplies: all of a commit, or the submodules and the files outside a sparse checkout.
+    stored: HashMap<PathBuf, Stored>,
+    /// The first file whose content git does not have.
+    undelivered: OnceCell<PathBuf>,
+    listings: RefCell<HashMap<PathBuf, Rc<[PathBuf]>>>,
+}
+
+enum Stored {
+    File(Oid),
+    Link(Oid),
+    Submodule(Oid),
+    Directory(Vec<PathBuf>),
+}
+
+pub(crate) fn is_hidden(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+}
+
+/// Makes a path absolute and resolves `.` and `..`, and links as far as the path exists.
+pub fn absolute(path: &Path) -> PathBuf {
+    let path = normalize(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
+    let resolved = |parent: &Path| Some(normalize(&parent.canonicalize().ok()?.join(path.strip_prefix(parent).ok()?)));
+    path.ancestors().find_map(resolved).unwrap_or_else(|| path.clone())
+}
+
+/// Resolves `.` and `..` without looking at the disk.
+pub fn normalize(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for component in path.components() {
+        if component == Component::ParentDir {
+            normal.pop();
+        } else {
+            normal.push(component);
+        }
+    }
+    normal
+}
+
+/// The name of a file in messages: relative to the current directory if it lies below.
+pub fn name_of(path: &Path) -> String {
+    let current = std::env::current_dir().unwrap_or_default();
+    let name = display_name(path.strip_prefix(current).unwrap_or(path));
+    if name.is_empty() { ".".to_owned() } else { name }
+}
+
+/// The repository that holds `path`, if it has a working tree.
+pub fn discover(path: &Path) -> Result<Repository, git2::Error> {
+    let path = absolute(path);
+    let repository = Repository::discover(path.ancestors().find(|parent| parent.is_dir()).unwrap_or(&path))?;
+    if repository.is_bare() { Err(git2::Error::from_str("the repository is bare")) } else { Ok(repository) }
+}
+
+fn root_of(repository: &Repository) -> PathBuf {
+    absolute(repository.workdir().unwrap_or_else(|| repository.path()))
+}
+
+impl<'repo> Tree<'repo> {
+    /// A directory, whether or not git knows it.
+    pub fn directory(root: &Path) -> Self {
+        Self { root: absolute(root), reads_disk: true, ..Self::default() }
+    }
+
+    /// The files that the next commit would have, including those outside a sparse checkout.
+    pub fn working_tree(repository: &'repo Repository) -> anyhow::Result<Self> {
+        let mut tree = Self { repository: Some(repository), ..Self::directory(&root_of(repository)) };
+        let index = repository
+            .index()
+            .context("cannot read git's index; if it is sparse, run `git sparse-checkout reapply --no-sparse-index`")?;
+        for entry in index.iter() {
+            let path = tree.root.join(&*String::from_utf8_lossy(&entry.path));
+            let is_skipped = IndexEntryExtendedFlag::from_bits_truncate(entry.flags_extended).is_skip_worktree();
+            if entry.mode == u32::from(FileMode::Commit) || (is_skipped && !path.exists()) {
+                tree.store(path, entry.mode, entry.id);
+            }
+        }
+        Ok(tree)
+    }
+
+    /// The files of a commit.
+    pub fn commit(repository: &'repo Repository, commit: &git2::Commit<'repo>) -> anyhow::Result<Self> {
+        let mut tree = Self { root: root_of(repository), repository: Some(repository), ..Self::default() };
+        let mut pending = vec![(tree.root.clone(), commit.tree_id())];
+        while let Some((directory, id)) = pending.pop() {
+            let missing = || format!("git has no files of {:.7}: {FETCH_ALL}", commit.id());
+            for entry in &repository.find_tree(id).ok().with_context(missing)? {
+                let path = normalize(&directory.join(&*String::from_utf8_lossy(entry.name_bytes())));
+                match entry.kind() {
+                    _ if path.parent() != Some(&directory) => {}
+                    Some(ObjectType::Tree) => pending.push((path, entry.id())),
+                    _ => tree.store(path, entry.filemode().cast_unsigned(), entry.id()),
+                }
+            }
+        }
+        Ok(tree)
+    }
+
+    fn store(&mut self, path: PathBuf, mode: u32, id: Oid) {
+        let kinds = [(FileMode::Link, Stored::Link(id)), (FileMode::Commit, Stored::Submodule(id))];
+        let stored = kinds.into_iter().find(|(known, _)| u32::from(*known) == mode).map_or(Stored::File(id), |it| it.1);
+        for (child, parent) in path.ancestors().zip(path.ancestors().skip(1)).take_while(|it| it.0 != self.root) {
+            if let Some(Stored::Directory(entries)) = self.stored.get_mut(parent) {
+                entries.push(child.to_owned());
+                break;
+            }
+            self.stored.insert(parent.to_owned(), Stored::Directory(vec![child.to_owned()]));
+        }
+        self.stored.insert(path, stored);
+    }
+
+    /// Fails if a file was needed that git knows and cannot deliver. Such a file must not pass for an absent one.
+    pub fn ensure_delivered(&self) -> anyhow::Result<()> {
+        match self.undelivered.get() {
+            Some(path) => bail!("git does not have the content of {}: {FETCH_ALL}", name_of(path)),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn is_dir(&self, path: &Path) -> bool {
+        (self.reads_disk && path.is_dir()) || matches!(self.find(path), Some(Stored::Directory(_)))
+    }
+
+    /// Whether `path` is a file, or a link to one.
+    pub fn is_file(&self, path: &Path) -> bool {
+        (self.reads_disk && path.is_file()) || matches!(self.find(path), Some(Stored::File(_)))
+    }
+
+    pub(crate) fn is_link(&self, path: &Path) -> bool {
+        (self.reads_disk && path.is_symlink()) || matches!(self.stored.get(path), Some(Stored::Link(_)))
+    }
+
+    /// The entries of a directory, sorted, without links to directories and what git ignores.
+    pub(crate) fn entries(&self, directory: &Path) -> anyhow::Result<Rc<[PathBuf]>> {
+        if let Some(entries) = self.listings.borrow().get(directory) {
+            return Ok(Rc::clone(entries));
+        }
+        let mut entries = BTreeSet::new();
+        if let Some(Stored::Directory(stored)) = self.find(directory) {
+            entries.extend(stored.iter().filter_map(|path| Some(directory.join(path.file_name()?))));
+        }
+        if self.reads_disk && directory.is_dir() {
+            for entry in fs::read_dir(directory).with_context(|| format!("cannot read {}", name_of(directory)))? {
+                entries.extend(Some(entry?.path()).filter(|path| !self.is_outside(path)));
+            }
+        }
+        let is_submodule = |path: &Path| matches!(self.stored.get(path), Some(Stored::Submodule(_)));
+        entries.retain(|path| !is_submodule(path) && (!self.is_link(path) || self.is_file(path)));
+        let entries: Rc<[_]> = entries.into_iter().collect();
+        self.listings.borrow_mut().insert(directory.to_owned(), Rc::clone(&entries));
+        Ok(entries)
+    }
+
+    /// The files at or below a path, sorted. `is_visible` selects the entries of each directory.
+    pub(crate) fn files(&self, path: &Path, is_visible: fn(&Path) -> bool) -> anyhow::Result<Vec<PathBuf>> {
+        if !self.is_dir(path) {
+            return Ok(self.is_file(path).then(|| path.to_owned()).into_iter().collect());
+        }
+        let entries = self.entries(path)?;
+        let nested = entries.iter().filter(|entry| is_visible(entry)).map(|entry| self.files(entry, is_visible));
+        Ok(nested.collect::<anyhow::Result<Vec<_>>>()?.concat())
+    }
+
+    /// The YAML and JSON files at or below a path, without hidden ones.
+    pub fn manifests(&self, path: &Path) -> anyhow::Result<Vec<PathBuf>> {
+        Ok(self.files(path, |entry| !is_hidden(entry))?.into_iter().filter(|file| is_manifest(file)).collect())
+    }
+
+    /// The git ID of each file, by its path below the root. A directory that cannot be listed is an error.
+    pub(crate) fn ids(&self) -> anyhow::Result<BTreeMap<PathBuf, Option<Oid>>> {
+        let with_id = |path: PathBuf| {
+            let hash = || Oid::hash_file(ObjectType::Blob, &path).ok();
+            let id = if let Some(Stored::File(id)) = self.find(&path) { Some(*id) } else { hash() };
+            Some((path.strip_prefix(&self.root).ok()?.to_owned(), id))
+        };
+        Ok(self.files(&self.root, |entry| !entry.ends_with(".git"))?.into_iter().filter_map(with_id).collect())
+    }
+
+    /// The directory and commit of each submodule.
+    pub(crate) fn submodules(&self) -> BTreeMap<&PathBuf, &Oid> {
+        let all = self.stored.iter();
+        all.filter_map(|(path, it)| if let Stored::Submodule(id) = it { Some((path, id)) } else { None }).collect()
+    }
+
+    /// Whether a commit of the working tree would not contain `path`.
+    fn is_outside(&self, path: &Path) -> bool {
+        let (Some(repository), Ok(relative)) = (self.repository, path.strip_prefix(&self.root)) else { return false };
+        let is_tracked = || repository.index().is_ok_and(|index| index.find_prefix(relative).is_ok());
+        path.join(".git").exists() || (repository.is_path_ignored(relative).unwrap_or(false) && !is_tracked())
+    }
+
+    /// The content of a file.
+    pub fn read(&self, path: &Path) -> anyhow::Result<Vec<u8>> {
+        let blob = match self.find(path) {
+            Some(Stored::File(id)) => self.blob(*id, path),
+            _ if self.reads_disk => return read_bytes(path, MAX_FILE_BYTES),
+            _ => None,
+        };
+        let blob = blob.with_context(|| format!("{} is not in the commit", name_of(path)))?;
+        check_size(&name_of(path), blob.size() as u64, MAX_FILE_BYTES)?;
+        Ok(blob.content().to_vec())
+    }
+
+    fn blob(&self, id: Oid, path: &Path) -> Option<git2::Blob<'repo>> {
+        self.repository?.find_blob(id).inspect_err(|_| _ = self.undelivered.set(path.to_owned())).ok()
+    }
+
+    /// What git has at `path`, following links.
+    fn find(&self, path: &Path) -> Option<&Stored> {
+        let mut path = Some(path).filter(|_| !self.stored.is_empty())?.to_owned();
+        for _ in 0..MAX_LINKS {
+            let (found, stored) = path.ancestors().find_map(|part| Some((part, self.stored.get(part)?)))?;
+            let Stored::Link(id) = stored else { return (found == path).then_some(stored) };
+            let target = String::from_utf8_lossy(self.blob(*id, found)?.content()).into_owned();
+            path = normalize(&found.parent()?.join(target).join(path.strip_prefix(found).ok()?));
+        }
+        None
+    }
+}

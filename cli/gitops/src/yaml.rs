@@ -1,0 +1,116 @@
+//! Reads manifests as people save them: any usual encoding, several documents to a file, lists, anchors.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+
+pub use self::document::{Document, Error, Place};
+pub(crate) use self::load::{is_dotted_as_number, plain};
+
+mod document;
+pub mod field;
+mod load;
+
+const MIB: u64 = 1 << 20;
+/// Maximum size of a manifest file.
+pub const MAX_FILE_BYTES: u64 = 32 * MIB;
+/// Maximum size of a file that [`stream`] reads. It has room for the Services of a very large cluster.
+const MAX_STREAM_BYTES: u64 = 512 * MIB;
+
+/// Reads a file or `-` (standard input).
+pub fn read(path: &Path) -> anyhow::Result<Vec<Document>> {
+    let name = display_name(path);
+    Ok(parse(&name, &decode(&name, read_bytes(path, MAX_FILE_BYTES)?)?)?)
+}
+
+/// Passes each object of one file to `each`, without keeping the objects in memory.
+pub fn stream(path: &Path, mut each: impl FnMut(Document)) -> anyhow::Result<()> {
+    let name = display_name(path);
+    let text = decode(&name, read_bytes(path, MAX_STREAM_BYTES)?)?;
+    // A failed `kubectl get` prints nothing, which must not pass for a cluster without objects.
+    ensure!(!text.trim().is_empty(), "{name} is empty");
+    Ok(load::load(&Place::new(&name, 1), &text, &mut each)?)
+}
+
+/// Parses YAML or JSON. Empty documents are dropped, and a list is replaced by its items.
+pub fn parse(file: &str, text: &str) -> Result<Vec<Document>, Error> {
+    parse_at(&Place::new(file, 1), text)
+}
+
+fn parse_at(start: &Place, text: &str) -> Result<Vec<Document>, Error> {
+    let mut documents = Vec::new();
+    load::load(start, text, &mut |document| documents.push(document))?;
+    Ok(documents)
+}
+
+impl Document {
+    /// Parses the YAML in the string at `keys`, such as a ConfigMap's value. `None` if there is no string.
+    pub fn embedded(&self, keys: &[&str]) -> Option<Result<Vec<Self>, Error>> {
+        let text = keys.iter().try_fold(&self.value, |value, key| value.get(key))?.as_str()?;
+        Some(parse_at(&self.start_of_text(keys), text))
+    }
+}
+
+/// The name of a path in messages.
+pub fn display_name(path: &Path) -> String {
+    if path == Path::new("-") {
+        return "<stdin>".to_owned();
+    }
+    path.strip_prefix(".").unwrap_or(path).display().to_string()
+}
+
+/// Whether text that is not valid YAML is a Go or Jinja template.
+pub fn is_template(text: &str) -> bool {
+    text.contains("{{") || text.contains("{%")
+}
+
+/// Whether the name of a file is that of a manifest.
+pub(crate) fn is_manifest(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
+/// Reads a file or `-`, and refuses more than `limit` bytes.
+pub fn read_bytes(path: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
+    let name = display_name(path);
+    let unreadable = || format!("cannot read {name}");
+    let source: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        let file = File::open(path).with_context(unreadable)?;
+        check_size(&name, file.metadata()?.len(), limit)?;
+        Box::new(file)
+    };
+    let mut bytes = Vec::new();
+    source.take(limit + 1).read_to_end(&mut bytes).with_context(unreadable)?;
+    check_size(&name, bytes.len() as u64, limit)?;
+    Ok(bytes)
+}
+
+/// Refuses a file of more than `limit` bytes.
+pub(crate) fn check_size(name: &str, size: u64, limit: u64) -> anyhow::Result<()> {
+    ensure!(size <= limit, "{name}: the file is larger than the limit of {} MiB; split it", limit / MIB);
+    Ok(())
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte-order mark, which Windows PowerShell writes for `kubectl get ... > file`.
+pub fn decode(file: &str, bytes: Vec<u8>) -> Result<String, Error> {
+    let invalid = |line| Error::new(Place::new(file, line), "the text is not UTF-8; save the file as UTF-8");
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
+        String::from_utf16(&units).map_err(|_| invalid(1))
+    };
+    match bytes.as_slice() {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => String::from_utf8(bytes).map_err(|error| {
+            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+            invalid(valid.split(|byte| *byte == b'\n').count())
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests;

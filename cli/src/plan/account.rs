@@ -1,0 +1,321 @@
+//! Accounts for every object and field that differs between two versions of a cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gitops::diff::{self, Edit};
+use gitops::substitute::Unset;
+use gitops::{Object, helm};
+use operator_core::address::{ServiceFacts, ServiceKey};
+use operator_core::simulation::Decision;
+use serde_json::{Value, json};
+
+use super::announcements::Node;
+use super::outcome::{Account, Assumption, Fix, Line};
+use super::roles::{self, Role};
+use super::rules::{self, has_address, mentions_service};
+use super::view::View;
+use crate::desired::{Desired, Service, inferred, service};
+use crate::repository::kinds::STACK;
+
+const SILENT: (Account, &str) =
+    (Account::Assumed(Assumption::NoLoadBalancer), "the repository shows no load balancer in it");
+const UNRELATED: (Account, &str) = (Account::Harmless, "no load balancer depends on it");
+
+type Verdict = (Account, &'static str);
+
+/// Two versions of one cluster, and what the simulation knows about them.
+pub(super) struct Accounts<'a> {
+    pub(super) versions: [&'a Desired; 2],
+    /// The cluster's `LoadBalancer` Services, if they are known.
+    pub(super) live: Option<&'a [ServiceFacts]>,
+    /// The live Services that were matched to inferred ones.
+    pub(super) matched: &'a BTreeSet<ServiceKey>,
+    /// The Services that get no address under the old version; `None` if nothing was simulated.
+    pub(super) waiting: Option<BTreeSet<&'a ServiceKey>>,
+}
+
+impl<'a> Accounts<'a> {
+    /// The accounts of the stack's fields, wherever they are written.
+    pub(super) fn of_stack(&self, decisions: [&Decision; 2], nodes: &[Node]) -> Vec<Line> {
+        let [old, new] = decisions.map(|decision| decision.evaluation.spec.as_ref().map(|spec| json!({"spec": spec})));
+        let (Some(old), Some(new), Some(stack)) = (old, new, self.versions[1].stack()) else { return Vec::new() };
+        let line = |Edit { field, values }| {
+            let is_resumed = field == "spec.suspend" && values[0] == Some(&Value::Bool(true));
+            let resumed = (Account::Gap(Fix::Diff), "resuming also applies every change that was made in the meantime");
+            let (account, reason) = if is_resumed { resumed } else { rules::of_field(Role::Stack, &field) };
+            let is_known = |node: &Node| node.interfaces.is_some() || !field.contains("Interfaces");
+            let account = if nodes.iter().any(is_known) && account == Account::Gap(Fix::Nodes) {
+                Account::Simulated
+            } else {
+                account
+            };
+            Line {
+                place: stack.place_of(&field),
+                object: stack.document.title(),
+                reason: format!("{field}: {reason}"),
+                account,
+            }
+        };
+        diff::fields(&old, &new).into_iter().map(line).collect()
+    }
+
+    /// The accounts of all objects that are added, removed or edited.
+    pub(super) fn of_objects(&self) -> Vec<Line> {
+        let [old, new] = self.versions;
+        let (pairs, own) =
+            (diff::objects(&old.entries, &new.entries), self.versions.map(|it| roles::own_roles(it, self.live)));
+        // Only a subject that both versions have needs its dependencies. The removal of one has its own account.
+        let lasting =
+            pairs.iter().filter_map(|(old, new)| old.zip(*new)).filter(|(index, _)| own[0][*index].is_subject());
+        let before = roles::with_dependencies(old, &own[0], lasting.clone().map(|pair| pair.0));
+        let after = roles::with_dependencies(new, &own[1], lasting.map(|pair| pair.1));
+        let relevant =
+            old.entries.iter().zip(&before).filter(|(it, role)| **role != Role::Application && it.left_out.is_none());
+        let defined: BTreeMap<_, _> = relevant.map(|(entry, _)| (entry.document.id(), entry)).collect();
+        let mut lines = Vec::new();
+        for pair in pairs {
+            match pair {
+                (Some(from), Some(to)) => {
+                    let is_new = before[from] == Role::Application && after[to] == Role::Policy;
+                    lines.extend(self.edited(if is_new { Role::Policy } else { before[from] }, (from, to), own[1][to]));
+                }
+                (Some(from), None) => lines.push(line(&old.entries[from], self.removed(before[from], from))),
+                (None, Some(to)) => {
+                    let (entry, twin) = (&new.entries[to], defined.get(&new.entries[to].document.id()).copied());
+                    lines.push(line(entry, added(entry, (own[1][to], after[to]), twin)));
+                }
+                (None, None) => {}
+            }
+        }
+        lines
+    }
+
+    fn removed(&self, role: Role, index: usize) -> Verdict {
+        let ([old, new], entry) = (self.versions, &self.versions[0].entries[index]);
+        let (document, simulated) = (&entry.document, (Account::Simulated, "the simulation shows its removal"));
+        let holds_service = || self.live.unwrap_or_default().iter().any(|it| it.key.namespace() == document.name());
+        let is_gone = |service: &Service| !new.services.contains_key(&service.facts.key);
+        match role {
+            _ if document.kind() == "Namespace" && holds_service() => {
+                (Account::Gap(Fix::Diff), "it is removed with its Services")
+            }
+            Role::Application => UNRELATED,
+            Role::Silent => SILENT,
+            Role::Applier | Role::Expanded | Role::Values => (Account::Built, "the build shows its removal"),
+            Role::Configuration if document.kind() != STACK || new.stack().is_none() => simulated,
+            Role::OwnRelease | Role::Installation if old.stack().is_some() && new.stack().is_none() => simulated,
+            Role::OwnRelease | Role::Installation => {
+                (Account::Gap(Fix::Diff), "a part of lbstack's operator is removed")
+            }
+            Role::Service if self.is_simulated(entry) => simulated,
+            Role::Release | Role::Controlled if self.is_inferred(index) && inferred_from(old, entry).all(is_gone) => {
+                simulated
+            }
+            Role::Container => (Account::Gap(Fix::Diff), "it is removed, which deletes the objects in it"),
+            Role::Configuration
+            | Role::Stack
+            | Role::Service
+            | Role::Release
+            | Role::Controlled
+            | Role::Dependency
+            | Role::Sync
+            | Role::Policy
+            | Role::Unrecognized => (Account::Gap(Fix::Diff), "it is removed or renamed"),
+        }
+    }
+
+    /// `next` is the role that the object has by itself in the new version.
+    fn edited(&self, role: Role, (from, to): (usize, usize), next: Role) -> Vec<Line> {
+        let [old, new] = [&self.versions[0].entries[from], &self.versions[1].entries[to]];
+        // The values of a release are in other objects too.
+        if old.is_same(new) && !old.document.value["spec"]["valuesFrom"].is_array() {
+            return Vec::new();
+        } else if old.left_out.is_some() && new.left_out.is_none() && role != Role::Policy {
+            return vec![line(new, (Account::Harmless, "applying it takes nothing away"))];
+        } else if role == Role::Application {
+            let verdict = if self.is_silent_source(new) { SILENT } else { UNRELATED };
+            return Vec::from_iter((!old.is_same(new)).then(|| line(new, verdict)));
+        }
+        let views = [View::of(self.versions[0], old, role), View::of(self.versions[1], new, role)];
+        let mut lines = if role == Role::Silent { Vec::new() } else { delivery(old, new) };
+        if self.versions[0].installation.contains(&from) && next != role {
+            lines.push(line(new, (Account::Gap(Fix::Diff), "it no longer installs lbstack's operator")));
+        }
+        let mut add = |field: &str, (account, reason): (Account, &str)| {
+            let place = views[1].place_of(field).or(views[0].place_of(field)).unwrap_or(new.document.place_of(field));
+            lines.push(Line {
+                place,
+                object: new.document.qualified_title(),
+                reason: format!("{field}: {reason}"),
+                account,
+            });
+        };
+        for edit in diff::fields(&views[0].value, &views[1].value) {
+            add(
+                &edit.field,
+                if role == Role::Silent { self.silent_field(&edit, next) } else { self.field(role, (from, to), &edit) },
+            );
+        }
+        // No build and no simulation sees a value that the repository hides, so only the harmless fields stay covered.
+        for (field, variable) in views[0].hidden_changes(&views[1]) {
+            let verdict = if role == Role::Silent && !field.to_lowercase().contains("service") {
+                SILENT
+            } else if inferred::is_request(field) || service::affects_address(field) {
+                (Account::Simulated, "it is part of a request")
+            } else {
+                rules::of_field(if role == Role::Silent { Role::Release } else { role }, field)
+            };
+            let reason = match variable {
+                Some(it) if it.unset == Some(Unset::Secret) => {
+                    format!("its ciphertext or source changed, and ${{{}}} has no value", it.name)
+                }
+                Some(it) => format!("the ciphertext or source of ${{{}}} changed", it.name),
+                None => "a ciphertext or another value that cannot be read changed".to_owned(),
+            };
+            let is_carried =
+                verdict.0 == Account::Built && (role == Role::Values || field.starts_with("spec.postBuild"));
+            let is_covered = is_carried || matches!(verdict.0, Account::Harmless | Account::Assumed(_));
+            add(field, if is_covered { verdict } else { (Account::Gap(Fix::Decrypt), &reason) });
+        }
+        lines
+    }
+
+    fn field(&self, role: Role, (from, to): (usize, usize), edit: &Edit<'_>) -> Verdict {
+        let ([old, new], field) = ([&self.versions[0].entries[from], &self.versions[1].entries[to]], &*edit.field);
+        let is_maker = [Role::Release, Role::Controlled].contains(&role);
+        let is_request = if is_maker {
+            self.is_inferred_field((from, new), field)
+        } else {
+            role == Role::Service && service::affects_address(field)
+        };
+        let (account, reason) =
+            if is_request { (Account::Simulated, "it is part of a request") } else { rules::of_field(role, field) };
+        let has_type = || ["ClusterIP", "NodePort"].iter().any(|name| edit.values.contains(&Some(&json!(name))));
+        let is_about_services =
+            || inferred::is_request(field) || has_type() || mentions_service(&json!([field, edit.values]).to_string());
+        let is_upgrade =
+            || role == Role::Installation && operator_images(self.versions[0]).ne(operator_images(self.versions[1]));
+        match account {
+            Account::Simulated if self.waiting.is_none() => {
+                (Account::Gap(Fix::Decrypt), "the configuration is secret, so nothing was simulated")
+            }
+            Account::Simulated if role == Role::Service && !self.is_simulated(old) => {
+                (Account::Gap(Fix::Diff), "the Service is left out of the simulation")
+            }
+            Account::Simulated if is_request && json!(edit.values).to_string().contains("ENC[") => {
+                (Account::Gap(Fix::Diff), "its ciphertext changed")
+            }
+            Account::Assumed(Assumption::PodsOnly) if is_about_services() => {
+                (Account::Gap(rules::fix_for(role, field)), "it may configure a Service")
+            }
+            Account::Gap(_) if is_upgrade() => {
+                (Account::Assumed(Assumption::Upgrade), "it comes with another version of lbstack")
+            }
+            Account::Harmless | Account::Built | Account::Simulated | Account::Assumed(_) | Account::Gap(_) => {
+                (account, reason)
+            }
+        }
+    }
+
+    /// A chart without a known load balancer may have one under keys of its own, which an old value gives away.
+    fn silent_field(&self, Edit { field, values: [old, _] }: &Edit<'_>, next: Role) -> Verdict {
+        let is_pod = matches!(rules::of_field(Role::Release, field).0, Account::Assumed(_));
+        let text = old.map(Value::to_string).unwrap_or_default();
+        let is_pinned = || !is_pod && has_address(&text, &self.versions[0].ranges());
+        if next == Role::Silent && old.is_some() && (mentions_service(field) || mentions_service(&text) || is_pinned())
+        {
+            (Account::Gap(Fix::Render), "it may configure a load balancer")
+        } else {
+            SILENT
+        }
+    }
+
+    /// Whether an object holds the chart of a release that is only assumed to have no load balancer.
+    fn is_silent_source(&self, source: &Object) -> bool {
+        let new = self.versions[1];
+        let uses =
+            |index: &usize| new.entries[*index].document.value["spec"]["chartRef"]["name"] == source.document.name();
+        self.live.is_none() && source.document.kind() == "OCIRepository" && new.makers.keys().any(uses)
+    }
+
+    /// Whether the simulation had the old version of a Service.
+    fn is_simulated(&self, Object { document, .. }: &Object) -> bool {
+        let key = ServiceKey::new(document.namespace().unwrap_or("default"), document.name());
+        self.waiting.is_some() && self.versions[0].services.get(&key).is_some_and(|it| it.place == document.place())
+    }
+
+    /// Whether the simulation had all Services of a maker. One that got no address there may have one in the cluster,
+    /// since its labels and ports are unknown.
+    fn is_inferred(&self, index: usize) -> bool {
+        let (old, Some(waiting)) = (self.versions[0], &self.waiting) else { return false };
+        let (entry, live) = (&old.entries[index], self.live.unwrap_or_default());
+        let is_other = |it: &ServiceFacts| {
+            old.makers.get(&index).is_some_and(|maker| maker.owner.owns(it)) && !self.matched.contains(&it.key)
+        };
+        let mut services = inferred_from(old, entry).peekable();
+        services.peek().is_some() && services.all(|it| !waiting.contains(&it.facts.key)) && !live.iter().any(is_other)
+    }
+
+    /// Whether a field of a maker belongs to an inferred Service whose change the simulation sees.
+    fn is_inferred_field(&self, (index, edited): (usize, &Object), field: &str) -> bool {
+        let [old, new] = self.versions;
+        let field = field.strip_prefix("spec.values.").unwrap_or(field);
+        let is_seen = |service: &Service| {
+            let (key, block) = (&service.facts.key, service.origin.as_ref().map_or("", |origin| &origin.field));
+            let is_inside = field.strip_prefix(block).is_some_and(|rest| block.is_empty() || rest.starts_with('.'));
+            match old.services.get(key).zip(new.services.get(key)) {
+                Some((old, new)) => is_inside && old.facts != new.facts && inferred::is_request(field),
+                None => is_inside && !block.is_empty(),
+            }
+        };
+        self.is_inferred(index)
+            && inferred_from(old, &old.entries[index]).chain(inferred_from(new, edited)).any(is_seen)
+    }
+}
+
+fn line(entry: &Object, (account, reason): (Account, &str)) -> Line {
+    let (place, object) = (entry.document.place(), entry.document.qualified_title());
+    Line { place, object, reason: reason.to_owned(), account }
+}
+
+/// `own` is the object's role by itself, and `role` includes what depends on it. `twin` has the same identity.
+fn added(entry: &Object, (own, role): (Role, Role), twin: Option<&Object>) -> Verdict {
+    let document = &entry.document;
+    let is_override = role == Role::Release && document.kind() == "HelmChartConfig";
+    let is_counted = entry.left_out.is_none() && role != Role::Container && document.kind() != helm::RELEASE;
+    if is_counted && entry.opaque.is_none() && twin.is_some_and(|twin| twin.document.value != document.value) {
+        (Account::Gap(Fix::Diff), "it defines an existing object again, in another way")
+    } else if own == Role::Policy || is_override || (role == Role::Dependency && own != role) {
+        (Account::Gap(Fix::Diff), "it is new, and acts on objects that exist")
+    } else {
+        (Account::Harmless, "a new object takes no address from another")
+    }
+}
+
+/// The gaps in how an object reaches the cluster, which its fields do not show.
+fn delivery(old: &Object, new: &Object) -> Vec<Line> {
+    let mut lines = Vec::new();
+    let is_moved = old.applied_by.is_some() && old.applied_by != new.applied_by;
+    if is_moved || (old.left_out.is_none() && new.left_out.is_some()) || (new.may_be_skipped() && !old.may_be_skipped())
+    {
+        lines.push(line(new, (Account::Gap(Fix::Diff), "what has applied it so far no longer does, and may prune it")));
+    }
+    let guess = new.guesses.iter().chain(&old.guesses).find(|guess| guess.basis.is_some());
+    if let Some(guess) = guess.filter(|_| old.bases().ne(new.bases())) {
+        let (fix, why) =
+            guess.failure.as_deref().map_or((Fix::Render, "it cannot be worked out"), |why| (Fix::Kustomize, why));
+        lines
+            .push(line(new, (Account::Gap(fix), &format!("{} at {} affects it, but {why}", guess.field, guess.place))));
+    }
+    lines
+}
+
+fn inferred_from<'a>(version: &'a Desired, maker: &Object) -> impl Iterator<Item = &'a Service> {
+    let title = maker.document.qualified_title();
+    version.services.values().filter(move |it| it.origin.as_ref().is_some_and(|origin| origin.object == title))
+}
+
+fn operator_images(version: &Desired) -> impl Iterator<Item = &Value> {
+    let pods = version.installation.iter().map(|index| &version.entries[*index].document.value["spec"]["template"]);
+    pods.filter_map(|pod| pod["spec"]["containers"][0].get("image"))
+}

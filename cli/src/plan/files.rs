@@ -1,0 +1,57 @@
+//! Accounts for the changed files from which no objects come. A script or another tool may still apply them.
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+
+use operator_core::address::AddressRange;
+
+use super::outcome::{Account, Fix, Line};
+use super::rules::{has_address, mentions_service};
+use crate::input::Place;
+
+const DOCUMENTATION: [&str; 9] = ["md", "mdx", "rst", "adoc", "png", "jpg", "gif", "svg", "pdf"];
+/// The beginnings of the names of files that decide how a tool reads other files.
+const SETTINGS: [&str; 4] = [".sourceignore", ".argocd-source", ".helmignore", ".fleetignore"];
+
+pub(super) struct ChangedFile {
+    /// Its name in messages.
+    pub(super) name: String,
+    /// Relative to the root of the repository.
+    pub(super) path: PathBuf,
+    /// The old and the new text; empty if the file is absent.
+    pub(super) texts: [String; 2],
+}
+
+/// `ranges` are those of the old version's pools.
+pub(super) fn account(ChangedFile { name, path, texts: [old, new] }: &ChangedFile, ranges: &[AddressRange]) -> Line {
+    // The lines of `text` that `other` lacks, without comments and images.
+    let edited = |text: &str, other: &str| -> Vec<(usize, String)> {
+        let other: HashSet<_> = other.lines().collect();
+        let is_inert =
+            |line: &str| line.is_empty() || ["#", "image:", "tag:"].iter().any(|start| line.starts_with(start));
+        let lines = text.lines().zip(1..).filter(|(line, _)| !other.contains(line) && !is_inert(line.trim_start()));
+        lines.map(|(line, number)| (number, line.to_owned())).collect()
+    };
+    let lines = [edited(new, old), edited(old, new)].concat();
+    let is_documentation = path.extension().is_some_and(|it| DOCUMENTATION.iter().any(|known| it == *known));
+    let is_setting =
+        SETTINGS.iter().any(|start| path.file_name().is_some_and(|it| it.to_string_lossy().starts_with(start)));
+    let is_code = path.extension().is_some_and(|it| it == "jsonnet" || it == "libsonnet");
+    let is_about_services = mentions_service(old) || lines.iter().any(|(_, line)| has_address(line, ranges));
+    let (account, reason) = if is_documentation || path.starts_with(".github") {
+        (Account::Harmless, "documentation and CI are not applied")
+    } else if is_setting {
+        (Account::Gap(Fix::Diff), "it changes how other files are read")
+    } else if old.is_empty() {
+        (Account::Harmless, "a new file takes nothing away")
+    } else if !lines.is_empty() && (is_about_services || is_code) {
+        (
+            Account::Gap(Fix::Render),
+            "it may define a load balancer, and a tool that the plan cannot follow may apply it",
+        )
+    } else {
+        (Account::Harmless, "nothing in the repository applies it, and the edit concerns no load balancer")
+    };
+    let place = Place::new(name, lines.first().map_or(1, |(number, _)| *number));
+    Line { place, object: "file".to_owned(), reason: reason.to_owned(), account }
+}

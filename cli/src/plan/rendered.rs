@@ -1,0 +1,112 @@
+//! Replaces charts and remote sources by the objects that another tool has rendered from them.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use anyhow::ensure;
+use gitops::substitute::{Unset, Variable};
+use gitops::tree::Tree;
+use gitops::{Contents, LeftOut, Object};
+
+use crate::desired::inferred::{installed_as, owner_of};
+use crate::input::field::for_each_string;
+use crate::input::{self, Document};
+use crate::repository::kinds::{
+    Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
+};
+
+/// What flate writes in place of the value of a Secret.
+const PLACEHOLDER: &str = "PLACEHOLDER";
+const FLUX_LABEL: &str = "helm.toolkit.fluxcd.io/name";
+
+/// Reads a file or a directory.
+pub(super) fn read(path: &Path) -> anyhow::Result<Vec<Document>> {
+    let mut documents = Vec::new();
+    for file in if path.is_dir() { Tree::directory(path).manifests(path)? } else { vec![path.to_owned()] } {
+        documents.extend(input::read(&file)?.into_iter().filter(|document| !document.kind().is_empty()));
+    }
+    ensure!(path.is_file() || !documents.is_empty(), "{} has no manifests; render into it first", path.display());
+    Ok(documents)
+}
+
+/// Expands each maker that claims objects in the output of every version that has it. The others stay makers, so the
+/// output may be partial. A Service that no maker claims is left out, which makes its change a gap.
+pub(super) fn expand(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
+    let mut unrendered = HashSet::new();
+    let mut claims = Vec::new();
+    for (contents, output) in versions.iter().zip(outputs) {
+        let (own, known): (_, HashSet<_>) =
+            (Configuration::among(&contents.objects), contents.documents().map(Document::id).collect());
+        let is_maker = |it: &Object| (it.opaque.is_some() || is_any_release(&it.document)) && it.left_out.is_none();
+        let makers: Vec<_> = contents.objects.iter().enumerate().filter(|(_, it)| is_maker(it)).collect();
+        let output = output.iter().filter(|document| !known.contains(&document.id()));
+        let claimed: Vec<_> = output.map(|document| (claimant(&makers, document), document)).collect();
+        let has_output = |index: usize| claimed.iter().any(|(maker, _)| *maker == Some(index));
+        let stays = |(index, it): &&(usize, &Object)| {
+            !has_output(*index) || own.has(&it.document) || is_installation(it, false)
+        };
+        unrendered.extend(makers.iter().filter(stays).map(|(_, maker)| maker.document.id()));
+        claims.push(claimed);
+    }
+    for (contents, claimed) in versions.iter_mut().zip(claims) {
+        for (maker, document) in claimed {
+            let mut object = with_placeholders(document.clone());
+            match maker.map(|index| &mut contents.objects[index]) {
+                Some(maker) if unrendered.contains(&maker.document.id()) => continue,
+                Some(maker) => adopt(maker, &mut object),
+                None => object.left_out = Some(LeftOut::Unused),
+            }
+            let is_config = is_lbstack(document) && maker.is_some();
+            if is_core(document, "Service")
+                || is_gateway(document)
+                || embeds_load_balancer(document) && !is_lbstack(document)
+                || is_config
+            {
+                contents.objects.push(object);
+            }
+        }
+    }
+}
+
+/// The index of the maker of a rendered object: by its labels, or else by the longest name with which it begins.
+fn claimant(makers: &[(usize, &Object)], document: &Document) -> Option<usize> {
+    let label = |key: &str| document.value["metadata"]["labels"][key].as_str();
+    let is_named = |maker: &Object| {
+        let (namespace, name) = installed_as(&maker.document);
+        let is_there = namespace.zip(document.namespace()).is_none_or(|(its, ours)| its == ours);
+        is_there && document.name().strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+    };
+    let by_name =
+        || makers.iter().filter(|(_, it)| is_named(it)).max_by_key(|(_, it)| installed_as(&it.document).1.len());
+    let by_label = makers.iter().find(|(_, maker)| owner_of(maker).matches(label, document.namespace()));
+    by_label.or_else(by_name).map(|(index, _)| *index)
+}
+
+fn adopt(maker: &mut Object, object: &mut Object) {
+    (maker.is_expanded, object.applied_by) = (true, Some(maker.document.id().into()));
+    let metadata = &mut object.document.value["metadata"];
+    if metadata["name"].is_string() && !metadata["namespace"].is_string() {
+        metadata["namespace"] = installed_as(&maker.document).0.into();
+    }
+    // `helm template` runs no post-renderer. Flux adds its label in the same step, so the label shows that they ran.
+    if metadata["labels"][FLUX_LABEL].is_string() || maker.document.kind() != "HelmRelease" {
+        maker.document.value["spec"].as_object_mut().map(|spec| spec.remove("postRenderers"));
+    }
+}
+
+/// A field with a placeholder or a variable counts as a variable without a value.
+fn with_placeholders(document: Document) -> Object {
+    let Object { mut document, mut variables, .. } = gitops::substitute::Vars::default().apply(document);
+    for_each_string(&mut document.value, "", &mut |field, text| {
+        let (field, name, unset) = (field.to_owned(), PLACEHOLDER.to_owned(), Some(Unset::Secret));
+        let is_placeholder = text.as_str().is_some_and(|text| text.contains(PLACEHOLDER));
+        variables.extend(is_placeholder.then_some(Variable {
+            field,
+            name,
+            unset,
+            is_default: false,
+            origin: Vec::new(),
+        }));
+    });
+    Object { variables, ..Object::new(document) }
+}

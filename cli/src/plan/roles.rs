@@ -1,0 +1,263 @@
+//! Finds out how each object bears on addresses: by itself, or because something that has an address depends on it.
+
+use std::collections::{HashMap, VecDeque};
+
+use gitops::{Object, is_applier};
+use operator_core::address::ServiceFacts;
+use serde_json::Value;
+
+use super::rules::{has_address, mentions_service};
+use crate::desired::Desired;
+use crate::desired::inferred::{chart_of, installed_as};
+use crate::input::Document;
+use crate::repository::kinds::{CHART, POLICY_GROUPS, is_any_release, is_core, is_lbstack, is_release, items};
+use crate::repository::unread::LoadBalancer;
+
+/// The ends of the API groups whose objects make no `LoadBalancer` Service unless they say so.
+const KNOWN_GROUPS: &str = ".k8s.io fluxcd.io argoproj.io monitoring.coreos.com cert-manager.io external-secrets.io \
+    bitnami.com volsync.backube grafana.integreatly.org keda.sh traefik.io gateway.envoyproxy.io";
+/// The ends of the kinds that can keep the pods of a namespace from starting or from reaching the API server.
+const RESTRICTIONS: [&str; 3] = ["NetworkPolicy", "ResourceQuota", "LimitRange"];
+
+/// The role of an object selects the rules for its fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// lbstack's own objects, and the ConfigMaps and Secrets that they name.
+    Configuration,
+    /// The stack's spec after its values are merged.
+    Stack,
+    /// The release of lbstack's chart.
+    OwnRelease,
+    Installation,
+    /// A `LoadBalancer` Service.
+    Service,
+    /// A Helm release that has a load balancer.
+    Release,
+    /// A Gateway or custom resource whose controller makes a load balancer.
+    Controlled,
+    /// A Flux Kustomization, Application or ApplicationSet that leads to one of the above.
+    Applier,
+    /// A release that leads to one of the above, and whose output is among the objects.
+    Expanded,
+    /// A ConfigMap or Secret that supplies their variables or Helm values.
+    Values,
+    /// Anything else to which they refer, and a remote source that has a load balancer.
+    Dependency,
+    /// A Namespace or CRD whose removal would delete them.
+    Container,
+    /// Tells Flux which repository and path to apply.
+    Sync,
+    /// Acts on other objects, so that even a new one can take something away.
+    Policy,
+    /// An object of an unknown kind that mentions a load balancer or stands beside one.
+    Unrecognized,
+    /// A chart or remote source for which the repository shows no load balancer.
+    Silent,
+    /// Any other object of an application.
+    Application,
+}
+
+impl Role {
+    /// Whether the object by itself holds or gives out addresses.
+    pub(super) fn is_subject(self) -> bool {
+        use Role::{Configuration, Controlled, Dependency, Installation, OwnRelease, Release, Service};
+        [Configuration, OwnRelease, Installation, Service, Release, Controlled, Dependency].contains(&self)
+    }
+}
+
+/// The role that each object has by itself. `live` are the cluster's `LoadBalancer` Services, if they are known.
+pub(super) fn own_roles(version: &Desired, live: Option<&[ServiceFacts]>) -> Vec<Role> {
+    let cluster = Live::new(version, live);
+    let mut roles: Vec<_> = (0..version.entries.len()).map(|index| own_role(version, index, &cluster)).collect();
+    let has_service = |role: Role| [Role::Service, Role::Release, Role::Controlled].contains(&role);
+    let documents = || version.entries.iter().map(|entry| &entry.document);
+    let subjects: Vec<_> = documents().zip(&roles).filter(|(_, role)| has_service(**role)).map(|it| it.0).collect();
+    let ranges = version.ranges();
+    for (document, role) in documents().zip(&mut roles).filter(|(_, role)| **role == Role::Application) {
+        let group = document.group();
+        if group.contains('.') && !KNOWN_GROUPS.split(' ').any(|known| group.ends_with(known)) {
+            let text = document.value.to_string();
+            let is_beside =
+                |it: &&Document| it.namespace() == document.namespace() && it.directory() == document.directory();
+            let applies =
+                ["\"Kustomization\"", "kind: Kustomization", "fleet.cattle.io"].iter().any(|it| text.contains(it));
+            if applies || mentions_service(&text) || has_address(&text, &ranges) || subjects.iter().any(is_beside) {
+                *role = Role::Unrecognized;
+            }
+        }
+    }
+    roles
+}
+
+/// The cluster's `LoadBalancer` Services.
+struct Live<'a> {
+    is_known: bool,
+    by_name: HashMap<&'a str, Vec<&'a ServiceFacts>>,
+    /// Those that have no manifest.
+    made: Vec<&'a ServiceFacts>,
+    /// The namespaces of those that no maker claims either. Any maker there may have made them.
+    unclaimed: Vec<&'a str>,
+}
+
+impl<'a> Live<'a> {
+    fn new(version: &Desired, live: Option<&'a [ServiceFacts]>) -> Self {
+        let (mut by_name, services) = (HashMap::<_, Vec<_>>::new(), live.unwrap_or_default());
+        services.iter().for_each(|facts| by_name.entry(facts.key.name()).or_default().push(facts));
+        let has_manifest =
+            |facts: &ServiceFacts| version.services.get(&facts.key).is_some_and(|it| it.origin.is_none());
+        let made: Vec<_> = services.iter().filter(|facts| !has_manifest(facts)).collect();
+        let is_claimed = |facts: &ServiceFacts| version.makers.values().any(|maker| maker.owner.owns(facts));
+        let unclaimed = made.iter().filter(|facts| !is_claimed(facts)).map(|facts| facts.key.namespace()).collect();
+        Self { is_known: live.is_some(), by_name, made, unclaimed }
+    }
+}
+
+fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
+    let (entry @ Object { document, .. }, spec) =
+        (&version.entries[index], &version.entries[index].document.value["spec"]);
+    // What nothing seems to apply is of no interest if the cluster shows that it is not there.
+    let may_exist = entry.left_out.is_none() || !live.is_known;
+    let is_guessed = || entry.guesses.iter().any(|guess| guess.basis.as_deref().is_some_and(mentions_service));
+    let is_own_namespace = || document.namespace().is_none_or(|name| name == version.operator_namespace());
+    if is_lbstack(document) {
+        Role::Configuration
+    } else if version.installation.contains(&index) {
+        Role::Installation
+    } else if is_release(document, &version.configuration.charts) {
+        Role::OwnRelease
+    } else if is_core(document, "Service") {
+        let mut namesakes = live.by_name.get(document.name()).into_iter().flatten();
+        let is_live = namesakes.any(|facts| document.namespace().is_none_or(|it| it == facts.key.namespace()));
+        let is_internal =
+            spec["type"].as_str().is_none_or(|it| ["ClusterIP", "NodePort", "ExternalName"].contains(&it));
+        let is_hidden = || is_guessed() || entry.variables.iter().any(|it| it.field == "spec.type");
+        if is_live || (may_exist && (!is_internal || is_hidden())) { Role::Service } else { Role::Application }
+    } else if document.kind() == "FluxInstance"
+        || (is_any_release(document) && chart_of(document, &version.entries) == "flux-instance")
+    {
+        Role::Sync
+    } else if let Some(maker) = version.makers.get(&index) {
+        let is_live = live.made.iter().any(|facts| maker.owner.owns(facts))
+            || installed_as(document)
+                .0
+                .map_or(entry.opaque.is_some() && !live.unclaimed.is_empty(), |it| live.unclaimed.contains(&it));
+        // The files of values that nothing refers to may be those of helmfile or Fleet.
+        let has_loose_values = || version.unread.iter().any(|it| it.load_balancer == LoadBalancer::Unapplied);
+        let is_unresolved = document.kind() == "submodule"
+            || (document.kind() == "installer of" && has_loose_values())
+            || spec["path"].as_str().is_some_and(|it| it.contains('{'));
+        match is_live || (may_exist && (maker.load_balancer == LoadBalancer::Known || is_unresolved || is_guessed())) {
+            true if entry.opaque.is_some() => Role::Dependency,
+            true if is_any_release(document) => Role::Release,
+            true => Role::Controlled,
+            false if live.is_known || entry.left_out.is_some() => Role::Application,
+            false => Role::Silent,
+        }
+    } else if entry.is_expanded && mentions_service(&spec["postRenderers"].to_string()) {
+        Role::Expanded
+    } else if is_core(document, "Node")
+        || (RESTRICTIONS.iter().any(|kind| document.kind().ends_with(kind))
+            && document.namespace().is_some()
+            && is_own_namespace())
+        || (POLICY_GROUPS.contains(&document.group()) && acts_on_services(&document.value))
+    {
+        Role::Policy
+    } else {
+        Role::Application
+    }
+}
+
+fn acts_on_services(policy: &Value) -> bool {
+    let text = policy.to_string();
+    ["Service\"", "\"services\"", "\"Gateway\"", "\"gateways\"", "lbstack.dev"].iter().any(|word| text.contains(word))
+        && policy["kind"] != "CustomResourceDefinition"
+}
+
+/// Adds the roles of everything on which the objects at `subjects` depend, directly or not.
+pub(super) fn with_dependencies(version: &Desired, own: &[Role], subjects: impl Iterator<Item = usize>) -> Vec<Role> {
+    let (mut roles, mut by_name) = (own.to_vec(), HashMap::<_, Vec<_>>::new());
+    for (index, Object { document, .. }) in version.entries.iter().enumerate() {
+        let group = document.name().split_once('.').filter(|_| document.kind() == "CustomResourceDefinition");
+        by_name
+            .entry(document.secret_name().or(group.map(|it| it.1)).unwrap_or(document.name()))
+            .or_default()
+            .push(index);
+    }
+    let mut pending: VecDeque<_> = subjects.collect();
+    while let Some(from) = pending.pop_front() {
+        let edges = edges(&version.entries[from], roles[from]);
+        for (edge, to) in
+            edges.iter().flat_map(|it| by_name.get(it.name).into_iter().flatten().map(move |to| (it, *to)))
+        {
+            let Some(role) = edge.role_of(&version.entries[to]).filter(|_| !own[to].is_subject()) else { continue };
+            // An object may be reached in two ways, and a dependency has the fewest harmless fields.
+            if roles[to] != role
+                && (roles[to] == own[to] || (role == Role::Dependency && roles[to] != Role::Installation))
+            {
+                roles[to] = role;
+                pending.push_back(to);
+            }
+        }
+    }
+    roles
+}
+
+/// A dependency on the objects of some name.
+struct Edge<'a> {
+    name: &'a str,
+    /// `None` for a ConfigMap or Secret. For an applier, its whole ID.
+    kind: Option<&'a str>,
+    namespace: Option<&'a str>,
+    role: Role,
+}
+
+impl Edge<'_> {
+    /// The role that an object of this name gets, if it is the one that is meant.
+    fn role_of(&self, Object { document, .. }: &Object) -> Option<Role> {
+        let is_there = self.namespace.zip(document.namespace()).is_none_or(|(wanted, its)| wanted == its);
+        let is_data = ["ConfigMap", "Secret"].contains(&document.kind());
+        if !is_there {
+            None
+        } else if self.role == Role::Applier {
+            let role = if is_applier(document) { Role::Applier } else { Role::Expanded };
+            (self.kind == Some(&*document.id())).then_some(role)
+        } else if self.kind.map_or(is_data, |kind| kind == document.kind()) {
+            Some(self.role)
+        } else {
+            // The variables of an object record by themselves which ExternalSecret they come from.
+            (document.secret_name().is_some() && self.kind.is_none()).then_some(Role::Dependency)
+        }
+    }
+}
+
+fn edges(Object { document, applied_by, .. }: &Object, role: Role) -> Vec<Edge<'_>> {
+    let edge = |name, kind, role| Edge { name, kind: Some(kind), namespace: None, role };
+    let (spec, mut edges) = (&document.value["spec"], Vec::new());
+    if let Some(title) = applied_by.as_deref().and_then(|id| id.rsplit(' ').next()) {
+        let (namespace, name) =
+            title.split_once('/').map_or((None, title), |(namespace, name)| (Some(namespace), name));
+        edges.push(Edge { name, kind: applied_by.as_deref(), namespace, role: Role::Applier });
+    }
+    let namespaces = [document.namespace(), installed_as(document).0].into_iter().flatten();
+    edges.extend(namespaces.map(|name| edge(name, "Namespace", Role::Container)));
+    edges.push(edge(document.group(), "CustomResourceDefinition", Role::Container));
+    edges.extend(spec["gatewayClassName"].as_str().map(|name| edge(name, "GatewayClass", Role::Dependency)));
+    // lbstack's chart may come from the repository that holds everything else, whose revision is not lbstack's version.
+    let is_own = |it: &Value| it["kind"] != "GitRepository" || it["name"].to_string().contains(CHART);
+    let installs = [Role::Installation, Role::OwnRelease].contains(&role);
+    let source = |reference: &Value| if installs && is_own(reference) { Role::Installation } else { Role::Dependency };
+    let values = if role == Role::Configuration { role } else { Role::Values };
+    let typed = [&spec["sourceRef"], &spec["chartRef"], &spec["chart"]["spec"]["sourceRef"], &spec["parametersRef"]];
+    let typed = typed.into_iter().chain([&spec["infrastructure"]["parametersRef"]]).map(|it| (it, source(it), true));
+    let passwords = items(&spec["bgpPeers"]).chain([spec]).map(|peer| &peer["passwordSecret"]);
+    let data = items(&spec["valuesFrom"]).chain(passwords).map(|it| (it, values, false));
+    let variables = items(&spec["postBuild"]["substituteFrom"]).map(|it| (it, Role::Values, true));
+    let credentials = [(&spec["kubeConfig"]["secretRef"], Role::Dependency, false)];
+    for (reference, target, has_kind) in typed.chain(data).chain(variables).chain(credentials) {
+        let (kind, namespace) = (reference["kind"].as_str(), reference["namespace"].as_str().or(document.namespace()));
+        // The output of an expanded release already shows what its chart and its values do.
+        let name = reference["name"].as_str().filter(|_| role != Role::Expanded || kind == Some("GitRepository"));
+        edges.extend(name.map(|name| Edge { name, kind: kind.filter(|_| has_kind), namespace, role: target }));
+    }
+    edges
+}
