@@ -53,7 +53,7 @@ const RULES: [Rule; 28] = [
     ),
     (
         &[Stack],
-        r"spec\.(interval|readyPolicy|onDeletion|fastFailover|nodeRules|speakers\.(logLevel|labels|annotations|preempt))",
+        r"spec\.(interval|readyPolicy|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))",
         Harmless,
         "it moves no address and stops no announcement",
     ),
