@@ -40,10 +40,10 @@ CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes
   rebooting_node --skip link_local_peer
 
 # Steps that fail quickly come first.
-STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools manifests installers
+STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools kustomize manifests installers
 
 .PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers crds docs demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
-.PHONY: dist cross-tools test-arm64 test-install check-tag sign github-release runner-disk
+.PHONY: dist cross-tools test-arm64 test-install kustomize-all check-tag sign github-release runner-disk
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -52,7 +52,7 @@ test: ## Run what CI runs: lints, unit tests, lab tests of every feature, the de
 	@.ci/steps $(STEPS) debug-image image e2e
 
 test-all: ## Run `make test`, and add the long fault, rollout and scale tests
-	@.ci/steps $(STEPS) debug-image image e2e-all e2e-current-routers
+	@.ci/steps $(STEPS) kustomize-all debug-image image e2e-all e2e-current-routers
 
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
 	@tests/e2e/tools/setup --build
@@ -78,6 +78,15 @@ clippy: ## Lint everything; a warning fails
 unit: ## Run the unit tests
 	@$(CARGO) test $(LOCKED) --workspace --lib --bins $(INTEGRATION_TESTS)
 	@$(CARGO) test $(LOCKED) --workspace --doc
+
+# `unit` runs the same cases without kubectl.
+kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
+	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \
+	  --include-ignored cases:: commits:: mutation:: --skip ::long_
+
+kustomize-all: ## Test `plan` on every mutation of the recorded cases
+	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \
+	  --ignored --show-output mutation::long_
 
 doc: ## Build the documentation; a broken link fails
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --workspace --no-deps

@@ -10,6 +10,10 @@ inputs:
     description: A token that may read the contents of that repository. Only a private repository needs it.
   arguments:
     description: Further arguments of `lbstack plan`, separated by spaces, such as `--path clusters/prod`.
+  rendered-old:
+    description: "A file or directory with the old version's rendered charts, for `--rendered`. Needs `rendered-new`."
+  rendered-new:
+    description: The same for the new version.
   kubeconfig:
     description: "The text of a kubeconfig for reading the live Services. Default: the plan reads only the repository."
   token:
@@ -25,6 +29,8 @@ runs:
         INPUT_REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
         INPUT_DOWNLOAD_TOKEN: ${{ inputs.download-token }}
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_RENDERED_OLD: ${{ inputs.rendered-old }}
+        INPUT_RENDERED_NEW: ${{ inputs.rendered-new }}
         INPUT_KUBECONFIG: ${{ inputs.kubeconfig }}
         GH_TOKEN: ${{ inputs.token }}
         PULL_REQUEST: ${{ github.event.pull_request.number }}

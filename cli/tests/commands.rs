@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "what cannot be set up fails the test")]
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use git2::{IndexAddOption, Repository, Signature};
@@ -22,10 +22,14 @@ mod approval;
 mod bgp;
 #[path = "commands/cases.rs"]
 mod cases;
+#[path = "commands/commits.rs"]
+mod commits;
 #[path = "commands/init.rs"]
 mod init;
 #[path = "commands/layouts.rs"]
 mod layouts;
+#[path = "commands/mutation.rs"]
+mod mutation;
 #[path = "commands/names.rs"]
 mod names;
 #[path = "commands/node_addresses.rs"]
@@ -66,15 +70,26 @@ impl Run {
     }
 }
 
-/// Runs the binary with no cluster and no other programs.
+/// The directory of kubectl or kustomize, if the tests are to run with one. `make kustomize` sets it.
+fn programs() -> Option<PathBuf> {
+    let directory = PathBuf::from(std::env::var_os("LBSTACK_TEST_PROGRAMS")?);
+    assert!(directory.join("kubectl").exists(), "LBSTACK_TEST_PROGRAMS: {} has no kubectl", directory.display());
+    Some(directory)
+}
+
+/// Runs the binary with no cluster, and with no other programs than [`programs`].
 fn lbstack(directory: &Path, line: &str) -> Run {
+    lbstack_with(programs().as_deref().unwrap_or(directory), directory, line)
+}
+
+fn lbstack_with(programs: &Path, directory: &Path, line: &str) -> Run {
     let mut command = Command::new(env!("CARGO_BIN_EXE_lbstack"));
-    command.env_clear().env("PATH", directory).env("KUBECONFIG", directory.join("absent"));
+    command.env_clear().env("PATH", programs).env("KUBECONFIG", directory.join("absent"));
     Run::of(command.args(line.split(' ')).current_dir(directory))
 }
 
 /// The root of lbstack's own repository.
-fn repository() -> std::path::PathBuf {
+fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 

@@ -141,3 +141,31 @@ fn the_action_downloads_a_private_release_with_its_own_token() {
     runner.inputs.push(("INPUT_DOWNLOAD_TOKEN", "reader"));
     runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe"]);
 }
+
+#[test]
+fn the_action_settles_a_chart_upgrade_with_rendered_versions() {
+    let release = |version: u8| {
+        format!(
+            "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: shop, namespace: web}}\n\
+             spec: {{chart: {{spec: {{chart: shop, version: {version}.0.0}}}}, values: {{service: {{type: LoadBalancer}}}}}}\n"
+        )
+    };
+    let mut runner = Runner::new();
+    runner.checkout.write("release.yaml", &release(1)).commit();
+    runner.checkout.git("update-ref refs/remotes/origin/main HEAD");
+    runner.push("release.yaml", &release(2)).expect(3, &["lbstack plan: unknown"]);
+
+    let rendered =
+        |name| service(name, "labels: {helm.toolkit.fluxcd.io/name: shop, helm.toolkit.fluxcd.io/namespace: web}");
+    // The files are beside the checkout, in which they would be part of the change.
+    let path = |runner: &Runner, name| &*runner.home.path().join(name).display().to_string().leak();
+    runner.script("old render.yaml", &rendered("shop"));
+    runner.inputs.push(("INPUT_RENDERED_OLD", path(&runner, "old render.yaml")));
+    runner.push("release.yaml", &release(3)).expect(1, &["rendered-old and rendered-new"]);
+
+    runner.inputs.push(("INPUT_RENDERED_NEW", path(&runner, "new render.yaml")));
+    runner.script("new render.yaml", &rendered("shop"));
+    runner.push("release.yaml", &release(4)).expect(0, &[]);
+    runner.script("new render.yaml", &rendered("shop-server"));
+    runner.push("release.yaml", &release(5)).expect(3, &["lbstack plan: disruptive", "web/shop"]);
+}

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::{Checkout, Run, lbstack};
 
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let target = to.join(entry.file_name());
@@ -31,7 +31,7 @@ impl Checkout {
         self.write(name, &text.replace(from, to))
     }
 
-    fn git(&self, line: &str) {
+    pub(crate) fn git(&self, line: &str) {
         let output = Command::new("git").args(line.split(' ')).current_dir(&self.0).output().unwrap();
         assert!(output.status.success(), "git {line}: {}", String::from_utf8_lossy(&output.stderr));
     }

@@ -1,0 +1,254 @@
+//! Decides whether a commit takes an address away, without any code of the command line.
+//!
+//! It builds everything on both sides with the real kustomize, has bash expand Flux's variables, and gives the objects to
+//! the operator's simulation. It knows only the features of Flux and Argo CD that the fixtures use.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Instant;
+
+use k8s_openapi::ByteString;
+use k8s_openapi::jiff::Timestamp;
+use operator_core::address::input::view::ServiceView;
+use operator_core::address::{Family, ServiceFacts, ServiceKey};
+use operator_core::reach::{Announcers, Reach};
+use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
+use operator_core::stack::input::manifests::Stack;
+
+use super::*;
+
+/// The objects that each Flux Kustomization or Argo CD Application has applied, by its name.
+type Cluster = BTreeMap<String, Vec<Value>>;
+
+/// The name of the unit that someone applied by hand to start with.
+const ROOT: &str = "flux-system";
+
+pub(super) struct Oracle {
+    kubectl: PathBuf,
+    /// The output of kustomize by its directory and input; `None` if it failed. A mutation leaves most builds as they are.
+    builds: BTreeMap<(String, Files), Option<String>>,
+}
+
+impl Oracle {
+    pub(super) fn new(programs: &Path) -> Self {
+        Self { kubectl: programs.join("kubectl"), builds: BTreeMap::new() }
+    }
+
+    /// Describes one thing that a Service has after `old` and lacks after `new`.
+    pub(super) fn loss(&mut self, old: &Files, new: &Files) -> Option<String> {
+        let first = self.reconcile(old, &Cluster::new());
+        let second = self.reconcile(new, &first);
+        let mut simulation = Simulation::new(Inputs::default(), Instant::now(), Timestamp::now());
+        let before = simulation.apply(commit(&first, &Cluster::new()));
+        let had = held(&before);
+        assert!(!had.is_empty(), "no Service has an address: {:?}", before.evaluation.errors);
+        let change = commit(&second, &first);
+        if change.stack.is_none() {
+            return Some("the stack is deleted".to_owned());
+        }
+        let has = held(&simulation.apply(change));
+        had.difference(&has).next().map(|(service, address, place)| format!("{service} loses {address} from {place}"))
+    }
+
+    /// Applies the root, and then each unit that it has. A unit that fails keeps what it applied before.
+    fn reconcile(&mut self, files: &Files, former: &Cluster) -> Cluster {
+        let is_nested = files.keys().any(|file| file.starts_with("cluster/")) || former.len() > 1;
+        let root = json!({"spec": {"path": if is_nested { "cluster" } else { "." }}});
+        let kept = |name: &str| former.get(name).cloned().unwrap_or_default();
+        let objects = self.flux(files, &root, &[]).unwrap_or_else(|| kept(ROOT));
+        let mut cluster = Cluster::from([(ROOT.to_owned(), objects.clone())]);
+        for unit in objects.iter().filter(|unit| name(unit) != ROOT) {
+            let built = match text(&unit["kind"]) {
+                "Kustomization" => self.flux(files, unit, &objects),
+                "Application" => self.argo(files, unit),
+                _ => continue,
+            };
+            cluster.insert(name(unit).to_owned(), built.unwrap_or_else(|| kept(name(unit))));
+        }
+        cluster
+    }
+
+    fn flux(&mut self, files: &Files, unit: &Value, cluster: &[Value]) -> Option<Vec<Value>> {
+        let spec = &unit["spec"];
+        let ignored: Vec<_> = files.get(".sourceignore").into_iter().flat_map(|text| text.lines()).collect();
+        let mut files = files.clone();
+        files.retain(|file, _| !ignored.contains(&file.as_str()));
+        let directory = text(&spec["path"]).trim_start_matches("./");
+        let mut kustomization = kustomization(&files, directory)?;
+        extend(&mut kustomization, spec);
+        if spec["targetNamespace"].is_string() {
+            kustomization["namespace"] = spec["targetNamespace"].clone();
+        }
+        let output = self.kustomize(files, directory, &kustomization)?;
+        let variables = variables(&spec["postBuild"], cluster)?;
+        let mut objects = parse(&if variables.is_empty() { output } else { substitute(&output, &variables)? })?;
+        for (key, value) in spec["commonMetadata"]["labels"].as_object().into_iter().flatten() {
+            objects.iter_mut().for_each(|object| object["metadata"]["labels"][key] = value.clone());
+        }
+        admit(objects, "default")
+    }
+
+    fn argo(&mut self, files: &Files, unit: &Value) -> Option<Vec<Value>> {
+        let source = &unit["spec"]["source"];
+        let directory = source["path"].as_str()?;
+        let mut files = files.clone();
+        files.remove(&format!("{directory}/{}", text(&source["directory"]["exclude"])));
+        let overrides = files.remove(&format!("{directory}/.argocd-source.yaml"));
+        let mut kustomization = kustomization(&files, directory)?;
+        if let Some(overrides) = overrides {
+            extend(&mut kustomization, &parse(&overrides)?[0]["kustomize"]);
+        }
+        let objects = parse(&self.kustomize(files, directory, &kustomization)?)?;
+        // Argo CD refuses to prune everything unless `allowEmpty` is set.
+        admit(objects, text(&unit["spec"]["destination"]["namespace"])).filter(|objects| !objects.is_empty())
+    }
+
+    fn kustomize(&mut self, mut files: Files, directory: &str, kustomization: &Value) -> Option<String> {
+        if kustomization["resources"] == json!([]) {
+            return Some(String::new());
+        }
+        // No fixture's build leaves its top directory.
+        let top = prefix(directory.split('/').next()?);
+        files.retain(|file, _| file.starts_with(&top));
+        files.insert(format!("{}kustomization.yaml", prefix(directory)), kustomization.to_string());
+        let run = |(directory, files): &(String, Files)| {
+            let scratch = Checkout(TempDir::new().unwrap());
+            files.iter().for_each(|(file, text)| _ = scratch.write(file, text));
+            let mut command = Command::new(&self.kubectl);
+            command.args(["kustomize", "--load-restrictor=LoadRestrictionsNone"]).arg(scratch.0.path().join(directory));
+            let output = command.env_clear().output().unwrap();
+            output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+        };
+        self.builds.entry((directory.to_owned(), files)).or_insert_with_key(run).clone()
+    }
+}
+
+/// The beginning of the paths in a directory.
+fn prefix(directory: &str) -> String {
+    if directory.is_empty() || directory == "." { String::new() } else { format!("{directory}/") }
+}
+
+/// The kustomization of a directory, or the one that Flux generates for it. `None` if the directory does not exist.
+fn kustomization(files: &Files, directory: &str) -> Option<Value> {
+    let prefix = prefix(directory);
+    if let Some(text) = files.get(&format!("{prefix}kustomization.yaml")) {
+        return Some(parse(text)?.into_iter().next().unwrap_or_else(|| json!({"resources": []})));
+    }
+    let inside: Vec<_> = files.keys().filter_map(|file| file.strip_prefix(&prefix)).collect();
+    let nested: Vec<_> = inside.iter().filter_map(|file| file.strip_suffix("/kustomization.yaml")).collect();
+    let resource = |file| nested.iter().copied().find(|it| Path::new(file).starts_with(it)).unwrap_or(file);
+    let resources: BTreeSet<_> = inside.iter().copied().filter(|file| is_yaml(file)).map(resource).collect();
+    (!inside.is_empty()).then(|| json!({"resources": resources}))
+}
+
+/// Appends a unit's patches and components to those of its directory.
+fn extend(kustomization: &mut Value, unit: &Value) {
+    for field in ["patches", "components"].into_iter().filter(|field| unit[field].is_array()) {
+        kustomization[field] = items(&kustomization[field]).chain(items(&unit[field])).cloned().collect();
+    }
+}
+
+/// The variables of `postBuild`; `None` if a ConfigMap or Secret is missing.
+fn variables(post_build: &Value, cluster: &[Value]) -> Option<BTreeMap<String, String>> {
+    let mut variables = BTreeMap::new();
+    for reference in items(&post_build["substituteFrom"]) {
+        let is_it = |it: &&Value| it["kind"] == reference["kind"] && name(it) == text(&reference["name"]);
+        let source = cluster.iter().filter(is_it).find(|it| it["metadata"]["namespace"] == "flux-system")?;
+        for (key, value) in source["data"].as_object().into_iter().flatten() {
+            let decode = || String::from_utf8(serde_json::from_value::<ByteString>(value.clone()).ok()?.0).ok();
+            let value = if source["kind"] == "Secret" { decode()? } else { text(value).to_owned() };
+            variables.insert(key.clone(), value);
+        }
+    }
+    let own = post_build["substitute"].as_object().into_iter().flatten();
+    variables.extend(own.map(|(key, value)| (key.clone(), text(value).to_owned())));
+    Some(variables)
+}
+
+/// Flux's forms of substitution are those of bash. An unset variable without a default fails the build, as with `set -u`.
+fn substitute(text: &str, variables: &BTreeMap<String, String>) -> Option<String> {
+    let script = format!("set -u; /bin/cat <<END\n{text}\nEND");
+    let output = Command::new("/bin/bash").args(["-c", &script]).env_clear().envs(variables).output().unwrap();
+    output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+}
+
+/// Fills in the namespaces. Returns `None` if the API server refuses an object, because the unit then applies nothing.
+fn admit(mut objects: Vec<Value>, namespace: &str) -> Option<Vec<Value>> {
+    for object in &mut objects {
+        let is_served = !text(&object["apiVersion"]).ends_with('x') && !text(&object["kind"]).ends_with('x');
+        let has_ports = items(&object["spec"]["ports"]).any(|port| port["port"].is_number());
+        if !is_served || !object["apiVersion"].is_string() || (object["kind"] == "Service" && !has_ports) {
+            return None;
+        }
+        if object["metadata"]["namespace"].is_null() {
+            object["metadata"]["namespace"] = json!(namespace);
+        }
+    }
+    Some(objects)
+}
+
+/// The change from `former` to `cluster`. Deleting a Namespace deletes its Services.
+fn commit(cluster: &Cluster, former: &Cluster) -> Commit {
+    let mut namespaces: BTreeMap<_, BTreeMap<String, String>> = BTreeMap::new();
+    for namespace in of_kind(cluster, "Namespace") {
+        let labels = serde_json::from_value(namespace["metadata"]["labels"].clone()).unwrap_or_default();
+        namespaces.insert(name(namespace).to_owned(), labels);
+    }
+    let gone: Vec<_> = of_kind(former, "Namespace").map(name).filter(|it| !namespaces.contains_key(*it)).collect();
+    let mut services: Vec<_> = of_kind(cluster, "Service").map(facts).collect();
+    services.retain(|service| !gone.contains(&service.key.namespace()));
+    services.iter().for_each(|service| _ = namespaces.entry(service.key.namespace().to_owned()).or_default());
+    let former = of_kind(former, "Service").map(|service| facts(service).key);
+    let deleted = former.filter(|key| services.iter().all(|service| service.key != *key)).collect();
+    let stack = of_kind(cluster, "LoadBalancerStack").next().map(Stack::read);
+    let manifests = cluster.values().flatten().cloned().collect();
+    Commit { stack, manifests, namespaces, services, deleted, assumes_approval: true }
+}
+
+fn facts(service: &Value) -> ServiceFacts {
+    let mut facts = serde_json::from_value::<ServiceView>(service.clone()).unwrap().facts();
+    if facts.families.is_empty() {
+        facts.families = vec![Family::V4];
+    }
+    facts
+}
+
+/// Each Service with each of its addresses, once for its status and once for each way by which that is announced.
+fn held(decision: &Decision) -> BTreeSet<(ServiceKey, IpAddr, String)> {
+    let mut held = BTreeSet::new();
+    let Some(configuration) = &decision.configuration else { return held };
+    let reach = Reach::new(&configuration.content);
+    let mut announcers = Announcers::new(&reach, None);
+    for (key, outcome) in &decision.services {
+        for address in &outcome.addresses {
+            let ways = announcers.ways(*address, &[(key, outcome.labels.clone().into_iter().collect())]);
+            let places = ways.iter().map(ToString::to_string).chain(["its status".to_owned()]);
+            held.extend(places.map(|place| (key.clone(), *address, place)));
+        }
+    }
+    held
+}
+
+pub(super) fn is_yaml(file: &str) -> bool {
+    Path::new(file).extension().is_some_and(|extension| extension == "yaml" || extension == "yml")
+}
+
+pub(super) fn parse(text: &str) -> Option<Vec<Value>> {
+    serde_yaml::from_multiple(text).ok()
+}
+
+fn of_kind<'a>(cluster: &'a Cluster, kind: &'a str) -> impl Iterator<Item = &'a Value> {
+    cluster.values().flatten().filter(move |object| object["kind"] == kind)
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+fn name(object: &Value) -> &str {
+    text(&object["metadata"]["name"])
+}

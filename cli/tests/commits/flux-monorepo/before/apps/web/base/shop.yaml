@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec:
+  selector: {app: shop}
+  ports: [{name: https, port: 443}]
