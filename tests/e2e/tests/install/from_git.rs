@@ -15,7 +15,7 @@ use e2e::system::tools::repository;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{self, APPS};
+use crate::cluster;
 use crate::flux;
 use crate::manual::{self, Shell};
 use crate::release::{self, PASSWORD, REGISTRY, USER};
@@ -25,6 +25,8 @@ pub(crate) const TESTS: &[(&str, Test)] =
 
 /// The `--path` of `flux bootstrap`.
 const CLUSTER: &str = "clusters/home";
+/// The namespace of the user's application. That of the other tests may still be terminating, and Flux would fail on it.
+const APPS: &str = "home";
 const ADDRESS: &str = "192.168.33.240";
 
 fn install_and_uninstall(lab: &Lab) -> Result<()> {
