@@ -31,7 +31,7 @@ BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
 INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests/*.rs */core/tests/*.rs))))
 LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
 # The lab's suites and the demo mostly wait, so they run in three lanes side by side.
-LANES := "install lab single_node" "layer2 allocation api_server upgrade" "demo bgp stack reconfiguration"
+LANES := "install lab single_node" "layer2 allocation reconfiguration api_server upgrade" "demo bgp stack"
 LONG_LANES := "stack install demo" "layer2 allocation reconfiguration lab" "bgp api_server single_node upgrade"
 RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
