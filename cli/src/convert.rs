@@ -9,6 +9,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::ensure;
+use gitops::substitute::Vars;
+use gitops::yaml::Document;
 use serde_json::Value;
 
 use self::draft::Draft;
@@ -19,8 +21,6 @@ use self::notes::{Notes, Severity};
 use self::source::Object;
 use crate::cluster::ClusterArgs;
 use crate::finding::Finding;
-use crate::input::Document;
-use crate::input::vars::Vars;
 use crate::{output, plan, validate};
 
 mod addresses;

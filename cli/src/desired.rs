@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use gitops::substitute::{Unset, Variable};
+use gitops::yaml::field::{follow, items};
+use gitops::yaml::{self, Document, Place};
 use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Problem, is_kustomization};
 use operator_core::address::input::request::Request;
 use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
@@ -13,14 +15,12 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use crate::finding::Finding;
-use crate::input::field::follow;
-use crate::input::{self, Document, Place};
-use crate::repository::Unread;
 use crate::repository::kinds::{
     Configuration, STACK, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
-    is_load_balancer, is_release, items, mentions_lbstack, mentions_load_balancer, references,
+    is_load_balancer, is_release, mentions_lbstack, mentions_load_balancer, references,
 };
 use crate::repository::unread::LoadBalancer;
+use crate::repository::unread::Unread;
 use crate::repository::values::{Layer, stack_of};
 
 mod check;
@@ -213,7 +213,7 @@ impl Desired {
             Problem::Unparsable(error, text) => (error, text),
         };
         let is_essential = error.is_over_limit || is_kustomization(Path::new(&*error.place.file));
-        let (is_template, finding) = (!is_essential && input::is_template(&text), Finding::from(error));
+        let (is_template, finding) = (!is_essential && yaml::is_template(&text), Finding::from(error));
         let reason = if is_template { "is a template" } else { "cannot be parsed" };
         let unread = Unread::new(finding.place.clone(), "file", reason);
         if mentions_lbstack(&text) {

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use gitops::yaml::{self, Document, Place};
 use serde::Serialize;
 
-use crate::input::{self, Document, Place};
 use crate::output::{Tone, safe};
 
 /// Whether a finding makes the command fail.
@@ -63,8 +63,8 @@ impl Finding {
     }
 }
 
-impl From<input::Error> for Finding {
-    fn from(error: input::Error) -> Self {
+impl From<yaml::Error> for Finding {
+    fn from(error: yaml::Error) -> Self {
         Self::at(error.place, error.message)
     }
 }

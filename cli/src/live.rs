@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::ensure;
 use crds::names::{GROUP, VERSION, label, object};
 use crds::{Configuration, Speaker, SpeakerStatus};
+use gitops::yaml::field::items;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Announcements, Ledger};
 use operator_core::stack::configuration::active::Stored;
@@ -12,7 +13,6 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::repository::kinds::items;
 
 /// The namespace into which the manifests and the documentation install lbstack.
 pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";

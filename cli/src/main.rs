@@ -15,7 +15,6 @@ mod convert;
 mod desired;
 mod finding;
 mod init;
-mod input;
 mod ledger;
 mod live;
 mod manifests;
@@ -27,6 +26,7 @@ mod schema;
 mod status;
 mod ui;
 mod validate;
+mod vars;
 mod why;
 
 /// The operator waits for the API server most of the time: two threads keep a slow answer from delaying the Lease.

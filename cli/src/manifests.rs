@@ -1,11 +1,12 @@
 //! `lbstack manifests`: prints the objects of `kustomize/base`, from a copy that is compiled into the binary.
 
 use anyhow::{Context as _, ensure};
+use gitops::yaml;
+use gitops::yaml::field::items;
 use serde_json::Value;
 
 use crate::live::DEFAULT_NAMESPACE;
-use crate::repository::kinds::items;
-use crate::{input, output};
+use crate::output;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The image that the manifests name. `make dist` writes it as an archive.
@@ -96,7 +97,7 @@ fn build(directory: &str) -> anyhow::Result<Vec<Value>> {
 
 fn read(file: &str) -> anyhow::Result<Vec<Value>> {
     let (_, text) = FILES.iter().find(|(name, _)| *name == file).with_context(|| format!("{file} is not in FILES"))?;
-    Ok(input::parse(file, text)?.into_iter().map(|document| document.value).collect())
+    Ok(yaml::parse(file, text)?.into_iter().map(|document| document.value).collect())
 }
 
 /// Replaces every string that is exactly the default namespace or the default image.

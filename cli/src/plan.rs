@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::ensure;
+use gitops::tree::discover;
 
 use self::clusters::Change;
 use self::outcome::{Effects, Impact};
@@ -13,10 +14,9 @@ use self::simulate::History;
 use self::world::World;
 use crate::cluster::ClusterArgs;
 use crate::desired::Desired;
-use crate::input::vars::VarArgs;
 use crate::output::Format;
-use crate::repository::tree::discover;
 use crate::schema::Schemas;
+use crate::vars::VarArgs;
 
 mod account;
 mod announcements;

@@ -6,13 +6,12 @@ use std::path::{Path, PathBuf};
 use gitops::cluster::Root;
 use gitops::files::Files;
 use gitops::snapshot::Snapshot;
-pub(crate) use gitops::tree;
+use gitops::substitute::Vars;
+use gitops::tree::{Tree, name_of};
 use gitops::yaml::{Error, Place};
 use gitops::{Contents, Interest, Object, Options, Problem, helm};
 
 use self::kinds::{CHART, Configuration, STACK, is_gateway, is_lbstack, mentions_load_balancer};
-pub(crate) use self::unread::Unread;
-use crate::input::vars::Vars;
 
 pub(crate) mod kinds;
 pub(crate) mod unread;
@@ -35,7 +34,7 @@ fn interest(objects: &[Object]) -> Interest {
 }
 
 /// Reads the file or directory at the absolute `path` as one cluster.
-pub(crate) fn read(tree: &tree::Tree<'_>, path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
+pub(crate) fn read(tree: &Tree<'_>, path: &Path, vars: &Vars) -> anyhow::Result<Contents> {
     let mut contents = gitops::read(tree, path, &options(vars.clone(), BTreeSet::new()))?;
     add_own_dependencies(&mut contents);
     Ok(contents)
@@ -76,7 +75,7 @@ pub(crate) fn omitted_stacks(files: &Files<'_>, path: &Path, options: &Options) 
     roots.retain(|root| root.is_marked);
     for Root { contents, path, .. } in &mut roots {
         let message = "nothing applies this stack; list the file in the kustomization above it";
-        contents.problems.push(Problem::Missing(Error::new(Place::new(&tree::name_of(path), 0), message)));
+        contents.problems.push(Problem::Missing(Error::new(Place::new(&name_of(path), 0), message)));
     }
     Ok(roots)
 }

@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crds::names::{GROUP, VERSION};
 use crds::schema::{self, Mismatch};
+use gitops::yaml::field::join;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
 use kube::core::cel::{CompiledSchema, ErrorKind, compile_schema, validate_compiled};
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
-use crate::input::field::join;
 use crate::output::list;
 
 const RULES: &str = "x-kubernetes-validations";

@@ -10,9 +10,9 @@ use anyhow::Context as _;
 use tokio::net::TcpListener;
 
 use crate::cluster::ClusterArgs;
-use crate::input::vars::VarArgs;
 use crate::live::Installation;
 use crate::output;
+use crate::vars::VarArgs;
 use crate::why::Checkout;
 
 mod cache;

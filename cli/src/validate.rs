@@ -8,7 +8,9 @@ use anyhow::ensure;
 use gitops::cluster::{Cluster, Layout, Root};
 use gitops::files::{Cache, Files};
 use gitops::snapshot::Snapshot;
+use gitops::substitute::Vars;
 use gitops::tree::{Tree, absolute, discover};
+use gitops::yaml::{self, Document};
 use gitops::{Contents, Object, Problem};
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::Allocation;
@@ -18,11 +20,11 @@ use serde_json::json;
 
 use crate::desired::{Desired, namespace_labels};
 use crate::finding::Finding;
-use crate::input::vars::{VarArgs, Vars};
-use crate::input::{self, Document};
 use crate::output::{Format, Tone, count, list};
-use crate::repository::{self, Unread};
+use crate::repository;
+use crate::repository::unread::Unread;
 use crate::schema::Schemas;
+use crate::vars::VarArgs;
 
 mod overlap;
 
@@ -108,7 +110,7 @@ fn read(path: &Path, vars: &Vars) -> anyhow::Result<(Vec<Root>, Vec<Root>)> {
         (Snapshot::read(&files, &path, &options)?.roots, repository::omitted_stacks(&files, &path, &options)?)
     } else {
         let mut contents = Contents::default();
-        match input::read(path).map_err(anyhow::Error::downcast::<input::Error>) {
+        match yaml::read(path).map_err(anyhow::Error::downcast::<yaml::Error>) {
             Ok(documents) => contents.objects.extend(documents.into_iter().map(|document| vars.apply(document))),
             // The user has named this file, so its error counts like that of a stack.
             Err(error) => contents.problems.push(Problem::Unparsable(error?, repository::kinds::STACK.into())),

@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
+use gitops::substitute::has_variable;
 use operator_core::address::input::notation;
 use operator_core::address::{AddressRange, Family};
 
 use super::source::{Field, split};
-use crate::input::vars::has_variable;
 
 /// How many entries the stack's schema allows in one pool.
 const MOST_ENTRIES: usize = 60;

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crds::names::{GROUP, VERSION, annotation, label};
+use gitops::substitute::has_variable;
 use operator_core::address::Family;
 use serde_json::{Map, Value, json};
 
 use super::addresses::Addresses;
 use super::notes::Notes;
 use super::source::{Field, is_empty};
-use crate::input::vars::has_variable;
 use crate::live::DEFAULT_NAMESPACE;
 
 const NAME: &str = "lbstack";

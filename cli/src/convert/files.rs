@@ -7,10 +7,10 @@ use std::sync::Arc;
 use anyhow::bail;
 use gitops::cluster::{is_shared, shared_depth, site};
 use gitops::tree::Tree;
+use gitops::yaml::{self, Document};
 
 use super::source::Object;
 use super::{from_cluster, helm};
-use crate::input::{self, Document};
 use crate::output::list;
 
 /// Words, in lower case, of the files that may configure one of the products.
@@ -50,7 +50,7 @@ pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
         if path.is_dir() {
             Tree::directory(path).manifests(path)?.iter().try_for_each(|file| input.add_found(file))?;
         } else {
-            input.documents.extend(input::read(path)?);
+            input.documents.extend(yaml::read(path)?);
         }
     }
     helm::add_releases(&mut input.documents);
@@ -60,15 +60,15 @@ pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
 impl Input {
     /// Adds a file that the user has not named.
     fn add_found(&mut self, file: &Path) -> anyhow::Result<()> {
-        let name = input::display_name(file);
-        let bytes = input::read_bytes(file, input::MAX_FILE_BYTES)?;
-        let decoded = input::decode(&name, bytes.clone());
+        let name = yaml::display_name(file);
+        let bytes = yaml::read_bytes(file, yaml::MAX_FILE_BYTES)?;
+        let decoded = yaml::decode(&name, bytes.clone());
         let text = decoded.clone().unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
-        let (is_related, is_template) = (mentions_product(&text), input::is_template(&text));
+        let (is_related, is_template) = (mentions_product(&text), yaml::is_template(&text));
         if is_template && !is_related && file.iter().any(|name| name == "templates") {
             return Ok(());
         }
-        let documents = match decoded.and_then(|text| input::parse(&name, &text)) {
+        let documents = match decoded.and_then(|text| yaml::parse(&name, &text)) {
             Err(_) if is_template || !is_related => return Ok(()),
             parsed => parsed?,
         };
@@ -109,7 +109,7 @@ pub(super) fn ensure_one_cluster(objects: &[Object]) -> anyhow::Result<()> {
         }
     }
     let is_innermost = |fork: &&PathBuf| !clusters.iter().any(|other| other != *fork && other.starts_with(fork));
-    let names: Vec<_> = clusters.iter().filter(is_innermost).map(|fork| input::display_name(fork)).collect();
+    let names: Vec<_> = clusters.iter().filter(is_innermost).map(|fork| yaml::display_name(fork)).collect();
     if let [others @ .., last] = &names[..] {
         bail!("these files describe {} clusters; convert {} or {last}", names.len(), list(others));
     }

@@ -1,12 +1,12 @@
 //! Reads the old load balancer's objects, and the Services, from a cluster. It reads no Secrets.
 
+use gitops::yaml::Document;
 use serde_json::Value;
 
 use super::notes::Notes;
 use super::source::Object;
 use super::{cilium, kube_vip, metallb, openelb, purelb, workload};
 use crate::cluster::Cluster;
-use crate::input::Document;
 use crate::platform::{Platform, Product, Reason, Usage};
 
 /// Each group with its versions, newest first, and its resources.

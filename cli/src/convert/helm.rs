@@ -4,13 +4,13 @@ use std::path::Path;
 
 use gitops::files::{Cache, Files};
 use gitops::tree::{Tree, absolute, discover};
+use gitops::yaml::field::{items, merge, nest};
+use gitops::yaml::{self, Document};
 use gitops::{Object as Entry, helm};
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
 use super::source::{Field, Object, of_kind};
-use crate::input::field::{items, merge, nest};
-use crate::input::{self, Document};
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
 const CHARTS: [&str; 4] = ["kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
@@ -113,7 +113,7 @@ fn merged_values(release: &Object, objects: &[Object]) -> Object {
             merge(&mut targeted, &nest(&path, text.into()));
             continue;
         }
-        match input::parse(&source.get("name").text().unwrap_or_default(), &text) {
+        match yaml::parse(&source.get("name").text().unwrap_or_default(), &text) {
             Ok(documents) => {
                 for document in documents {
                     for (key, _) in &document.duplicate_keys {

@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 
 use crds::configuration::ApiServerSettings;
+use gitops::substitute::has_variable;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use operator_core::address::Family;
 use serde_json::{Value, json};
@@ -12,7 +13,6 @@ use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{self, Field, Object, split};
 use super::{helm, password, selector, workload};
-use crate::input::vars::has_variable;
 
 const GLOBAL: &str = "global";
 /// The name of the advertisements of the control-plane address.

@@ -1,9 +1,8 @@
 //! Writes the stack as YAML for a person to review and commit.
 
+use gitops::substitute::has_variable;
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
-
-use crate::input::vars::has_variable;
 
 /// These keys come first in a map, in this order. The others follow alphabetically.
 const KEY_ORDER: [&str; 17] = [

@@ -5,10 +5,11 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use gitops::substitute::has_variable;
+use gitops::yaml::{Document, Place, field};
 use serde_json::Value;
 
 use super::notes::{self, Notes};
-use crate::input::{Document, Place, field, vars::has_variable};
 
 /// The warning for a field that no converter read.
 const NOT_CONVERTED: &str = "has no equivalent in lbstack, or is misspelt; it is left out";

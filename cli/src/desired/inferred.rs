@@ -2,17 +2,17 @@
 //!
 //! Charts agree on little but the names of a Service's own fields, so values are searched for those at any depth.
 
+use gitops::substitute::has_variable;
+use gitops::yaml::field::{items, join, merge, nest, text};
+use gitops::yaml::{Document, is_template};
 use gitops::{Object, helm};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde_json::{Value, json};
 
 use super::{Desired, Service, find, service, why_unread};
-use crate::input::field::{join, merge, nest, text};
-use crate::input::vars::has_variable;
-use crate::input::{Document, is_template};
-use crate::repository::Unread;
-use crate::repository::kinds::{is_any_release, is_gateway, is_load_balancer_type, items};
+use crate::repository::kinds::{is_any_release, is_gateway, is_load_balancer_type};
+use crate::repository::unread::Unread;
 use crate::repository::unread::{LoadBalancer, Owner};
 use crate::repository::values::{Values, all_values};
 

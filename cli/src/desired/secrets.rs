@@ -2,11 +2,10 @@
 //!
 //! An encrypted password becomes its digest, which has a valid length and changes whenever the ciphertext does.
 
+use gitops::yaml::{Document, field};
 use k8s_openapi::ByteString;
 use operator_core::digest::digest_of;
 use serde_json::{Value, json};
-
-use crate::input::{Document, field};
 
 const TYPE: &str = "kubernetes.io/basic-auth";
 

@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
+use gitops::yaml::Document;
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
 use serde_json::Value;
 
 use crate::finding::Finding;
-use crate::input::Document;
 
 /// Extracts the facts for the allocator. A Service without a namespace is in `default`.
 pub(crate) fn facts(document: &mut Document) -> Result<ServiceFacts, Finding> {

@@ -8,6 +8,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use anyhow::{bail, ensure};
+use gitops::yaml::field::items;
 use operator_core::address::AddressRange;
 use operator_core::address::input::notation::assignable_range;
 use operator_core::json::name;
@@ -15,7 +16,6 @@ use serde_json::Value;
 
 use super::survey::{Survey, node_address};
 use crate::output::{count, list};
-use crate::repository::kinds::items;
 
 /// The annotations in which Calico and OVN-Kubernetes record a node's addresses with their prefix length.
 const ANNOTATIONS: [&str; 3] =

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use crds::names::{GROUP, VERSION, label, object};
+use gitops::yaml::field::items;
 use operator_core::address::AddressRange;
 use operator_core::address::input::notation;
 use operator_core::address::input::request::Request;
@@ -12,7 +13,6 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::platform::Platform;
-use crate::repository::kinds::items;
 
 /// The state of a cluster before its first stack.
 #[derive(Debug, Default)]

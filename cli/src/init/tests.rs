@@ -1,11 +1,12 @@
 use clap::Parser;
 use crds::names::{LOAD_BALANCER_CLASS, label};
+use gitops::yaml;
 use serde_json::{Value, json};
 
 use super::survey::{Survey, host_address};
 use super::{Args, propose};
 use crate::platform::tests::platform;
-use crate::{input, validate};
+use crate::validate;
 
 #[derive(Parser)]
 struct Command {
@@ -32,7 +33,7 @@ fn init(survey: &Survey, flags: &str) -> Result<Output, String> {
     let command = Command::try_parse_from(["init"].into_iter().chain(flags.split_whitespace()));
     let proposal = propose(survey, &command.map_err(|error| error.to_string())?.args);
     let proposal = proposal.map_err(|error| error.to_string())?;
-    let documents = input::parse("stack", &proposal.stack).unwrap();
+    let documents = yaml::parse("stack", &proposal.stack).unwrap();
     let findings: Vec<_> = validate::check(&documents).iter().map(ToString::to_string).collect();
     assert!(findings.is_empty(), "{findings:?} in\n{}", proposal.stack);
     Ok(Output { stack: documents[0].value.clone(), text: proposal.stack, warnings: proposal.warnings.join("\n") })

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gitops::diff::{self, Edit};
 use gitops::substitute::Unset;
+use gitops::yaml::field::items;
 use gitops::{Object, helm};
 use operator_core::address::input::request::sharing_key;
 use operator_core::address::{ServiceFacts, ServiceKey};
@@ -16,7 +17,7 @@ use super::roles::{self, Role};
 use super::rules::{self, has_address, mentions_service};
 use super::view::View;
 use crate::desired::{Desired, Service, inferred, service};
-use crate::repository::kinds::{STACK, is_any_release, is_core, is_gateway, items};
+use crate::repository::kinds::{STACK, is_any_release, is_core, is_gateway};
 use crate::repository::unread::LoadBalancer::Known;
 use crate::repository::unread::Unread;
 
@@ -152,7 +153,8 @@ impl<'a> Accounts<'a> {
         let is_counted = entry.left_out.is_none() && role != Role::Container && document.kind() != helm::RELEASE;
         let is_rival = RIVAL_POOLS.contains(&(document.group(), document.kind()))
             || (is_any_release(document) && RIVAL_CHARTS.contains(&inferred::chart_of(document, &new.entries)));
-        if is_counted && entry.opaque.is_none() && twin.is_some_and(|twin| twin.document.value != document.value) {
+        let differs = |twin: &Object| twin.document.value != document.value || twin.bases().ne(entry.bases());
+        if is_counted && entry.opaque.is_none() && twin.is_some_and(differs) {
             (Account::Gap(Fix::Diff), "it defines an existing object or release again, in another way")
         } else if own == Role::Policy || is_override || (role == Role::Dependency && own != role) {
             (Account::Gap(Fix::Diff), "it is new, and acts on objects that exist")

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gitops::yaml::field::items;
 use operator_core::simulation::Decision;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::announcements::content_of;
-use crate::repository::kinds::items;
 
 /// The lists of a configuration, and what their items are called.
 const LISTS: [(&str, &str); 5] = [

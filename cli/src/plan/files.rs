@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use gitops::yaml::Place;
 use operator_core::address::AddressRange;
 
 use super::outcome::{Account, Fix, Line};
 use super::rules::{has_address, mentions_service};
-use crate::input::Place;
 
 const DOCUMENTATION: [&str; 9] = ["md", "mdx", "rst", "adoc", "png", "jpg", "gif", "svg", "pdf"];
 /// The beginnings of the names of files that decide how a tool reads other files.

@@ -1,8 +1,7 @@
 //! Turns the accounts of a change into its result. Only [`conclude`] can construct [`Impact::Safe`].
 
+use gitops::yaml::Place;
 use serde::{Serialize, Serializer};
-
-use crate::input::Place;
 
 /// How one changed file, object or field is accounted for. There is no default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

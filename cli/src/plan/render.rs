@@ -10,7 +10,7 @@ use super::report::{Approval, Plan, worst};
 use super::services::Action;
 use crate::finding::Finding;
 use crate::output::{self, Tone, count, list, safe, table};
-use crate::repository::Unread;
+use crate::repository::unread::Unread;
 
 /// Without `--all`, a section shows this many rows. That keeps a comment below GitHub's limit of 65,536 characters.
 const MAX_ROWS: usize = 50;

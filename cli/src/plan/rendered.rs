@@ -6,11 +6,11 @@ use std::path::Path;
 use anyhow::ensure;
 use gitops::substitute::{Unset, Variable};
 use gitops::tree::Tree;
+use gitops::yaml::field::for_each_string;
+use gitops::yaml::{self, Document};
 use gitops::{Contents, LeftOut, Object};
 
 use crate::desired::inferred::{installed_as, owner_of};
-use crate::input::field::for_each_string;
-use crate::input::{self, Document};
 use crate::repository::kinds::{
     Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
 };
@@ -23,7 +23,7 @@ const FLUX_LABEL: &str = "helm.toolkit.fluxcd.io/name";
 pub(super) fn read(path: &Path) -> anyhow::Result<Vec<Document>> {
     let mut documents = Vec::new();
     for file in if path.is_dir() { Tree::directory(path).manifests(path)? } else { vec![path.to_owned()] } {
-        documents.extend(input::read(&file)?.into_iter().filter(|document| !document.kind().is_empty()));
+        documents.extend(yaml::read(&file)?.into_iter().filter(|document| !document.kind().is_empty()));
     }
     ensure!(path.is_file() || !documents.is_empty(), "{} has no manifests; render into it first", path.display());
     Ok(documents)

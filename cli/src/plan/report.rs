@@ -16,7 +16,7 @@ use super::sessions::{self, SessionChange};
 use super::unknown::{self, Unknown};
 use crate::desired::Desired;
 use crate::finding::Finding;
-use crate::repository::Unread;
+use crate::repository::unread::Unread;
 
 /// Where the Services come from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

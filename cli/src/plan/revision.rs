@@ -10,10 +10,10 @@ use gitops::cluster::Root;
 use gitops::files::{Cache, Files};
 use gitops::snapshot::Snapshot;
 use gitops::tree::{Tree, absolute, name_of, normalize};
+use gitops::yaml::{MAX_FILE_BYTES, read_bytes};
 
 use super::Args;
 use super::files::ChangedFile;
-use crate::input::{MAX_FILE_BYTES, read_bytes};
 use crate::repository;
 
 /// A version of the manifests.

@@ -2,6 +2,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use gitops::yaml::Document;
+use gitops::yaml::field::items;
 use gitops::{Object, is_applier};
 use operator_core::address::ServiceFacts;
 use serde_json::Value;
@@ -9,9 +11,8 @@ use serde_json::Value;
 use super::rules::{has_address, mentions_service};
 use crate::desired::Desired;
 use crate::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
-use crate::input::Document;
 use crate::repository::kinds::{
-    CHART, POLICY_GROUPS, is_any_release, is_core, is_lbstack, is_load_balancer, is_release, items,
+    CHART, POLICY_GROUPS, is_any_release, is_core, is_lbstack, is_load_balancer, is_release,
 };
 use crate::repository::unread::LoadBalancer;
 

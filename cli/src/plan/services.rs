@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use gitops::yaml::Place;
 use operator_core::address::status::allocation::{Assignment, Grant, Kept, Retiring};
 use operator_core::address::{Allocation, ServiceKey};
 use operator_core::simulation::{Decision, Outcome};
 use serde::Serialize;
 
-use crate::input::Place;
 use crate::output::list;
 
 /// In the order of the report: the worst first.

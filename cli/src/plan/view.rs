@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use gitops::Object;
 use gitops::substitute::Variable;
+use gitops::yaml::Place;
+use gitops::yaml::field::{for_each_string, items};
 use serde_json::{Value, json};
 
 use super::roles::Role;
 use crate::desired::inferred::APPLIER_WORDS;
 use crate::desired::{Desired, find};
-use crate::input::Place;
-use crate::input::field::{for_each_string, items};
 use crate::repository::kinds::is_any_release;
 use crate::repository::values::{Values, all_values};
 

@@ -8,6 +8,8 @@ use std::time::Instant;
 use anyhow::{Context as _, bail, ensure};
 use crds::Speaker;
 use crds::names::object;
+use gitops::yaml::field::items;
+use gitops::yaml::{self, Document};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use operator_core::address::input::view::NodeView;
@@ -22,9 +24,8 @@ use super::announcements::Node;
 use super::report::Source;
 use crate::cluster::Cluster;
 use crate::desired::{Desired, Service, namespace_labels, service};
-use crate::input::{self, Document};
 use crate::live::{Installation, ledger_in};
-use crate::repository::kinds::{is_core, items};
+use crate::repository::kinds::is_core;
 
 const RESOURCES: [&str; 6] =
     ["ipaddresspools", "l2advertisements", "bgpadvertisements", "bgppeers", "bfdprofiles", "communities"];
@@ -52,10 +53,10 @@ impl World {
 
     /// Reads the output of `kubectl get`. Beside Services it may hold Nodes, Namespaces, Speakers and ConfigMaps.
     pub(super) fn from_file(path: &Path) -> anyhow::Result<Self> {
-        let name = input::display_name(path);
+        let name = yaml::display_name(path);
         let mut world = Self::new(Source::File(name.clone()), Inputs::default());
         let (mut first_error, mut objects) = (None, 0);
-        input::stream(path, |document| {
+        yaml::stream(path, |document| {
             objects += 1;
             first_error = first_error.take().or(world.add(document).err());
         })?;

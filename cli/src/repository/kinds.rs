@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use gitops::helm::RELEASE;
+use gitops::yaml::Document;
+use gitops::yaml::field::items;
 use gitops::{Object, is_applier};
 use operator_core::address::input::request::is_request_annotation;
-pub(crate) use operator_core::json::items;
 use serde_json::Value;
-
-use crate::input::Document;
 
 pub(crate) const STACK: &str = "LoadBalancerStack";
 /// The name of the Helm chart.

@@ -1,9 +1,8 @@
 //! Parts of a repository that may make Services which the commands cannot see.
 
+use gitops::yaml::{Document, Place};
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde::Serialize;
-
-use crate::input::{Document, Place};
 
 /// A chart, a Gateway, a remote resource, or a file that cannot be parsed.
 #[derive(Clone, Debug, Default, Serialize)]

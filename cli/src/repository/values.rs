@@ -2,13 +2,13 @@
 
 use crds::names::{GROUP, VERSION};
 use gitops::substitute::values_of;
+use gitops::yaml::field::{follow, items, merge, nest};
+use gitops::yaml::{Document, Place, parse};
 use gitops::{Contents, Object};
 use serde_json::{Value, json};
 
-use super::kinds::{CHART, STACK, is_release, items};
+use super::kinds::{CHART, STACK, is_release};
 use crate::finding::Finding;
-use crate::input::field::{follow, merge, nest};
-use crate::input::{Document, Place, parse};
 
 /// A document that contributes to a stack's spec.
 #[derive(Clone, Debug)]

@@ -5,15 +5,15 @@ use std::path::Path;
 
 use crds::configuration::Origin;
 use git2::Repository;
+use gitops::substitute::Vars;
+use gitops::tree::{Tree, absolute, discover};
+use gitops::yaml::Place;
 use k8s_openapi::jiff::Timestamp;
 
 use super::chain::{Commit, Rule, Source};
 use crate::desired::Desired;
-use crate::input::Place;
-use crate::input::vars::Vars;
 use crate::output::warn;
 use crate::repository;
-use crate::repository::tree::{Tree, absolute, discover};
 
 pub(super) struct Blamer {
     repository: Repository,

@@ -7,11 +7,10 @@ use std::net::IpAddr;
 use crds::SpeakerStatus;
 use crds::configuration::{Content, Origin};
 use crds::speaker::{NodeAddress, NodeAddressRole, Protocol};
+use gitops::yaml::Place;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_core::address::{Announcements, Ledger, ServiceKey, ServicePort};
 use serde::Serialize;
-
-use crate::input::Place;
 
 pub(super) struct Facts<'a> {
     pub(super) content: &'a Content,

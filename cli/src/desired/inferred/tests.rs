@@ -1,5 +1,6 @@
+use gitops::yaml::parse;
+
 use super::*;
-use crate::input::parse;
 
 /// The path and the pinned addresses of each Service in `values`.
 fn inferred(values: &str) -> Vec<String> {

@@ -3,10 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use gitops::substitute::values_of;
-pub(crate) use gitops::substitute::{Vars, has_variable};
-
-use super::{Document, MAX_FILE_BYTES, decode, display_name, parse, read_bytes};
+use gitops::substitute::{Vars, values_of};
+use gitops::yaml::{Document, MAX_FILE_BYTES, decode, display_name, parse, read_bytes};
 
 /// The flags that give variables their values.
 #[derive(Debug, Default, clap::Args)]
