@@ -94,6 +94,9 @@ pub(super) fn fill(
         lines.extend(accounts.of_objects());
         lines.extend(accounts.of_stack([&before, &after], &world.nodes));
         let effects = plan.compare(&before, &after, &world.nodes, (&old, &new));
+        if matches!(effects, Effects::Harmless) {
+            lines.extend(unknown::abandoned(&old, &before, &after));
+        }
         plan.conclude(lines, effects);
         approval::add(plan, &before, &after, new.stack().is_some());
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::announcements::content_of;
 use super::outcome::{Account, Fix, Line};
-use super::services::waiting;
+use super::services::{is_served, waiting};
 use crate::desired::Desired;
 use crate::repository::unread::{LoadBalancer, Unread};
 
@@ -48,6 +48,20 @@ pub(super) fn keep_left_out(old: &Desired, new: &mut Desired) -> Vec<Line> {
         }
     }
     lines
+}
+
+/// The gaps for Services that keep an address which lbstack no longer manages. No announcement of it may be withdrawn,
+/// as when a static route leads to it, but another Service can now get it.
+pub(super) fn abandoned(old: &Desired, before: &Decision, after: &Decision) -> Vec<Line> {
+    let was_served = |key| before.services.get(key).is_some_and(is_served);
+    let left =
+        after.services.iter().filter(|(key, now)| !now.addresses.is_empty() && !is_served(now) && was_served(*key));
+    let line = |key| {
+        let place = old.services.get(key).map(|it| it.place.clone()).or_else(|| Some(old.stack()?.document.place()))?;
+        let reason = "lbstack no longer reserves its address".to_owned();
+        Some(Line { place, object: format!("Service {key}"), reason, account: Account::Gap(Fix::Diff) })
+    };
+    left.filter_map(|(key, _)| line(key)).collect()
 }
 
 /// Marks the Services that may wait only because the repository does not show the labels of their namespace.

@@ -167,3 +167,20 @@ fn addition_that_takes_an_address_away_is_not_safe() {
 fn everyday_edit_is_safe() {
     assert_none(HARMLESS.iter().map(|edit| (edit.0, mismatch(&edited(edit), Safe))));
 }
+
+/// Without its path, the Kustomization `lb` also applies the Service, but without the patch that sets its address.
+#[test]
+fn second_kustomization_that_builds_a_service_differently_is_not_safe() {
+    let checkout = before("flux-patch-before-replacements");
+    let text = fs::read_to_string(checkout.0.path().join("cluster/lb.yaml")).unwrap();
+    checkout.write("cluster/lb.yaml", &text.replace("  path: ./lb\n", ""));
+    assert_eq!(mismatch(&checkout, NotSafe), None);
+}
+
+/// No advertisement covers the Service's pool, so the commit withdraws no announcement.
+#[test]
+fn removed_stack_of_an_unannounced_address_is_unknown() {
+    let checkout = before("argo-exclude-pool");
+    fs::remove_file(checkout.0.path().join("cluster/lb.yaml")).unwrap();
+    checkout.run("plan").expect(3, &["Unknown: ", "Service shop/web", "no longer reserves its address"]);
+}
