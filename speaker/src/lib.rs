@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 pub use args::Args;
+use futures::future::LocalBoxFuture;
 use kube::{Api, Client};
 use runtime::health::{Health, Readiness};
 use runtime::http::{BindError, Endpoints};
@@ -45,10 +46,19 @@ use status::writer::Writer;
 
 /// Runs the speaker until it receives a signal to stop.
 ///
+/// The future is boxed so that the compiler generates its code in this crate. In the caller's crate it would be spread
+/// among the code of the other commands, and the kernel would map megabytes of those too.
+///
 /// # Errors
 /// When the speaker cannot start (no `NET_RAW` capability, probe socket or credentials), when one of its tasks crashes,
 /// or when the host's address changes.
-pub async fn run(args: Args) -> anyhow::Result<()> {
+#[must_use]
+#[inline(never)]
+pub fn run(args: Args) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    Box::pin(run_with_telemetry(args))
+}
+
+async fn run_with_telemetry(args: Args) -> anyhow::Result<()> {
     let identity = Identity {
         service: "lbstack-speaker",
         instance: Some(args.pod_name.clone()),
