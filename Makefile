@@ -20,11 +20,14 @@ HOST_ARCH = $(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
 ALL_ARCHES := amd64 arm64
 binaries = $(if $(BINARIES),"$(BINARIES)",$$(release/build $(or $(ARCHES),$(1))))
 AREA ?=
-# How long `make sim` and `make bench AREA=layer2` run 500 nodes on a lossy network. Each has its own default.
+# The parts of that area, and further arguments: make bench AREA=layer2 PART="drains crashes --quick"
+PART ?=
+# How long `make sim` runs 500 nodes on a lossy network.
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := addresses cli speaker lab layer2 bgp failover large
+BENCH_AREAS := plan allocator latency addresses layer2 bgp failover api-server many backlog large simulation
+BENCH = $(RELEASE_IMAGE) target/release/bench
 # All builds select the whole workspace and then targets within it: dependencies are compiled once, with one set of features.
 # Selecting an example also enables the features that tests add, so programs and tests share their dependencies.
 BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
@@ -48,7 +51,7 @@ NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deletin
 # Steps that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools kustomize manifests installers
 
-.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers e2e-networks crds docs demo lab sim soak bench $(addprefix bench-,$(BENCH_AREAS))
+.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers e2e-networks crds docs demo lab sim soak bench bench-programs bench-page
 .PHONY: dist cross-tools test-arm64 test-install kustomize-all check-tag sign github-release runner-disk
 
 help: ## List the recipes
@@ -198,49 +201,36 @@ lab: setup tools debug-image ## Start the lab and open a shell in it
 	@$(BUILD) --bin lab
 	@target/debug/lab
 
-bench: $(addprefix bench-,$(or $(AREA),$(BENCH_AREAS))) ## Measure and print tables; one area: make bench AREA=addresses
+# An area that fails does not stop the others. After `make bench AREA=NAME` for it, `make bench-page` completes the run.
+bench: bench-programs ## Measure everything and write docs/performance.md; takes hours. Only print one area: AREA=layer2
+ifeq ($(AREA),)
+	@rm -rf target/bench
+	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
+	@$(MAKE) bench-page
+else
+	@$(MAKE) measure-$(AREA)
+endif
 
-# The cores are built separately for their benchmarks. The lab then adds its figures to the allocator's.
-bench-addresses: setup tools image
-	@$(CARGO) bench $(LOCKED) --quiet -p operator-core --bench allocator
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench addresses
+bench-page: ## Write docs/performance.md from the samples in target/bench
+	@$(BENCH) page
 
-# Needs no lab. LBSTACK_BINARY names the binary to measure; by default it is that of the image.
-bench-cli: $(if $(LBSTACK_BINARY),,image)
-	@$(BUILD) --bin bench-cli
-	@target/debug/bench-cli $(or $(LBSTACK_BINARY),$(BINARY))
-
-bench-speaker:
-	@$(CARGO) bench $(LOCKED) --quiet -p speaker-core --bench speaker
-
-bench-lab: setup tools image
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench lab
-
-# Only this benchmark needs keepalived, as a baseline.
-bench-layer2: setup tools image
+bench-programs: setup tools image
 	@tests/e2e/tools/setup keepalived:keepalived
-	@$(CARGO) bench $(LOCKED) --quiet -p speaker-core --bench layer2 -- $(MINUTES)
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench layer2
-	@target/release/bench many
+	@$(BUILD) --release --bin bench
 
-bench-bgp: setup tools image
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench bgp
+measure-allocator measure-simulation: measure-%:
+	@$(CARGO) bench $(LOCKED) --quiet --workspace --bench $*
+	@$(BENCH) show $*
 
-bench-failover: setup tools image
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench failover --rounds 5
-	@target/release/bench api-server --rounds 5
+measure-plan:
+	@programs=$(LAB_PROGRAMS); PATH=$$programs:$$PATH $(BENCH) plan $(BINARY)
+	@$(BENCH) show plan
 
-bench-large: setup tools image
-	@$(CARGO) build $(LOCKED) --release --workspace --bin bench
-	@target/release/bench large
-
-bench-%:
-	@echo "make bench: there is no area $*; the areas are: $(BENCH_AREAS)" >&2; exit 1
+# From 1.33 on, the API server counts all cluster IPs for each new Service, and 10,000 take a quarter of an hour to create.
+measure-many measure-backlog: export LBSTACK_KUBERNETES ?= 1.32.3
+measure-%:
+	@$(BENCH) $* $(PART)
+	@$(BENCH) show $*
 
 sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
 	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)

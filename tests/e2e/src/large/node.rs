@@ -171,10 +171,11 @@ fn settings(host: &Host, number: u8, protocol: Protocol) -> Vec<String> {
     if protocol == Protocol::Layer2 {
         lines.push(format!("addr add {}/16 dev eth0", on_pool_network(number)));
         // All namespaces share one limit of 1,024 learned neighbors, and gossip needs one for each pair of nodes.
+        // The node may have learned some already, from the requests of other nodes.
         for other in (1..=MAX_NODES).filter(|other| *other != number) {
             let host = Host::client("", other);
             let addresses = [host.ipv4(), on_pool_network(other)];
-            lines.extend(addresses.map(|address| format!("neigh add {address} lladdr {} dev eth0", host.mac())));
+            lines.extend(addresses.map(|address| format!("neigh replace {address} lladdr {} dev eth0", host.mac())));
         }
     }
     lines

@@ -217,9 +217,11 @@ fn bare() -> Value {
     plain(json!({"loadBalancerClass": OTHER_CLASS}), &[])
 }
 
-/// A status with a condition of another controller.
+/// A status without an address, and with a condition of another controller.
 fn status() -> Value {
-    status_of("", "False")
+    let mut patch = status_of("", "False");
+    patch["status"]["loadBalancer"] = json!({"ingress": null});
+    patch
 }
 
 fn status_of(message: &str, status: &str) -> Value {

@@ -1,7 +1,7 @@
 //! `bench api-server`: how long the API server's address is away when its layer-2 owner fails.
 //!
 //! A client requests `/readyz` on a new TLS connection at a fixed interval. A sample is the time from just before the
-//! fault until the first answer after which no request fails. The medians go to `target/bench/failover.json`.
+//! fault until the first answer after which no request fails.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -9,32 +9,32 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
 use e2e::cluster::node::Node;
+use e2e::lab::LabOptions;
 use e2e::platform::api_server::layer2_spec;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
-use crate::options::{Effort, Part};
+use crate::options::{Area, Part, with_default_timing};
 use crate::report::{Report, millis};
-use crate::targets::Bound::{self, AtMost};
 
 const POWER_CUT: &str = "api_server_power_cut_ms";
 const KILLED: &str = "api_server_killed_ms";
 
-pub(crate) const PARTS: &[Part] = &[
+pub(crate) const AREA: Area =
+    Area { name: "api-server", parts: PARTS, lab: || with_default_timing(LabOptions::with_api_servers()), tools: &[] };
+
+const PARTS: &[Part] = &[
     Part {
         name: "kills",
         what: "the API server of the address's owner is killed",
-        measure: |platform, effort, report| measure(platform, effort, report, KILLED, Node::kill_api_server),
+        measure: |platform, rounds, report| measure(platform, rounds, report, KILLED, Node::kill_api_server),
     },
     Part {
         name: "power-cuts",
         what: "the owner of the API server's address loses its power",
-        measure: |platform, effort, report| measure(platform, effort, report, POWER_CUT, Node::power_off),
+        measure: |platform, rounds, report| measure(platform, rounds, report, POWER_CUT, Node::power_off),
     },
 ];
-
-/// Figure, target, and MetalLB's figure where it is known.
-pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[(POWER_CUT, AtMost(1_000.0), ""), (KILLED, AtMost(3_000.0), "")];
 
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Time for a returned node's record and check to reach all members.
@@ -44,16 +44,15 @@ const MARGIN: Duration = Duration::from_secs(2);
 
 type Fault = fn(&Node) -> Result<()>;
 
-fn measure(platform: &Platform<'_>, effort: Effort, report: &mut Report, figure: &str, fault: Fault) -> Result<()> {
+fn measure(platform: &Platform<'_>, rounds: usize, report: &mut Report, series: &str, fault: Fault) -> Result<()> {
     platform.replace_spec_and_wait(&layer2_spec(ADDRESS))?;
-    for _ in 0..effort.cuts {
+    for _ in 0..rounds {
         sleep(PAUSE);
         platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
         let owner = platform.wait_owner(&ADDRESS.to_string(), DEFAULT_TIMEOUT)?;
-        report.sample(figure, millis(outage(platform, &owner, fault)?));
+        report.sample(series, millis(outage(platform, &owner, fault)?));
         platform.restore_control_plane_node(&owner)?;
     }
-    report.quantile(figure, figure, 0.5);
     Ok(())
 }
 

@@ -1,7 +1,6 @@
 //! `bench bgp`: how fast routes reach and leave real routers, what planned changes cost, and a speaker's memory.
 //!
-//! Times come from the routers: the record of their kernel routes, or FRR's log. The figures go to
-//! `target/bench/bgp.json`, and a run of some parts keeps the figures of the others.
+//! Times come from the routers: the record of their kernel routes, or FRR's log.
 
 mod scale;
 
@@ -10,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use crds::names::annotation;
-use e2e::network::router::{Bird, Daemon, Frr, Router, example_with_bfd};
+use e2e::lab::LabOptions;
+use e2e::network::router::{self, Bird, Daemon, Frr, Router, example_with_bfd};
 use e2e::platform::plain::plain;
 use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
@@ -19,27 +19,19 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::layer2::count;
-use crate::options::{Effort, Part};
+use crate::options::{Area, Part, with_default_timing};
 use crate::report::Report;
-use crate::targets::Bound::{self, AtMost};
+
+pub(crate) const AREA: Area =
+    Area { name: "bgp", parts: PARTS, lab: || with_default_timing(LabOptions::default()), tools: router::TOOLS };
 
 /// The thousands of Services come last, because they stay until the lab ends.
-pub(crate) const PARTS: &[Part] = &[
+const PARTS: &[Part] = &[
     Part { name: "endpoints", what: "an endpoint changes → the router's route changes", measure: endpoints },
     Part { name: "rollouts", what: "speakers are rolled out with BFD on", measure: rollouts },
     Part { name: "drains", what: "a node is drained while a client connects", measure: drains },
     Part { name: "power-cuts", what: "a node loses its power, with BFD at 50 ms x 3", measure: power_cuts },
     Part { name: "scale", what: "10,000 prefixes: to FRR beside BIRD, then to 16 peers", measure: scale::ten_thousand },
-];
-
-/// Figure, target, and MetalLB's figure where it is known.
-pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
-    ("bfd_failover_ms_median", AtMost(250.0), ""),
-    ("announce_10k_vs_bird_ratio", AtMost(1.0), ""),
-    ("endpoint_to_update_ms_median", AtMost(50.0), ""),
-    ("rollout_withdrawals", AtMost(0.0), ""),
-    ("drain_failed_connections", AtMost(0.0), ""),
-    ("speaker_rss_mib", AtMost(40.0), ""),
 ];
 
 const NAMESPACE: &str = "routed";
@@ -110,50 +102,47 @@ pub(crate) fn time_to_route<D: Daemon>(
 
 /// From the start of the request that writes an EndpointSlice until the UPDATE of the last node has changed the route.
 /// The router is BIRD, because FRR collects changes for 50 ms before it installs them.
-fn endpoints(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn endpoints(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let router = peer_with::<Bird>(platform, "routers/bird.conf", 300)?;
     let mut service = plain(json!({}), &[]);
     service["metadata"] = json!({"name": "toggled", "namespace": NAMESPACE});
     let slice = |nodes: &[&str]| workload::endpoints(NAMESPACE, "toggled", nodes);
     let address = deploy(platform, service, slice(&["a"]))?;
     router.wait_route(&address, NODES)?;
-    for _ in 0..effort.pages {
+    for _ in 0..rounds * 4 {
         for (endpoints, nodes) in [(&[][..], &[][..]), (&["a"][..], NODES)] {
             sleep(PAUSE);
             let since = Timestamp::now();
             platform.lab.apply(&slice(endpoints).to_string())?;
-            report.sample("endpoint_to_update_ms", time_to_route(&router, &address, nodes, since)?);
+            report.sample("endpoint_to_route_ms", time_to_route(&router, &address, nodes, since)?);
         }
     }
-    report.quantile("endpoint_to_update_ms_median", "endpoint_to_update_ms", 0.5);
-    report.quantile("endpoint_to_update_ms_max", "endpoint_to_update_ms", 1.0);
     Ok(())
 }
 
 /// The router has no graceful restart with the speakers. A withdrawal is a change to a route that lacks a node.
-fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn rollouts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let (router, address) = served_through_frr(platform, 300)?;
-    for _ in 0..effort.bursts {
+    for _ in 0..rounds {
         let since = Timestamp::now();
         platform.roll_out_speakers()?;
         // BFD needs 0.9 s to notice a session that the last speaker dropped.
         sleep(Duration::from_secs(2));
         let changes = router.route_changes(&address, since)?;
-        report.sample("rollout_withdrawals", count(changes.iter().filter(|(_, nodes)| nodes != NODES).count()));
+        report.sample("bgp_rollout_withdrawals", count(changes.iter().filter(|(_, nodes)| nodes != NODES).count()));
         wait_all_paths(&router, &address, 300)?;
     }
-    report.quantile("rollout_withdrawals", "rollout_withdrawals", 1.0);
     Ok(())
 }
 
 /// Counts every failure of a client that opens a connection every 10 ms, until a second after the path is withdrawn.
-fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn drains(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let (mut router, address) = served_through_frr(platform, 300)?;
     let (client, url) = (router.add_client()?, format!("http://{address}/"));
     until("twenty pages in a row", DEFAULT_TIMEOUT, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
     let annotate =
         |change: &str| platform.lab.kubectl(&["annotate", "node", VICTIM, &format!("{}{change}", annotation::DRAIN)]);
-    for _ in 0..effort.bursts {
+    for _ in 0..rounds {
         let probe = client.probe(&url, HUNDRED_A_SECOND)?;
         annotate("=true")?;
         until("the drained node's path to be withdrawn", DEFAULT_TIMEOUT, || {
@@ -163,19 +152,18 @@ fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Resul
         sleep(Duration::from_secs(1));
         let seen = probe.stop()?;
         platform.lab.log(format_args!("drain: {} connections, failures: {:?}", seen.attempts().len(), seen.failures()));
-        report.sample("drain_failed_connections", count(seen.failed()));
+        report.sample("bgp_drain_failed", count(seen.failed()));
         annotate("-")?;
         router.wait_route(&address, NODES)?;
     }
-    report.quantile("drain_failed_connections", "drain_failed_connections", 1.0);
     Ok(())
 }
 
 /// From just before the node's link is cut until the router's kernel no longer routes over it.
-fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let (router, address) = served_through_frr(platform, 50)?;
     let node = platform.lab.node(VICTIM)?;
-    for _ in 0..effort.cuts {
+    for _ in 0..rounds * 2 {
         sleep(PAUSE);
         // On a busy machine BFD may have dropped a path by itself, which would make the sample too short.
         router.wait_route(&address, NODES)?;
@@ -187,7 +175,5 @@ fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> R
         node.power_on()?;
         wait_all_paths(&router, &address, 50)?;
     }
-    report.quantile("bfd_failover_ms_median", "bfd_failover_ms", 0.5);
-    report.quantile("bfd_failover_ms_max", "bfd_failover_ms", 1.0);
     Ok(())
 }

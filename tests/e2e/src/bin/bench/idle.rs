@@ -1,4 +1,4 @@
-//! The CPU usage of idle speakers.
+//! The CPU usage and the memory of idle processes.
 //!
 //! The caller must wait until the cluster is idle.
 
@@ -6,9 +6,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use e2e::platform::{NAMESPACE, Platform};
+use e2e::platform::{NAMESPACE, Platform, resident_mebibytes};
 
-use super::report::Report;
+use crate::report::Report;
 
 /// Long enough when the load is constant.
 pub(crate) const SHORT_WINDOW: Duration = Duration::from_secs(30);
@@ -18,8 +18,8 @@ pub(crate) const REFRESH_WINDOW: Duration = Duration::from_secs(330);
 /// Clock ticks per second, the unit of process times (`proc_pid_stat(5)`) on all machines that run the lab.
 const TICKS: f64 = 100.0;
 
-/// Takes one sample per speaker, in percent of a core. The figure is the maximum.
-pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration, report: &mut Report) -> Result<()> {
+/// Takes one sample per speaker, in percent of a core.
+pub(crate) fn speakers(platform: &Platform<'_>, series: &str, watched: Duration, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let mut speakers = Vec::new();
     for node in lab.all_nodes() {
@@ -31,10 +31,15 @@ pub(crate) fn speakers(platform: &Platform<'_>, figure: &str, watched: Duration,
     sleep(watched);
     let (after, took) = (used()?, began.elapsed().as_secs_f64());
     for (before, after) in before.into_iter().zip(after) {
-        report.sample(figure, (after - before) / TICKS / took * 100.0);
+        report.sample(series, (after - before) / TICKS / took * 100.0);
     }
-    report.quantile(figure, figure, 1.0);
     Ok(())
+}
+
+/// The resident memory of the largest `operator` or `speaker` process, rounded up to MiB.
+pub(crate) fn largest_resident(component: &str) -> Result<f64> {
+    let largest = resident_mebibytes(component)?.into_iter().max();
+    Ok(largest.with_context(|| format!("found no {component} process"))? as f64)
 }
 
 /// Returns a process's CPU time in ticks: fields 14 and 15 of its `stat`. Parses after the name, which can contain

@@ -1,7 +1,7 @@
 //! `bench large`: what each kind of change costs in clusters of 10, 30 and 100 nodes with 1,000 Services.
 //!
 //! One lab serves all sizes, because the cluster only grows. Counts come from the API server's metrics and need no idle
-//! machine; times do. The figures go to `target/bench/large.json` as `PROTOCOL_NODES_NAME`.
+//! machine; times do. A series is called `PROTOCOL_NODES_NAME`.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use crate::report::Report;
 
 mod deaths;
 mod options;
-mod table;
+pub(crate) mod table;
 
 pub(crate) use options::{Options, USAGE};
 
@@ -53,11 +53,8 @@ struct Bench<'a, 'lab> {
 }
 
 impl Bench<'_, '_> {
-    /// Adds a sample, and updates the figure: the median, or for what must never happen the maximum.
     fn sample(&mut self, name: &str, value: f64) {
-        let figure = table::figure(self.cluster.protocol(), self.nodes, name);
-        self.report.sample(&figure, value);
-        self.report.quantile(&figure, &figure, if name.ends_with("_max") { 1.0 } else { 0.5 });
+        self.report.sample(table::series(self.cluster.protocol(), self.nodes, name), value);
     }
 
     fn sample_cost(&mut self, name: &str, cost: &Traffic) {
@@ -71,13 +68,9 @@ impl Bench<'_, '_> {
 
 pub(crate) fn run(options: &Options) -> Result<()> {
     let lab = Lab::start(sandbox::enter(router::TOOLS)?, &large::lab_options())?;
-    let versions = [("kubernetes", crate::kubernetes(&lab)?), ("kernel", crate::kernel()?)];
-    let mut report = Report::begin("large.live");
     let mark = lab.observers().begin()?;
     // The lab would ask every node for every address, over and over.
-    let measured = lab.observers().without_solicitations(|| measure(&lab, options, &mut report));
-    table::print(options, &report.figures);
-    report.save(&versions)?;
+    let measured = lab.observers().without_solicitations(|| measure(&lab, options));
     if measured.is_err() {
         let directory = repository().join("target/lab/bench");
         lab.dump(&directory, mark).context("writing the dump")?;
@@ -86,7 +79,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     measured
 }
 
-fn measure(lab: &Lab, options: &Options, report: &mut Report) -> Result<()> {
+fn measure(lab: &Lab, options: &Options) -> Result<()> {
+    let versions = crate::versions(lab)?;
     let mut cluster = Cluster::install(lab)?;
     let mut has_services = false;
     for &protocol in &options.protocols {
@@ -99,10 +93,12 @@ fn measure(lab: &Lab, options: &Options, report: &mut Report) -> Result<()> {
                 cluster.settle()?;
             }
             let router = router.as_ref().map(|router| &router.daemon);
-            let mut bench = Bench { cluster: &mut cluster, router, nodes, report };
             for part in &options.parts {
                 lab.log(format_args!("— {}, {nodes} nodes: {}", protocol.as_str(), part.what));
+                let mut report = Report::begin(format!("large.{}.{nodes}.{}", protocol.as_str(), part.name));
+                let mut bench = Bench { cluster: &mut cluster, router, nodes, report: &mut report };
                 (0..options.rounds).try_for_each(|round| (part.measure)(&mut bench, round)).context(part.what)?;
+                report.save(&versions)?;
             }
         }
     }
@@ -138,7 +134,7 @@ fn service(bench: &mut Bench<'_, '_>, round: usize) -> Result<()> {
     let group = format!("one-{}-{}-{round}", bench.cluster.protocol().as_str(), bench.nodes);
     let (cost, took) = bench.cluster.cost_of(|cluster| cluster.create_services(&group, 1))?;
     bench.sample_cost("service", &cost);
-    bench.sample("service_seconds", took.as_secs_f64());
+    bench.sample("service_s", took.as_secs_f64());
     Ok(())
 }
 
@@ -151,7 +147,7 @@ fn burst(bench: &mut Bench<'_, '_>, _round: usize) -> Result<()> {
     cluster.delete_services("burst")?;
     cluster.settle()?;
     cluster.lab.log(format_args!("burst: {took:.1?}, {writes} writes by speakers"));
-    bench.sample("burst_seconds", took.as_secs_f64());
+    bench.sample("burst_s", took.as_secs_f64());
     bench.sample("burst_speaker_writes_per_second", rate);
     Ok(())
 }
@@ -164,7 +160,7 @@ fn configuration(bench: &mut Bench<'_, '_>, _round: usize) -> Result<()> {
         Ok(began.elapsed())
     })?;
     bench.sample_cost("config", &cost);
-    bench.sample("config_seconds", took.as_secs_f64());
+    bench.sample("config_s", took.as_secs_f64());
     Ok(())
 }
 
@@ -200,6 +196,6 @@ fn restart(bench: &mut Bench<'_, '_>, _round: usize) -> Result<()> {
     let cost = cluster.traffic()?;
     bench.sample_cost("restart", &cost);
     bench.sample("restart_lists", cost.lists);
-    bench.sample("restart_seconds", took.as_secs_f64());
+    bench.sample("restart_s", took.as_secs_f64());
     Ok(())
 }

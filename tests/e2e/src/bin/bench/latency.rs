@@ -1,16 +1,25 @@
-//! Latency of one Service at a time: until it has an address, and until a client gets a response.
+//! `bench latency`: the latency of one Service at a time: until it has an address, and until a client gets a response.
 
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
 use crds::names::annotation;
+use e2e::lab::LabOptions;
 use e2e::platform::plain::{plain, typed};
 use e2e::platform::{Platform, workload};
 use serde_json::json;
 
-use super::report::{Report, millis};
-use super::{Effort, POOL};
+use crate::POOL;
+use crate::options::{Area, Part};
+use crate::report::{Report, millis};
+
+pub(crate) const AREA: Area = Area { name: "latency", parts: PARTS, lab: LabOptions::default, tools: &[] };
+
+const PARTS: &[Part] = &[
+    Part { name: "address", what: "Service created → address in its status", measure: to_address },
+    Part { name: "page", what: "Service created → first page at a client", measure: to_first_page },
+];
 
 /// The namespace for Services without pods.
 const ADDRESSES: &str = "addresses";
@@ -18,30 +27,19 @@ const ADDRESSES: &str = "addresses";
 const PAGES: &str = "pages";
 /// Pause between samples, so that the event and the announcement after an allocation do not slow the baseline.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Samples between two progress lines.
-const PROGRESS_INTERVAL: usize = 20;
+const ADDRESSES_PER_ROUND: usize = 20;
+const PAGES_PER_ROUND: usize = 4;
 
 /// Pairs each sample with a baseline: a create and a status patch of a Service that no controller handles.
-pub(crate) fn to_address(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn to_address(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     platform.lab.apply(&workload::namespace(ADDRESSES).to_string())?;
     // The first pair opens connections; it is not counted.
     pair(platform, 0)?;
-    for number in 1..=effort.pairs {
+    for number in 1..=rounds * ADDRESSES_PER_ROUND {
         let (ours, baseline) = pair(platform, number)?;
         report.sample("service_to_address_ms", ours);
-        report.sample("create_and_status_patch_alone_ms", baseline);
-        report.sample("service_to_address_over_alone_ratio", ours / baseline);
-        if number % PROGRESS_INTERVAL == 0 {
-            let total = effort.pairs;
-            platform.lab.log(format_args!("{number} of {total}: {ours:.1} ms, the requests alone {baseline:.1} ms"));
-        }
+        report.sample("create_and_patch_ms", baseline);
     }
-    for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
-        for what in ["service_to_address", "create_and_status_patch_alone"] {
-            report.quantile(&format!("{what}_{figure}_ms"), &format!("{what}_ms"), quantile);
-        }
-    }
-    report.quantile("service_to_address_over_alone_median_ratio", "service_to_address_over_alone_ratio", 0.5);
     platform.lab.remove_namespace(ADDRESSES)
 }
 
@@ -65,19 +63,16 @@ fn pair(platform: &Platform<'_>, number: usize) -> Result<(f64, f64)> {
 }
 
 /// Every Service stays until the end, so each gets an address that is not in the client's neighbor cache.
-pub(crate) fn to_first_page(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+fn to_first_page(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(PAGES), workload::deployment(PAGES, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", PAGES, "deployment/web", "--timeout=300s"])?;
-    for number in 1..=effort.pages {
+    for number in 1..=rounds * PAGES_PER_ROUND {
         let service = typed(&workload::service(PAGES, "web"), PAGES, &format!("number-{number}"))?;
         let answer = platform.first_answer(&service)?;
         let took = millis(answer.to_answer);
-        lab.log(format_args!("{number} of {}: a page from {} after {took:.1} ms", effort.pages, answer.address));
-        report.sample("service_to_first_page_ms", took);
-    }
-    for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
-        report.quantile(&format!("service_to_first_page_{figure}_ms"), "service_to_first_page_ms", quantile);
+        lab.log(format_args!("a page from {} after {took:.1} ms", answer.address));
+        report.sample("service_to_page_ms", took);
     }
     platform.lab.remove_namespace(PAGES)
 }

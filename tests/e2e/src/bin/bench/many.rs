@@ -1,5 +1,5 @@
 //! `bench many`: failover with 5,000 addresses on three nodes, and a speaker's resource use in a large cluster
-//! (`relists`). Its figures are added to `target/bench/layer2.json`.
+//! (`relists`).
 //!
 //! One figure is the time from the power cut until other nodes have announced every address of the dead node. The other
 //! is the time until a client that continuously requests a sample of them has a reply for each. Unlike in `layer2.rs`,
@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -15,22 +16,23 @@ use e2e::network;
 use e2e::observers::recorder::frame::Claim;
 use e2e::observers::recorder::solicitor::Solicitor;
 use e2e::platform::plain::plain;
-use e2e::platform::{DEFAULT_TIMEOUT, Platform, resident_mebibytes, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
 use e2e::wait::until;
 use ipnet::IpNet;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::options::Part;
+use crate::options::{Area, Part, with_slow_proxies};
 use crate::report::Report;
 use crate::shown::created_and_shown;
-use crate::targets::Bound::{self, AtMost};
-use crate::{Effort, POOL, RANGE};
+use crate::{POOL, RANGE};
 
 mod relists;
 
-/// `relists` runs last, because its 10,000 Services stay until the lab ends.
-pub(crate) const PARTS: &[Part] = &[
+pub(crate) const AREA: Area = Area { name: "many", parts: PARTS, lab: with_slow_proxies, tools: &[] };
+
+/// `relists` adds its Services to those of `lost`.
+const PARTS: &[Part] = &[
     Part { name: "lost", what: "5,000 addresses, a node loses its power", measure: five_thousand },
     Part {
         name: "relists",
@@ -39,63 +41,61 @@ pub(crate) const PARTS: &[Part] = &[
     },
 ];
 
-/// Each row has a figure, its target and MetalLB's result.
-pub(crate) const TARGETS: &[(&str, Bound, &str)] = &[
-    ("failover_5000_addresses_ms", AtMost(500.0), ""),
-    ("failover_5000_sample_answered_ms", AtMost(1_000.0), ""),
-    ("speaker_rss_10k_mib", AtMost(20.0), "171 at 5,000"),
-    ("speaker_rss_10k_peak_mib", AtMost(40.0), ""),
-    ("speaker_idle_10k_cpu_percent", AtMost(1.0), ""),
-];
-
+/// The Services of each namespace.
 const SERVICES: u16 = 5_000;
-const NAMESPACE: &str = "many";
+const NAMESPACES: [&str; 2] = ["many", "more"];
 /// Concurrent requests.
 const CONCURRENCY: usize = 32;
 /// The operator counts as idle after this long without a write. Announcements are debounced for 10 s.
 const QUIET_PERIOD: Duration = Duration::from_secs(11);
-/// Timeout for each step. Kubernetes 1.36 recounts all cluster IPs for each new Service (`Used` in
-/// pkg/registry/core/service/ipallocator), so creating 10,000 takes 15 minutes on two CPUs even without lbstack.
+/// Timeout for each step.
 const TIMEOUT: Duration = Duration::from_secs(1_800);
 /// How many of the dead node's addresses the client requests, in batches. Each is requested about 20 times a second.
 const SAMPLE: usize = 200;
 const BATCH_INTERVAL: Duration = Duration::from_millis(4);
 
-fn five_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
-    let lab = platform.lab;
+fn five_thousand(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let since = Timestamp::now();
-    create(platform, NAMESPACE, SERVICES)?;
-    let largest = resident_mebibytes("speaker")?.into_iter().max().context("found no speaker process")?;
-    report.figures.insert("speaker_rss_5k_with_endpoints_mib".to_owned(), f64::from(u32::try_from(largest)?));
-
+    create(platform, NAMESPACES[0])?;
     let (dead, lost) = busiest(platform, since)?;
+    for _ in 0..rounds {
+        let [announced, answered] = power_cut(platform, &dead, &lost)?;
+        platform.lab.log(format_args!(
+            "{dead} owned {} addresses; all were announced after {announced:.0} ms, and the sample answered after {answered:.0} ms",
+            lost.len()
+        ));
+        report.sample("many_announced_ms", announced);
+        report.sample("many_answered_ms", answered);
+        platform.lab.node(&dead)?.power_on()?;
+        platform.lab.wait_node(&dead, true, DEFAULT_TIMEOUT)?;
+        platform.wait_speakers()?;
+        platform.end_hold_downs()?;
+        platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
+    }
+    Ok(())
+}
+
+/// Returns the milliseconds until all lost addresses are announced, and until a sample of them is answered.
+fn power_cut(platform: &Platform<'_>, dead: &str, lost: &BTreeSet<IpAddr>) -> Result<[f64; 2]> {
     let sample: BTreeSet<IpAddr> = lost.iter().step_by(lost.len().div_ceil(SAMPLE)).copied().collect();
     let asked = sample.clone();
     let solicitor = Solicitor::start_every(BATCH_INTERVAL, network::BRIDGE, move || asked.clone())?;
     let cut = Timestamp::now();
-    lab.node(&dead)?.power_off()?;
+    platform.lab.node(dead)?.power_off()?;
+    // The frames carry the kernel's timestamps, so this thread need not compete with the speakers for a processor.
+    sleep(Duration::from_secs(2));
     let taken = until(&format!("others to announce the {} addresses of {dead}", lost.len()), DEFAULT_TIMEOUT, || {
-        first_of(platform, (cut, &dead), &lost, |claim| claim.gratuitous)
+        first_of(platform, (cut, dead), lost, |claim| claim.gratuitous)
     })?;
     let answered = until(&format!("others to answer for {} of them", sample.len()), DEFAULT_TIMEOUT, || {
-        first_of(platform, (cut, &dead), &sample, |claim| !claim.gratuitous)
+        first_of(platform, (cut, dead), &sample, |claim| !claim.gratuitous)
     })?;
     drop(solicitor);
-    lab.node(&dead)?.power_on()?;
-    lab.wait_node(&dead, true, DEFAULT_TIMEOUT)?;
     let after_cut = |times: BTreeMap<IpAddr, Timestamp>| {
         let last = times.into_values().max().context("the dead node had no address")?;
         anyhow::Ok(last.duration_since(cut).as_secs_f64() * 1_000.0)
     };
-    let (announced, answered) = (after_cut(taken)?, after_cut(answered)?);
-    lab.log(format_args!(
-        "{dead} owned {} of {SERVICES} addresses; all were announced after {announced:.0} ms, and the sample of {} was answered after {answered:.0} ms",
-        lost.len(),
-        sample.len()
-    ));
-    report.figures.insert("failover_5000_addresses_ms".to_owned(), announced);
-    report.figures.insert("failover_5000_sample_answered_ms".to_owned(), answered);
-    platform.lab.remove_namespace(NAMESPACE)
+    Ok([after_cut(taken)?, after_cut(answered)?])
 }
 
 /// Returns the node that owns the most addresses, and those addresses.
@@ -129,15 +129,19 @@ fn first_of(
     Ok(first)
 }
 
-/// Creates Services with the same three endpoints, and waits until all have addresses and the cluster is idle.
-fn create(platform: &Platform<'_>, namespace: &'static str, services: u16) -> Result<()> {
+/// Fills a new namespace with Services that have the same three endpoints, and waits until all have addresses and the
+/// cluster is idle. A namespace that exists stays as it is.
+fn create(platform: &Platform<'_>, namespace: &'static str) -> Result<()> {
     let lab = platform.lab;
+    if !lab.kubectl(&["get", "namespace", namespace, "--ignore-not-found"])?.is_empty() {
+        return Ok(());
+    }
     lab.apply(&workload::manifest(&[workload::namespace(namespace), workload::deployment(namespace, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", namespace, "deployment/web", "--timeout=300s"])?;
     platform.wait_idle(QUIET_PERIOD)?;
     let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
-    created_and_shown(lab, (namespace, service), (services, CONCURRENCY), TIMEOUT)?;
-    lab.log(format_args!("{services} Services have their addresses; waiting until all is quiet"));
+    created_and_shown(lab, (namespace, service), (SERVICES, CONCURRENCY), TIMEOUT)?;
+    lab.log(format_args!("{SERVICES} Services have their addresses; waiting until all is quiet"));
     platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
     lab.log("all is quiet");
     Ok(())

@@ -1,146 +1,66 @@
-//! The command line: `bench [lab|addresses|layer2|many|bgp|failover|api-server] [PART…] [--quick | --rounds N]`.
+//! The areas that run in the usual lab, and their command line: `bench AREA [PART…] [--quick | --rounds N]`.
 //!
 //! Without a part, all parts of the area run. Parts always run in the order of their table.
 
-use anyhow::{Context, Result, bail, ensure};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use e2e::cluster::control_plane::Grace;
+use e2e::lab::LabOptions;
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{PARTS, addresses, api_server, bgp, fast_failover, large, layer2, many};
+use crate::{addresses, api_server, backlog, bgp, cut_off, fast_failover, large, latency, layer2, many};
+
+/// The rounds of a run whose figures are published.
+pub(crate) const ROUNDS: usize = 5;
+
+const AREAS: [&Area; 9] = [
+    &latency::AREA,
+    &addresses::AREA,
+    &backlog::AREA,
+    &layer2::AREA,
+    &many::AREA,
+    &bgp::AREA,
+    &fast_failover::AREA,
+    &api_server::AREA,
+    &cut_off::AREA,
+];
+
+/// A lab in which kube-proxy and the node controller have Kubernetes' default timing.
+pub(crate) fn with_default_timing(lab: LabOptions) -> LabOptions {
+    LabOptions { proxy_sync_period: Duration::from_secs(1), grace: Grace(Duration::from_secs(50)), ..lab }
+}
+
+/// A lab for thousands of Services. Three kube-proxies that program them every second would use all CPU time.
+pub(crate) fn with_slow_proxies() -> LabOptions {
+    LabOptions { proxy_sync_period: Duration::from_secs(20), ..LabOptions::default() }
+}
+
+/// Parts that share a lab.
+pub(crate) struct Area {
+    pub(crate) name: &'static str,
+    pub(crate) parts: &'static [Part],
+    pub(crate) lab: fn() -> LabOptions,
+    /// The sets of programs that it needs besides the cluster's.
+    pub(crate) tools: &'static [&'static str],
+}
 
 /// One measurement.
-#[derive(Debug)]
 pub(crate) struct Part {
     /// The name on the command line.
     pub(crate) name: &'static str,
     /// The description for `--help` and the progress output.
     pub(crate) what: &'static str,
-    pub(crate) measure: fn(&Platform<'_>, Effort, &mut Report) -> Result<()>,
-}
-
-/// The number of samples of each kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Effort {
-    /// Services created one at a time, each paired with a baseline.
-    pub(crate) pairs: usize,
-    /// Services that a client waits for. With BGP, endpoint changes.
-    pub(crate) pages: usize,
-    /// Bursts, each paired with a baseline. With BGP, rollouts and drains.
-    pub(crate) bursts: usize,
-    /// Power cuts.
-    pub(crate) cuts: usize,
-    /// Runs with 1,000 Services, each paired with a baseline. With BGP, transfers paired with BIRD's.
-    pub(crate) address_pairs: usize,
-    /// Runs with several thousand Services. Zero skips all measurements of that size.
-    pub(crate) large_pairs: usize,
-    /// Leader terminations per signal.
-    pub(crate) leaders: usize,
-    /// Power cuts of the owner, each paired with one of keepalived's master.
-    pub(crate) cut_pairs: usize,
-    /// Repetitions of each speaker fault, rollout or drain.
-    pub(crate) repetitions: usize,
-    /// ARP requests or neighbor solicitations per address, each paired with one that the kernel answers.
-    pub(crate) requests: u32,
-}
-
-impl Effort {
-    /// Enough samples for figures that are published.
-    pub(crate) const FULL: Self = Self {
-        pairs: 100,
-        pages: 20,
-        bursts: 3,
-        cuts: 10,
-        address_pairs: 5,
-        large_pairs: 5,
-        leaders: 5,
-        cut_pairs: 20,
-        repetitions: 10,
-        requests: REQUESTS,
-    };
-    /// Enough samples to show that the benchmark works.
-    pub(crate) const QUICK: Self = Self {
-        pairs: 20,
-        pages: 5,
-        bursts: 2,
-        cuts: 2,
-        address_pairs: 1,
-        large_pairs: 0,
-        leaders: 1,
-        cut_pairs: 2,
-        repetitions: 1,
-        requests: 500,
-    };
-
-    /// `count` samples of everything except address requests, whose percentiles always need many.
-    pub(crate) const fn rounds(count: usize) -> Self {
-        Self {
-            pairs: count,
-            pages: count,
-            bursts: count,
-            cuts: count,
-            address_pairs: count,
-            large_pairs: count,
-            leaders: count,
-            cut_pairs: count,
-            repetitions: count,
-            requests: REQUESTS,
-        }
-    }
-}
-
-/// About a minute of requests.
-const REQUESTS: u32 = 6_000;
-
-/// A group of parts that share a result file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Area {
-    /// Latencies that users notice.
-    Lab,
-    /// The cost of allocation.
-    Addresses,
-    /// Layer 2 during node and speaker failures.
-    Layer2,
-    /// Layer 2 with thousands of addresses.
-    Many,
-    /// Routes at real routers.
-    Bgp,
-    /// The effect of a dead node on clients, with and without `fastFailover`.
-    Failover,
-    /// Failover of the API server's address.
-    ApiServer,
-}
-
-impl Area {
-    /// The names on the command line.
-    const NAMED: [(&str, Self); 7] = [
-        ("lab", Self::Lab),
-        ("addresses", Self::Addresses),
-        ("layer2", Self::Layer2),
-        ("many", Self::Many),
-        ("bgp", Self::Bgp),
-        ("failover", Self::Failover),
-        ("api-server", Self::ApiServer),
-    ];
-
-    pub(crate) fn parts(self) -> &'static [Part] {
-        match self {
-            Self::Lab => PARTS,
-            Self::Addresses => addresses::PARTS,
-            Self::Layer2 => layer2::PARTS,
-            Self::Many => many::PARTS,
-            Self::Bgp => bgp::PARTS,
-            Self::Failover => fast_failover::PARTS,
-            Self::ApiServer => api_server::PARTS,
-        }
-    }
+    /// Takes the number of rounds, and at least one sample in each.
+    pub(crate) measure: fn(&Platform<'_>, usize, &mut Report) -> Result<()>,
 }
 
 /// The parsed command line.
-#[derive(Debug)]
 pub(crate) struct Options {
-    pub(crate) area: Area,
+    pub(crate) area: &'static Area,
     pub(crate) parts: Vec<&'static Part>,
-    pub(crate) effort: Effort,
+    pub(crate) rounds: usize,
 }
 
 impl Options {
@@ -148,56 +68,73 @@ impl Options {
     ///
     /// # Errors
     /// Fails on an unknown argument, and names it and the valid ones.
-    pub(crate) fn read(arguments: impl Iterator<Item = String>) -> Result<Self> {
-        let mut arguments = arguments.peekable();
-        let is_named = |first: &String| Area::NAMED.iter().find(|(name, _)| name == first);
-        let named = arguments.peek().and_then(is_named);
-        // Without an area, the arguments name parts of `lab`.
-        let area = named.map_or(Area::Lab, |(_, area)| *area);
-        arguments.next_if(|_| named.is_some());
-        let (mut named, mut effort) = (Vec::new(), None);
+    pub(crate) fn read(arguments: &[&str]) -> Result<Self> {
+        let mut arguments = arguments.iter().copied();
+        let name = arguments.next().unwrap_or_default();
+        let area = AREAS.into_iter().find(|area| area.name == name);
+        let area = area.with_context(|| format!("there is no area {name}; `bench --help` lists them"))?;
+        let known: Vec<_> = area.parts.iter().map(|part| part.name).collect();
+        let (mut named, mut rounds) = (Vec::new(), ROUNDS);
         while let Some(argument) = arguments.next() {
-            let requested = match argument.as_str() {
-                "--quick" => Effort::QUICK,
-                "--rounds" => rounds(arguments.next())?,
-                part if area.parts().iter().any(|known| known.name == part) => {
-                    named.push(argument);
-                    continue;
+            match argument {
+                "--quick" => rounds = 1,
+                "--rounds" => {
+                    let text = arguments.next().unwrap_or_default();
+                    let number = text.parse().ok().filter(|number| *number > 0);
+                    rounds = number.with_context(|| format!("--rounds needs a number above 0, not {text:?}"))?;
                 }
-                other => bail!("{}, not {other}", usage(area)),
-            };
-            ensure!(effort.replace(requested).is_none(), "the number of rounds is given twice: {argument}");
+                part if known.contains(&part) => named.push(part),
+                other => bail!("the parts of {name} are {}, not {other}", known.join(", ")),
+            }
         }
-        let parts = area.parts().iter().filter(|part| named.is_empty() || named.iter().any(|name| name == part.name));
-        Ok(Self { area, parts: parts.collect(), effort: effort.unwrap_or(Effort::FULL) })
+        let parts = area.parts.iter().filter(|part| named.is_empty() || named.contains(&part.name));
+        Ok(Self { area, parts: parts.collect(), rounds })
     }
 }
 
-fn rounds(count: Option<String>) -> Result<Effort> {
-    let count = count.context("--rounds needs a number")?;
-    let number = count.parse().ok().filter(|number| *number > 0);
-    number.map(Effort::rounds).with_context(|| format!("--rounds needs a number above 0, not {count}"))
-}
-
-const USAGE: &str = "usage: bench [lab|addresses|layer2|many|bgp|failover|api-server] [PART…] [--quick | --rounds N]";
-
-fn usage(area: Area) -> String {
-    let parts: Vec<&str> = area.parts().iter().map(|part| part.name).collect();
-    format!("{USAGE}; the parts of this area are {}", parts.join(", "))
-}
-
-/// All areas and their parts, for `--help`.
+/// All commands, areas and parts.
 pub(crate) fn help() -> String {
-    let mut help = format!("{USAGE}\nStarts its own lab. Needs root; run `make tools image` first.\n");
-    for (name, area) in Area::NAMED {
-        help += &format!("\n{name}\n");
-        for part in area.parts() {
-            help += &format!("  {:<12} {}\n", part.name, part.what);
-        }
+    let mut help = "`make bench` builds what these commands need, and runs them. A lab needs root.
+
+bench page          writes the tables of docs/performance.md and README.md from target/bench
+bench show AREA     prints the tables of one area
+bench plan BINARY   measures `lbstack plan`
+bench AREA [PART…] [--quick | --rounds N]
+"
+    .to_owned();
+    for area in AREAS {
+        help += &format!("\n{}\n", area.name);
+        help.extend(area.parts.iter().map(|part| format!("  {:<12} {}\n", part.name, part.what)));
     }
     help += &format!("\n{}\n", large::USAGE);
-    for part in large::PARTS {
-        help += &format!("  {:<12} {}\n", part.name, part.what);
-    }
+    help.extend(large::PARTS.iter().map(|part| format!("  {:<12} {}\n", part.name, part.what)));
     help
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(line: &str) -> Result<(Vec<&'static str>, usize)> {
+        let options = Options::read(&Vec::from_iter(line.split(' ')))?;
+        Ok((options.parts.iter().map(|part| part.name).collect(), options.rounds))
+    }
+
+    #[test]
+    fn area_alone_selects_all_its_parts_and_five_rounds() {
+        assert_eq!(read("many").unwrap(), (vec!["lost", "relists"], 5));
+    }
+
+    #[test]
+    fn named_parts_run_in_table_order() {
+        assert_eq!(read("bgp scale drains --rounds 2").unwrap(), (vec!["drains", "scale"], 2));
+    }
+
+    #[test]
+    fn wrong_area_part_or_number_is_named() {
+        let error = |line| read(line).unwrap_err().to_string();
+        assert!(error("layer3").starts_with("there is no area layer3"));
+        assert_eq!(error("many scale"), "the parts of many are lost, relists, not scale");
+        assert_eq!(error("many --rounds 0"), "--rounds needs a number above 0, not \"0\"");
+    }
 }

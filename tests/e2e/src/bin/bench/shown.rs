@@ -13,13 +13,6 @@ use kube::api::{ListParams, WatchEvent, WatchParams};
 use serde_json::Value;
 use tokio::time::timeout;
 
-/// When the first and the last address appeared.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Shown {
-    pub(crate) first: Instant,
-    pub(crate) last: Instant,
-}
-
 /// Durations since the first create.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Took {
@@ -57,12 +50,13 @@ async fn create_and_watch(
         anyhow::Ok(began.elapsed())
     };
     let (creates, shown) = tokio::try_join!(created, all_shown(&api, version, count))?;
-    Ok(Took { creates, addresses: shown.last.duration_since(began) })
+    Ok(Took { creates, addresses: shown - began })
 }
 
-/// Watches from `version` until `count` Services have an address. Resumes if the API server closes a slow watch.
-pub(crate) async fn all_shown(api: &Api<Service>, mut version: String, count: usize) -> Result<Shown> {
-    let (mut served, mut first) = (BTreeSet::new(), None);
+/// Watches from `version` until `count` Services have an address, and returns that time. Resumes if the API
+/// server closes a slow watch.
+pub(crate) async fn all_shown(api: &Api<Service>, mut version: String, count: usize) -> Result<Instant> {
+    let mut served = BTreeSet::new();
     loop {
         let mut events = api.watch(&WatchParams::default(), &version).await?.boxed();
         while let Some(event) = events.next().await {
@@ -75,10 +69,9 @@ pub(crate) async fn all_shown(api: &Api<Service>, mut version: String, count: us
             let ingress = seen.status.and_then(|status| status.load_balancer).and_then(|balancer| balancer.ingress);
             if ingress.into_iter().flatten().any(|entry| entry.ip.is_some()) {
                 served.extend(seen.metadata.name);
-                first = first.or_else(|| Some(Instant::now()));
             }
-            if let Some(first) = first.filter(|_| served.len() >= count) {
-                return Ok(Shown { first, last: Instant::now() });
+            if served.len() >= count {
+                return Ok(Instant::now());
             }
         }
     }

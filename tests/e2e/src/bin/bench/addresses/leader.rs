@@ -1,6 +1,6 @@
 //! Time to the next allocation after the leader gets SIGKILL or SIGTERM.
 //!
-//! Measures from the signal to the address of a Service created after it. The figure is the worst sample.
+//! Measures from the signal to the address of a Service created after it.
 
 use std::time::Duration;
 
@@ -12,24 +12,22 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
+use crate::POOL;
 use crate::report::Report;
-use crate::{Effort, POOL};
 
 const NAMESPACE: &str = "leader";
 /// The operator counts as idle after this long without a write. The standby has read the Lease by then.
 const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
-pub(crate) fn repetitions(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn repetitions(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     platform.lab.apply(&workload::namespace(NAMESPACE).to_string())?;
-    for (signal, name) in [(Signal::SIGKILL, "kill"), (Signal::SIGTERM, "sigterm")] {
-        let series = format!("next_allocation_after_leader_{name}_s");
-        for end in 0..effort.leaders {
+    for (signal, name) in [(Signal::SIGKILL, "killed"), (Signal::SIGTERM, "terminated")] {
+        let series = format!("leader_{name}_s");
+        for end in 0..rounds {
             let took = next_allocation(platform, signal, &format!("{name}-{end}"))?;
-            platform.lab.log(format_args!("{signal} {} of {}: {took:.2?}", end + 1, effort.leaders));
+            platform.lab.log(format_args!("{signal} {} of {}: {took:.2?}", end + 1, rounds));
             report.sample(&series, took.as_secs_f64());
         }
-        report.quantile(&series, &series, 1.0);
-        report.quantile(&format!("next_allocation_after_leader_{name}_median_s"), &series, 0.5);
     }
     platform.lab.remove_namespace(NAMESPACE)
 }

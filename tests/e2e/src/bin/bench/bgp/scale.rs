@@ -23,7 +23,6 @@ use kube::api::PostParams;
 use serde_json::{Value, json};
 
 use super::PAUSE;
-use crate::options::Effort;
 use crate::report::Report;
 
 const NAMESPACE: &str = "scale";
@@ -52,7 +51,7 @@ const FRR: &str = "log timestamp precision 6
     address-family ipv4 unicast
     neighbor senders route-map NONE out\n";
 
-pub(super) fn ten_thousand(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(super) fn ten_thousand(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     lab.remove_namespace(super::NAMESPACE)?;
     let frr = Router::<Frr>::start(lab, 2, FRR)?;
@@ -63,8 +62,8 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, effort: Effort, report: &mut
     wait_prefixes(&frr.daemon, SPEAKER, PREFIXES)?;
     lab.log("FRR has all prefixes; waiting until the cluster is quiet");
     platform.wait_idle_within(Duration::from_secs(11), DEFAULT_TIMEOUT)?;
-    lab.observers().without_solicitations(|| beside_bird(platform, &frr.daemon, effort, report))?;
-    memory(platform, report)
+    lab.observers().without_solicitations(|| beside_bird(platform, &frr.daemon, rounds, report))?;
+    memory(platform, rounds, report)
 }
 
 /// Node `a` peers with these routers.
@@ -108,7 +107,7 @@ fn wait_prefixes(frr: &Frr, sender: &str, wanted: u32) -> Result<()> {
 }
 
 /// The two senders take turns, and only one has a session at a time.
-fn beside_bird(platform: &Platform<'_>, frr: &Frr, effort: Effort, report: &mut Report) -> Result<()> {
+fn beside_bird(platform: &Platform<'_>, frr: &Frr, rounds: usize, report: &mut Report) -> Result<()> {
     let routes =
         addresses().flat_map(|address| LENGTHS.map(move |length| format!("route {address}/{length} blackhole;\n")));
     let configuration = format!(
@@ -123,16 +122,12 @@ fn beside_bird(platform: &Platform<'_>, frr: &Frr, effort: Effort, report: &mut 
     );
     let _bird = Router::<Bird>::start(platform.lab, 3, &configuration)?;
     shut_down(frr, SPEAKER)?;
-    for _ in 0..effort.address_pairs {
+    for _ in 0..rounds {
         let (ours, birds) = (time_transfer(frr, SPEAKER)?, time_transfer(frr, BIRD)?);
         platform.lab.log(format_args!("session up to End-of-RIB: speaker {ours:.1} ms, BIRD {birds:.1} ms"));
         report.sample("announce_10k_ms", ours);
         report.sample("announce_10k_bird_ms", birds);
-        report.sample("announce_10k_vs_bird_ratio", ours / birds);
     }
-    report.quantile("announce_10k_ms_median", "announce_10k_ms", 0.5);
-    report.quantile("announce_10k_bird_ms_median", "announce_10k_bird_ms", 0.5);
-    report.quantile("announce_10k_vs_bird_ratio", "announce_10k_vs_bird_ratio", 0.5);
     Ok(())
 }
 
@@ -159,7 +154,8 @@ fn time_transfer(frr: &Frr, sender: &str) -> Result<f64> {
     Ok(took.as_secs_f64() * 1e3)
 }
 
-fn memory(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
+/// Takes a sample each time that all routers have started a new session and received all prefixes.
+fn memory(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let start = |number| {
         let configuration = format!(
             "router id 192.168.33.{number};
@@ -170,17 +166,25 @@ fn memory(platform: &Platform<'_>, report: &mut Report) -> Result<()> {
     };
     let routers = RECEIVERS.map(start).collect::<Result<Vec<_>>>()?;
     platform.replace_spec_and_wait(&spec(RECEIVERS))?;
-    for router in &routers {
-        until(&format!("{} to have all prefixes", router.host().name), DEFAULT_TIMEOUT, || {
-            let counted = router.daemon.run("show route count")?;
-            ensure!(counted.contains(&format!("for {PREFIXES} networks")), "{counted}");
-            Ok(())
-        })?;
-    }
-    let speaker = platform.lab.pod_processes(SYSTEM, &platform.speaker_pod("a")?, "lbstack")?;
-    let (resident, peak) = speaker.first().context("the speaker has no process")?.memory()?;
-    for (figure, bytes) in [("speaker_rss_mib", resident), ("speaker_rss_peak_mib", peak)] {
-        report.figures.insert(figure.to_owned(), bytes as f64 / f64::from(1 << 20));
+    let wait_all = |are_wanted: bool| {
+        routers.iter().try_for_each(|router| {
+            until(&format!("the prefixes of {} to change", router.host().name), DEFAULT_TIMEOUT, || {
+                let counted = router.daemon.run("show route count")?;
+                ensure!(counted.contains(&format!("for {PREFIXES} networks")) == are_wanted, "{counted}");
+                Ok(())
+            })
+        })
+    };
+    for _ in 0..rounds {
+        for (command, are_wanted) in [("disable bgp1", false), ("enable bgp1", true)] {
+            routers.iter().try_for_each(|router| router.daemon.run(command).map(drop))?;
+            wait_all(are_wanted)?;
+        }
+        let speaker = platform.lab.pod_processes(SYSTEM, &platform.speaker_pod("a")?, "lbstack")?;
+        let (resident, peak) = speaker.first().context("the speaker has no process")?.memory()?;
+        for (series, bytes) in [("bgp_speaker_mib", resident), ("bgp_speaker_peak_mib", peak)] {
+            report.sample(series, bytes as f64 / f64::from(1 << 20));
+        }
     }
     Ok(())
 }

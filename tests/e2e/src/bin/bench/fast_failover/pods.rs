@@ -13,7 +13,6 @@ use kube::Api;
 use kube::api::{ListParams, WatchEvent, WatchParams};
 use serde_json::json;
 
-use crate::options::Effort;
 use crate::report::{Report, millis};
 
 /// How long the client connects before the cut. The operator's and the nodes' watches settle in that time.
@@ -22,24 +21,22 @@ const BEFORE: Duration = Duration::from_secs(3);
 /// can fail even later, when they reuse a source port whose conntrack entry leads to the dead pod.
 const AFTER: Duration = Duration::from_secs(4);
 
-pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     // The address returns to this node after each cut.
     let node = Served::shared(platform)?.wait_owner()?;
-    for (is_on, suffix) in [(true, ""), (false, "_off")] {
+    for (is_on, prefix) in [(true, ""), (false, "off_")] {
         platform.permit_marking(is_on)?;
         platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": is_on}}))?;
-        let figures = [format!("dead_pod_failed_connections{suffix}"), format!("dead_pod_marked_ms{suffix}")];
-        for _ in 0..effort.cuts {
+        for _ in 0..rounds {
             let (failed, marked) = power_cut(platform, &node, is_on)?;
             platform.lab.log(format_args!("pods: {is_on}: {failed} connections failed; not ready after {marked:.0?}"));
-            report.sample(&figures[0], f64::from(u32::try_from(failed)?));
-            report.sample(&figures[1], millis(marked));
+            report.sample(format!("{prefix}dead_pod_failed"), failed as f64);
+            report.sample(format!("{prefix}dead_pod_marked_ms"), millis(marked));
             platform.lab.node(&node)?.power_on()?;
             platform.lab.wait_node(&node, true, DEFAULT_TIMEOUT)?;
             platform.wait_marking_possible()?;
             platform.wait_operators()?;
         }
-        figures.iter().for_each(|figure| report.quantile(figure, figure, 0.5));
     }
     platform.lab.remove_namespace(NAMESPACE)
 }

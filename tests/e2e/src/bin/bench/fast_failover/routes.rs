@@ -10,7 +10,6 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::bgp::{NODES, VICTIM, deploy_web, time_to_route};
-use crate::options::Effort;
 use crate::report::Report;
 
 /// No BFD and no timers, so the speakers' default hold time of 90 s applies.
@@ -24,10 +23,10 @@ const FRR: &str = "router bgp 64501
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// From just before the node's link is cut until the router's kernel routes over exactly the other two nodes.
-pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let router = Router::<Frr>::start(platform.lab, 2, FRR)?;
     let node = platform.lab.node(VICTIM)?;
-    for (is_on, figure) in [(true, "no_bfd_failover_ms"), (false, "no_bfd_failover_ms_off")] {
+    for (is_on, series) in [(true, "no_bfd_failover_ms"), (false, "off_no_bfd_failover_ms")] {
         platform.replace_spec_and_wait(&json!({
             "pools": [{"name": "routed", "addresses": ["192.168.32.0/24"]}],
             "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2"}],
@@ -36,18 +35,17 @@ pub(super) fn power_cuts(platform: &Platform<'_>, effort: Effort, report: &mut R
         }))?;
         let address = deploy_web(platform)?;
         router.wait_route(&address, NODES)?;
-        for _ in 0..effort.cuts {
+        for _ in 0..rounds {
             sleep(PAUSE);
             let since = Timestamp::now();
             node.power_off()?;
             let took = time_to_route(&router, &address, &["a", "b"], since)?;
-            platform.lab.log(format_args!("{figure}: the path was gone after {took:.0} ms"));
-            report.sample(figure, took);
+            platform.lab.log(format_args!("{series}: the path was gone after {took:.0} ms"));
+            report.sample(series, took);
             node.power_on()?;
             router.wait_route(&address, NODES)?;
             platform.lab.wait_node(VICTIM, true, DEFAULT_TIMEOUT)?;
         }
-        report.quantile(figure, figure, 0.5);
     }
     Ok(())
 }

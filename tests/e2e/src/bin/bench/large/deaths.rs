@@ -37,8 +37,8 @@ pub(super) fn one_and_a_quarter(bench: &mut Bench<'_, '_>, _round: usize) -> Res
         })?;
         bench.cluster.lab.log(format_args!("{name}: {:.3?}, {} others moved", failover.took, failover.others_moved));
         bench.sample_cost(name, &cost);
-        bench.sample(&format!("{name}_seconds"), failover.took.as_secs_f64());
-        bench.sample("others_moved_max", failover.others_moved as f64);
+        bench.sample(&format!("{name}_s"), failover.took.as_secs_f64());
+        bench.sample("others_moved", failover.others_moved as f64);
     }
     bench.cluster.remove(1..quarter.end)?;
     bench.cluster.grow_to(bench.nodes)

@@ -5,6 +5,7 @@ use crds::speaker::Protocol;
 use e2e::large::MAX_NODES;
 
 use super::{PARTS, Part};
+use crate::options::ROUNDS;
 
 pub(crate) const USAGE: &str = "bench large [layer2|bgp] [PART…] [--nodes N]… [--services N] [--quick | --rounds N]";
 /// With fewer nodes, a quarter would be none.
@@ -26,7 +27,7 @@ pub(crate) struct Options {
 impl Options {
     /// Parses the arguments after `large`.
     pub(crate) fn read(mut arguments: impl Iterator<Item = String>) -> Result<Self> {
-        let (mut words, mut nodes, mut services, mut rounds) = (Vec::new(), Vec::new(), 1_000, 5);
+        let (mut words, mut nodes, mut services, mut rounds) = (Vec::new(), Vec::new(), 1_000, ROUNDS);
         let all_protocols = [Protocol::Layer2, Protocol::Bgp];
         let known: Vec<_> = all_protocols.iter().map(|it| it.as_str()).chain(PARTS.iter().map(|it| it.name)).collect();
         while let Some(argument) = arguments.next() {

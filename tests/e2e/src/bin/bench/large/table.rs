@@ -1,74 +1,79 @@
-//! Prints one table for each protocol, with a column for each size of the cluster.
+//! One table for each protocol, with a column for each size of the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use crds::speaker::Protocol;
 
-use super::Options;
+use crate::results::Results;
+use crate::table::Target::{self, Median, Worst};
+use crate::table::{Figure, markdown, targets, value};
 
-/// The upper limit for the largest cluster.
+/// The limit for the largest cluster.
 #[derive(Clone, Copy)]
 enum Goal {
     None,
-    Value(f64),
-    ValueWith(Protocol, f64),
-    /// A multiple of the figure of the smallest cluster.
+    Always(Target),
+    With(Protocol, Target),
+    /// A multiple of the median of the smallest cluster.
     Growth(f64),
 }
 
-/// Each row has a label, the name of its figure and a goal.
+/// Each row has a description, the name of its series and a goal.
 const ROWS: &[(&str, &str, Goal)] = &[
-    ("one new Service: writes", "service_writes", Goal::ValueWith(Protocol::Layer2, 6.0)),
-    ("  watch events per node", "service_events_per_node", Goal::Value(8.0)),
-    ("  seconds until Announced", "service_seconds", Goal::None),
-    ("200 new Services: seconds until Announced", "burst_seconds", Goal::Growth(10.0)),
-    ("  writes by speakers a second", "burst_speaker_writes_per_second", Goal::ValueWith(Protocol::Bgp, 20.0)),
-    ("a node dies: seconds", "death_seconds", Goal::Value(0.5)),
-    ("  writes", "death_writes", Goal::None),
-    ("  writes by speakers", "death_speaker_writes", Goal::None),
-    ("  watch events", "death_events", Goal::None),
-    ("a quarter of the nodes die: seconds", "quarter_seconds", Goal::Value(1.5)),
-    ("  other addresses or paths moved, at most", "others_moved_max", Goal::Value(0.0)),
+    ("one new Service: writes", "service_writes", Goal::With(Protocol::Layer2, Median(6.0))),
+    ("its watch events per node", "service_events_per_node", Goal::Always(Median(8.0))),
+    ("time until it is `Announced`", "service_s", Goal::None),
+    ("200 new Services: time until `Announced`", "burst_s", Goal::Growth(10.0)),
+    ("writes by speakers a second", "burst_speaker_writes_per_second", Goal::With(Protocol::Bgp, Median(20.0))),
+    ("a node dies: failover", "death_s", Goal::Always(Median(0.5))),
+    ("its writes", "death_writes", Goal::None),
+    ("of those, by speakers", "death_speaker_writes", Goal::None),
+    ("its watch events", "death_events", Goal::None),
+    ("a quarter of the nodes die: failover", "quarter_s", Goal::Always(Median(1.5))),
+    ("other addresses or paths that move", "others_moved", Goal::Always(Worst(0.0))),
     ("a configuration change: writes", "config_writes", Goal::None),
-    ("  watch events", "config_events", Goal::None),
-    ("  seconds until Ready", "config_seconds", Goal::None),
+    ("its watch events", "config_events", Goal::None),
+    ("time until Ready", "config_s", Goal::None),
     ("a rollout, for each speaker: writes", "rollout_writes", Goal::None),
-    ("  watch events", "rollout_events", Goal::None),
-    ("  list requests", "rollout_lists", Goal::None),
+    ("its watch events", "rollout_events", Goal::None),
+    ("its list requests", "rollout_lists", Goal::None),
     ("a restart of the API server: writes", "restart_writes", Goal::None),
-    ("  watch events", "restart_events", Goal::None),
-    ("  list requests", "restart_lists", Goal::None),
-    ("  seconds from its start until all watch", "restart_seconds", Goal::None),
+    ("its watch events", "restart_events", Goal::None),
+    ("its list requests", "restart_lists", Goal::None),
+    ("time from its start until all speakers watch", "restart_s", Goal::None),
 ];
 
-/// The name of a figure in the report.
-pub(super) fn figure(protocol: Protocol, nodes: usize, name: &str) -> String {
+pub(super) fn series(protocol: Protocol, nodes: usize, name: &str) -> String {
     format!("{}_{nodes}_{name}", protocol.as_str())
 }
 
-/// Rows without any figure are left out.
-pub(super) fn print(options: &Options, figures: &BTreeMap<String, f64>) {
-    for &protocol in &options.protocols {
-        let sizes: String = options.nodes.iter().map(|nodes| format!("{:>11}", format!("{nodes} nodes"))).collect();
-        println!("{:<44}{sizes}{:>9}   goal", protocol.as_str(), "growth");
-        for (label, name, goal) in ROWS {
-            let value = |nodes: &usize| figures.get(&figure(protocol, *nodes, name)).copied();
-            let values: Vec<_> = options.nodes.iter().map(value).collect();
-            let Some(first) = values[0] else { continue };
-            let last = values[values.len() - 1];
-            let growth = last.filter(|_| values.len() > 1 && first > 0.0).map(|last| last / first);
-            let limit = match *goal {
-                Goal::Value(most) => last.map(|last| (format!("≤ {most}"), last <= most)),
-                Goal::ValueWith(only, most) if only == protocol => last.map(|last| (format!("≤ {most}"), last <= most)),
-                Goal::Growth(most) => growth.map(|growth| (format!("≤ {most}×"), growth <= most)),
-                Goal::None | Goal::ValueWith(..) => None,
-            };
-            let cell = |value: &Option<f64>| format!("{:>11}", value.map(|it| format!("{it:.2}")).unwrap_or_default());
-            let cells: String = values.iter().map(cell).collect();
-            let growth = growth.map(|growth| format!("{growth:.1}×")).unwrap_or_default();
-            let outcome = limit.map(|(limit, is_met)| format!("{limit}: {}", if is_met { "met" } else { "MISSED" }));
-            println!("{label:<44}{cells}{growth:>9}   {}", outcome.unwrap_or_default());
-        }
-        println!();
-    }
+/// The name and the text of each table.
+pub(crate) fn all(results: &Results) -> impl Iterator<Item = (String, String)> {
+    [Protocol::Layer2, Protocol::Bgp].into_iter().map(|it| (format!("large-{}", it.as_str()), table(results, it)))
+}
+
+fn table(results: &Results, protocol: Protocol) -> String {
+    let size = |series: &String| series.strip_prefix(protocol.as_str())?.split('_').nth(1)?.parse().ok();
+    let sizes: BTreeSet<usize> = results.series.keys().filter_map(size).collect();
+    let Some(largest) = sizes.last() else { return "Not measured.\n".to_owned() };
+    let row = |(what, name, goal): &(&str, &str, Goal)| {
+        let figures = Vec::from_iter(sizes.iter().map(|nodes| Figure::of(results, &series(protocol, *nodes, name))));
+        let (first, last) = (figures[0], figures[figures.len() - 1]);
+        let growth = first.zip(last).filter(|(first, _)| sizes.len() > 1 && first.median > 0.0);
+        let growth = growth.map(|(first, last)| Figure { median: last.median / first.median, ..last });
+        let goal = match *goal {
+            Goal::Always(target) => targets(name, &[target], last),
+            Goal::With(only, target) if only == protocol => targets(name, &[target], last),
+            Goal::Growth(most) => targets("growth_ratio", &[Median(most)], growth).replace("median", "growth"),
+            Goal::None | Goal::With(..) => String::new(),
+        };
+        let count = figures.iter().flatten().map(|figure| figure.count).min().unwrap_or_default();
+        let both = |it: Figure| format!("{} ({})", value(name, it.median), value(name, it.worst));
+        let cells = figures.iter().map(|figure| figure.map_or_else(|| "not measured".to_owned(), both));
+        let growth = growth.map(|growth| value("growth_ratio", growth.median)).unwrap_or_default();
+        Vec::from_iter([(*what).to_owned(), goal, count.to_string()].into_iter().chain(cells).chain([growth]))
+    };
+    let mut header = vec!["what".to_owned(), format!("target at {largest} nodes"), "samples".to_owned()];
+    header.extend(sizes.iter().map(|nodes| format!("{nodes} nodes")).chain(["growth".to_owned()]));
+    markdown(&Vec::from_iter(header.iter().map(String::as_str)), ROWS.iter().map(row))
 }

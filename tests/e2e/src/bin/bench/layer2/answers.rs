@@ -21,9 +21,11 @@ use e2e::platform::Platform;
 use e2e::platform::served::Served;
 use jiff::Timestamp;
 
-use super::super::Effort;
-use super::super::report::Report;
+use crate::report::Report;
+use crate::results::quantile;
 
+/// The requests for each address in one round.
+const REQUESTS: u32 = 1_200;
 /// Interval between requests for each address.
 const EVERY: Duration = Duration::from_millis(10);
 /// Average interval between background packets: 100,000 per second.
@@ -32,8 +34,13 @@ const SPACING: Duration = Duration::from_micros(10);
 /// times.
 const PAUSE: Duration = Duration::from_micros(50);
 
-pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn beside_other_traffic(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let served = Served::dual_stack(platform)?;
+    (0..rounds).try_for_each(|_| round(platform, &served, report))
+}
+
+/// Takes one sample of each percentile.
+fn round(platform: &Platform<'_>, served: &Served<'_>, report: &mut Report) -> Result<()> {
     let node = platform.lab.node(&served.wait_owner()?)?;
     let kernels = [IpAddr::from(node.host().ipv4()), node.host().ipv6().into()];
     let [four, six] = served.addresses() else { bail!("an address of each family: {:?}", served.addresses()) };
@@ -47,29 +54,23 @@ pub(crate) fn beside_other_traffic(platform: &Platform<'_>, effort: Effort, repo
         let next = move || asked[turn.fetch_add(1, Ordering::Relaxed) % asked.len()].1;
         Ok((recorder, Solicitor::start_every(EVERY / 4, "eth0", move || [next()].into())?))
     })?;
-    sleep(EVERY * effort.requests);
+    sleep(EVERY * REQUESTS);
     drop(solicitor);
     sleep(Duration::from_secs(1));
-    let packets = traffic.stop()?;
-    report.sample("other_traffic_kpps", packets / 1_000.0);
-    report.quantile("other_traffic_kpps", "other_traffic_kpps", 0.5);
+    report.sample("background_throughput", traffic.stop()?);
     let captures = recorder.captures(since, Timestamp::now());
     ensure!(recorder.lost() == 0, "{} frames were not recorded", recorder.lost());
-    for (series, target) in asked {
+    let mut all_lost = 0;
+    for (name, target) in asked {
         let (answers, lost) = answers(&captures, (platform.lab.client_host(), target));
-        ensure!(!answers.is_empty(), "no reply for {target}");
-        answers.iter().for_each(|took| report.sample(format!("{series}_us"), took.as_secs_f64() * 1e6));
-        report.sample(format!("{series}_lost"), lost as f64);
-        report.quantile(&format!("{series}_lost"), &format!("{series}_lost"), 1.0);
-        for (figure, quantile) in [("p50", 0.5), ("p99", 0.99)] {
-            report.quantile(&format!("{series}_{figure}_us"), &format!("{series}_us"), quantile);
+        let micros: Vec<_> = answers.iter().map(|took| took.as_secs_f64() * 1e6).collect();
+        for percent in [50, 99] {
+            let value = quantile(&micros, f64::from(percent) / 100.0);
+            report.sample(format!("{name}_p{percent}_us"), value.with_context(|| format!("no reply for {target}"))?);
         }
+        all_lost += if kernels.contains(&target) { 0 } else { lost };
     }
-    for protocol in ["arp", "ndp"] {
-        let figure = |name: String| report.figures.get(&name).copied().context("it was just measured");
-        let ratio = figure(format!("{protocol}_p50_us"))? / figure(format!("{protocol}_kernel_p50_us"))?;
-        report.figures.insert(format!("{protocol}_p50_vs_kernel_ratio"), ratio);
-    }
+    report.sample("replies_lost", all_lost as f64);
     Ok(())
 }
 

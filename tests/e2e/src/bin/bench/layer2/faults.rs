@@ -12,10 +12,8 @@ use e2e::faults::Fault;
 use e2e::platform::Platform;
 use e2e::platform::served::Served;
 
-use super::super::Effort;
-use super::super::report::{Report, millis};
-use super::power::median_and_max;
 use super::target::AFTERWARDS;
+use crate::report::{Report, millis};
 
 const FAULTS: [(&str, Fault); 4] = [
     ("link_down_ms", Fault::Unplugged),
@@ -29,11 +27,11 @@ const SETTLED: Duration = Duration::from_secs(11);
 /// Longer than a node that was declared dead needs to rejoin.
 const RETURN: Duration = Duration::from_secs(1);
 
-pub(crate) fn on_running_nodes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn on_running_nodes(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     Served::dual_stack(platform)?.answers()?;
     sleep(SETTLED);
     for (series, fault) in FAULTS {
-        for _ in 0..effort.repetitions {
+        for _ in 0..rounds {
             platform.end_hold_downs()?;
             let served = Served::dual_stack(platform)?;
             let (probe, _solicitor, owner) = (served.probe()?, served.solicit()?, served.wait_owner()?);
@@ -50,7 +48,6 @@ pub(crate) fn on_running_nodes(platform: &Platform<'_>, effort: Effort, report: 
             platform.lab.log(format_args!("{fault:?} {owner}: {took:?}, {}; {seen}", succession.detail));
             report.sample(series, millis(took));
         }
-        median_and_max(report, series);
     }
     platform.end_hold_downs()
 }

@@ -14,9 +14,8 @@ use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
-use super::super::Effort;
-use super::super::report::Report;
 use super::target::{AFTERWARDS, Target};
+use crate::report::Report;
 
 /// A probe opens 100 connections per second.
 const USERS_PER_PROBE: u32 = 100;
@@ -28,17 +27,27 @@ const TRIAL: Duration = Duration::from_secs(5);
 /// The allowed outage per dead node.
 const FAILOVER: Duration = Duration::from_secs(1);
 
-pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn while_nodes_die(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     let target = Target::deploy(platform)?;
+    platform.end_hold_downs()?;
     let first = target.served.wait_owner()?;
     let nodes = lab.all_nodes();
     let survivor = nodes.iter().map(|node| node.name()).find(|name| *name != first).context("another node")?;
     target.keep_on(survivor)?;
     let probes = sustained(platform, &target)?;
-    let users = f64::from(probes * USERS_PER_PROBE);
+    for _ in 0..rounds {
+        platform.end_hold_downs()?;
+        report.sample("load_failed", late_failures(platform, &target, survivor, probes)? as f64);
+        report.sample("load_throughput", f64::from(probes * USERS_PER_PROBE));
+    }
+    Ok(())
+}
 
-    let load = load(&target, probes)?;
+/// Powers off all nodes but the survivor under this load, and powers them on again.
+fn late_failures(platform: &Platform<'_>, target: &Target<'_>, survivor: &str, probes: u32) -> Result<usize> {
+    let (lab, nodes) = (platform.lab, platform.lab.all_nodes());
+    let load = load(target, probes)?;
     let mut cuts = Vec::new();
     for _ in 1..nodes.len() {
         let answering = target.served.wait_owner()?;
@@ -62,10 +71,10 @@ pub(crate) fn while_nodes_die(platform: &Platform<'_>, _: Effort, report: &mut R
         |attempt: &&Attempt| attempt.outcome.is_err() && !cuts.iter().any(|cut| overlaps_failover(attempt, *cut));
     let (requests, failed, late) =
         (attempts().count(), seen.iter().map(Seen::failed).sum::<usize>(), attempts().filter(is_late).count());
-    lab.log(format_args!("{users} users, {requests} requests while two nodes died: {failed} failed, {late} of them after the failover time"));
-    report.figures.insert("load_users".to_owned(), users);
-    report.figures.insert("load_failed_after_failover".to_owned(), f64::from(u32::try_from(late)?));
-    Ok(())
+    lab.log(format_args!(
+        "{requests} requests while two nodes died: {failed} failed, {late} of them after the failover time"
+    ));
+    Ok(late)
 }
 
 /// Whether an attempt was in flight at the cut or started within [`FAILOVER`] after it.

@@ -13,39 +13,31 @@ use e2e::observers::recorder::solicitor::Solicitor;
 use e2e::platform::served::Served;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 
-use super::super::Effort;
-use super::super::report::Report;
 use super::planned::{count, cut_in_flight};
+use crate::report::Report;
 
 /// Short enough that a request is often pending at the node that is giving up the address.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(2);
-/// Drains per repetition. Each causes two moves.
-const DRAINS: usize = 15;
+/// The moves of one round. A drain and its end cause one each.
+const MOVES: usize = 60;
 
-pub(crate) fn back_and_forth(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn back_and_forth(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let served = Served::dual_stack(platform)?;
     let (owner, client) = (served.wait_owner()?, platform.lab.client().netns().clone());
-    let table = platform.lab.spawn("neighbors", client.command("ip").args(["monitor", "neigh"]))?;
     let asked = served.addresses().to_vec();
     let ask = move || Solicitor::start_every(REQUEST_INTERVAL, "eth0", move || asked.iter().copied().collect());
     let _solicitor = client.within(ask)?;
-    let moves = 2 * DRAINS * effort.repetitions;
-    for number in 0..moves {
-        move_once(platform, (&served, &owner), number % 2 == 0, report)?;
-        if (number + 1) % (2 * DRAINS) == 0 {
-            platform.lab.log(format_args!("{} of {moves} moves", number + 1));
+    for round in 1..=rounds {
+        let table =
+            platform.lab.spawn(&format!("neighbors-{round}"), client.command("ip").args(["monitor", "neigh"]))?;
+        (0..MOVES).try_for_each(|number| move_once(platform, (&served, &owner), number % 2 == 0, report))?;
+        let changes = std::fs::read_to_string(table.log()).context("reading the changes of the neighbor table")?;
+        for address in served.addresses() {
+            let more = changes_of(&changes, *address).checked_sub(MOVES).context("the client's table missed a move")?;
+            let series = if address.is_ipv4() { "moves_switched_back" } else { "moves_switched_back_ipv6" };
+            report.sample(series, count(more / 2));
         }
-    }
-    let changes = std::fs::read_to_string(table.log()).context("reading the changes of the client's neighbor table")?;
-    for address in served.addresses() {
-        let more = changes_of(&changes, *address).checked_sub(moves).context("the client's table missed a move")?;
-        report.sample("moves_client_led_back", count(more / 2));
-    }
-    for figure in ["moves_client_led_back", "moves_failed_otherwise"] {
-        report.quantile(figure, figure, 1.0);
-    }
-    for (figure, quantile) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
-        report.quantile(&format!("moves_reset_inflight_{figure}"), "moves_reset_inflight", quantile);
+        platform.lab.log(format_args!("{} of {} moves", round * MOVES, rounds * MOVES));
     }
     Ok(())
 }
@@ -73,8 +65,8 @@ fn move_once(
     if otherwise > 0 || is_claimed_back || reset.iter().any(|reset| *reset > 1) {
         platform.lab.log(format_args!("{seen}; claimed: {claims:?}"));
     }
-    reset.into_iter().for_each(|reset| report.sample("moves_reset_inflight", count(reset)));
-    report.sample("moves_failed_otherwise", count(otherwise));
+    reset.into_iter().for_each(|reset| report.sample("moves_reset", count(reset)));
+    report.sample("moves_failed", count(otherwise));
     Ok(())
 }
 

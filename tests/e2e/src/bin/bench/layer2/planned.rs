@@ -14,38 +14,38 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
-use super::super::report::{Report, millis};
-use super::super::{Effort, idle};
 use super::target::AFTERWARDS;
+use crate::idle;
+use crate::report::{Report, millis};
 
 /// The cluster counts as idle after this long without a write. Announcements are debounced for 10 s.
 const QUIET_PERIOD: Duration = Duration::from_secs(11);
 /// A slower response counts as a failure.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// Measures the CPU usage of the busiest idle speaker.
-pub(crate) fn when_idle(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
+/// Measures the CPU usage of idle speakers. Each of the three gives one sample in a window.
+pub(crate) fn when_idle(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let _served = Served::dual_stack(platform)?;
     platform.wait_idle(QUIET_PERIOD)?;
-    idle::speakers(platform, "speaker_idle_cpu_percent", idle::SHORT_WINDOW, report)
+    (0..rounds.div_ceil(3))
+        .try_for_each(|_| idle::speakers(platform, "speaker_idle_percent", idle::SHORT_WINDOW, report))
 }
 
-pub(crate) fn rollouts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    for _ in 0..effort.repetitions {
+pub(crate) fn rollouts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    for _ in 0..rounds {
         let served = Served::dual_stack(platform)?;
         let probe = served.probe()?;
         platform.roll_out_speakers()?;
         sleep(AFTERWARDS);
         let seen = probe.stop()?;
         platform.lab.log(format_args!("rollout: {seen}"));
-        report.sample("rollout_failed_requests", count(seen.failed()));
+        report.sample("rollout_failed", count(seen.failed()));
     }
-    report.quantile("rollout_failed_requests", "rollout_failed_requests", 1.0);
     Ok(())
 }
 
-pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    for _ in 0..effort.repetitions {
+pub(crate) fn drains(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    for _ in 0..rounds {
         let served = Served::dual_stack(platform)?;
         let owner = served.wait_owner()?;
         let probe = served.probe()?;
@@ -57,13 +57,10 @@ pub(crate) fn drains(platform: &Platform<'_>, effort: Effort, report: &mut Repor
         platform.lab.log(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
         let reset = cut_in_flight(&claims, &seen);
         // The target applies to each address that moves.
-        reset.iter().for_each(|reset| report.sample("drain_reset_inflight", count(*reset)));
-        report.sample("drain_refused_connections", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
+        reset.iter().for_each(|reset| report.sample("drain_reset", count(*reset)));
+        report.sample("drain_refused", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
         platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain-"])?;
         platform.wait_idle(QUIET_PERIOD)?;
-    }
-    for figure in ["drain_reset_inflight", "drain_refused_connections"] {
-        report.quantile(figure, figure, 1.0);
     }
     Ok(())
 }
@@ -89,9 +86,9 @@ fn slow(seen: &Reports) -> usize {
 }
 
 /// Kills the owner's speaker and measures the gap in replies to requests sent every 20 ms.
-pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
+pub(crate) fn crashes(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
-    for _ in 0..effort.repetitions {
+    for _ in 0..rounds {
         let served = Served::dual_stack(platform)?;
         let owner = served.wait_owner()?;
         let pod = platform.speaker_pod(&owner)?;
@@ -109,14 +106,11 @@ pub(crate) fn crashes(platform: &Platform<'_>, effort: Effort, report: &mut Repo
         let silence = silences.iter().map(|silence| silence.between_owners.max(silence.pause)).max();
         let silence = silence.context("no address")?;
         lab.log(format_args!("speaker of {owner} killed: no reply for {silence:?}, {silences:?}"));
-        report.sample("crash_silence_ms", millis(silence));
+        report.sample("crash_ms", millis(silence));
         // A new pod avoids the kubelet's crash loop backoff.
         lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
         platform.wait_speakers()?;
         platform.wait_idle(QUIET_PERIOD)?;
-    }
-    for (figure, quantile) in [("median", 0.5), ("max", 1.0)] {
-        report.quantile(&format!("crash_silence_ms_{figure}"), "crash_silence_ms", quantile);
     }
     Ok(())
 }

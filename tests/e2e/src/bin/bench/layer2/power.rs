@@ -1,9 +1,8 @@
-//! Power cuts of the owner while the endpoints are on surviving nodes. Cuts for lbstack's dual-stack addresses
-//! alternate with cuts for keepalived's address. A second part cuts two of three nodes at once.
+//! Power cuts of the owner while the endpoints are on surviving nodes. The same node is keepalived's master, so each cut
+//! gives a sample of both. A second part cuts two of three nodes at once.
 //!
 //! The figure is the longest outage, from its first failed attempt to the end of the next successful one.
 
-use std::net::IpAddr;
 use std::thread::sleep;
 
 use anyhow::{Context, Result, ensure};
@@ -11,85 +10,40 @@ use e2e::observers::probe::report::Outage;
 use e2e::platform::served::probes::Reports;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 
-use super::super::Effort;
-use super::super::report::{Report, millis};
 use super::keepalived::Keepalived;
 use super::target::{AFTERWARDS, Target};
+use crate::report::{Report, millis};
 
-/// The program that announces the address.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Announcer {
-    Lbstack,
-    Keepalived,
-}
+/// An outage depends on when the last heartbeat was sent, so a median needs more samples than for other failures.
+const CUTS_PER_ROUND: usize = 4;
+/// One series for each address that the client probes.
+const SERIES: [&str; 3] = ["power_cut_ms", "power_cut_ipv6_ms", "keepalived_ms"];
 
-/// lbstack's series, one per address family.
-const LBSTACK: [&str; 2] = ["failover_node_ms", "failover_node_ipv6_ms"];
-const KEEPALIVED: &str = "failover_keepalived_ms";
-
-pub(crate) fn cuts(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    let target = Target::deploy(platform)?;
-    let mut keepalived = Keepalived::start(platform.lab)?;
-    let outcome = (1..=effort.cut_pairs).try_for_each(|pair| {
-        let order = if pair % 2 == 1 {
-            [Announcer::Lbstack, Announcer::Keepalived]
-        } else {
-            [Announcer::Keepalived, Announcer::Lbstack]
-        };
-        for announcer in order {
-            for (series, took) in cut(platform, (&target, &mut keepalived), announcer)? {
-                platform.lab.log(format_args!("{pair} of {}: {series} {took:.0}", effort.cut_pairs));
-                report.sample(series, took);
-            }
-        }
-        Ok(())
-    });
-    for series in [LBSTACK[0], LBSTACK[1], KEEPALIVED] {
-        median_and_max(report, series);
-    }
-    let medians = ["failover_node_ms_median", "failover_keepalived_ms_median"].map(|name| report.figures.get(name));
-    if let [Some(ours), Some(theirs)] = medians {
-        let ratio = ours / theirs;
-        report.figures.insert("failover_vs_keepalived_ratio".to_owned(), ratio);
-    }
-    outcome
-}
-
-pub(super) fn median_and_max(report: &mut Report, series: &str) {
-    for (figure, quantile) in [("median", 0.5), ("max", 1.0)] {
-        report.quantile(&format!("{series}_{figure}"), series, quantile);
-    }
-}
-
-/// Powers the owner off and on again. Returns the client's outage per address, in milliseconds.
-fn cut(
-    platform: &Platform<'_>,
-    (target, keepalived): (&Target<'_>, &mut Keepalived<'_>),
-    announcer: Announcer,
-) -> Result<Vec<(&'static str, f64)>> {
-    let lab = platform.lab;
-    let (series, addresses): (&[&str], &[IpAddr]) = match announcer {
-        Announcer::Lbstack => (&LBSTACK, target.served.addresses()),
-        Announcer::Keepalived => (&[KEEPALIVED], &[keepalived.address]),
-    };
-    // Wait until the previous victim has taken its addresses back, or this cut could hit a node that no longer owns
-    // them.
+pub(crate) fn cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    let (lab, target) = (platform.lab, Target::deploy(platform)?);
     platform.end_hold_downs()?;
-    let address = addresses.first().context("no address")?.to_string();
-    let dead = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
-    target.keep_off(&dead)?;
-    let probe = target.probe(addresses)?;
-    keepalived.expect_end(&dead);
-    lab.node(&dead)?.power_off()?;
-    platform.wait_other_owner(&address, &dead)?;
-    sleep(AFTERWARDS);
-    let outages = outages(&probe.stop()?)?;
+    let owner = target.served.wait_owner()?;
+    target.keep_off(&owner)?;
+    let mut keepalived = Keepalived::start(lab, &owner)?;
+    let addresses = [target.served.addresses(), &[keepalived.address]].concat();
+    for _ in 0..rounds * CUTS_PER_ROUND {
+        target.served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+        keepalived.wait_master(platform)?;
+        let probe = target.probe(&addresses)?;
+        keepalived.expect_end(&owner);
+        lab.node(&owner)?.power_off()?;
+        sleep(AFTERWARDS);
+        let outages = outages(&probe.stop()?)?;
+        lab.log(format_args!("{SERIES:?}: {outages:.0?}"));
+        SERIES.iter().zip(outages).for_each(|(series, took)| report.sample(*series, took));
 
-    lab.node(&dead)?.power_on()?;
-    lab.wait_node(&dead, true, DEFAULT_TIMEOUT)?;
-    keepalived.start_on(&dead)?;
-    platform.wait_speakers()?;
-    Ok(series.iter().copied().zip(outages).collect())
+        lab.node(&owner)?.power_on()?;
+        lab.wait_node(&owner, true, DEFAULT_TIMEOUT)?;
+        keepalived.start_on(&owner)?;
+        platform.wait_speakers()?;
+        platform.end_hold_downs()?;
+    }
+    Ok(())
 }
 
 /// The longest outage of each address, in milliseconds.
@@ -104,10 +58,9 @@ fn outages(seen: &Reports) -> Result<Vec<f64>> {
 }
 
 /// Powers off two nodes at once. The third runs all pods.
-pub(crate) fn two_at_once(platform: &Platform<'_>, effort: Effort, report: &mut Report) -> Result<()> {
-    const SERIES: &str = "failover_two_of_three_ms";
+pub(crate) fn two_at_once(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let (lab, target) = (platform.lab, Target::deploy(platform)?);
-    for _ in 0..effort.repetitions {
+    for _ in 0..rounds {
         // Returning nodes take their addresses back one at a time, so the two addresses could still have different
         // owners.
         platform.end_hold_downs()?;
@@ -123,11 +76,10 @@ pub(crate) fn two_at_once(platform: &Platform<'_>, effort: Effort, report: &mut 
         sleep(AFTERWARDS);
         let took = outages(&probe.stop()?)?.into_iter().fold(0.0, f64::max);
         lab.log(format_args!("{owner} and {} at once: {took:.0} ms", other.name()));
-        report.sample(SERIES, took);
+        report.sample("two_deaths_ms", took);
         dead.iter().try_for_each(|node| node.power_on())?;
         dead.iter().try_for_each(|node| lab.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
         platform.wait_speakers()?;
     }
-    median_and_max(report, SERIES);
     Ok(())
 }

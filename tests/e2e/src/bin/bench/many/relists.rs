@@ -1,21 +1,20 @@
-//! A speaker's resource use in a large cluster: 10,000 Services with three endpoints each, 100 nodes, and three API
+//! Resource use in a large cluster: 10,000 Services with three endpoints each, 100 nodes, node rules, and three API
 //! server restarts that force a relist. Measures current and peak memory, and idle CPU time.
 //!
-//! Only the lab's real nodes run a speaker. The others are Node objects of a realistic size.
+//! Five nodes are real, and the speaker of each gives one sample. The others are Node objects of a realistic size.
 
 use anyhow::{Context, Result, ensure};
-use e2e::platform::{NAMESPACE as SYSTEM, Platform, workload};
+use e2e::cluster::node::NodeOptions;
+use e2e::platform::{NAMESPACE as SYSTEM, Platform, resident_mebibytes, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::{QUIET_PERIOD, TIMEOUT, create};
+use super::{NAMESPACES, QUIET_PERIOD, TIMEOUT, create};
 use crate::report::Report;
-use crate::{Effort, idle};
+use crate::{idle, usual_spec};
 
-const NAMESPACE: &str = "relists";
-const SERVICES: u16 = 10_000;
 const NODES: usize = 100;
 const RELISTS: usize = 3;
 /// The maximum number of images that a kubelet reports. Each has two names.
@@ -24,29 +23,38 @@ const IMAGES: usize = 50;
 const RESIDENT: &str = "process_resident_memory_bytes";
 const PEAK: &str = "process_resident_memory_peak_bytes";
 
-pub(super) fn ten_thousand(platform: &Platform<'_>, _: Effort, report: &mut Report) -> Result<()> {
-    let lab = platform.lab;
-    let missing = NODES.saturating_sub(lab.all_nodes().len());
-    lab.apply(&workload::manifest(&(0..missing).map(node).collect::<Vec<_>>()))?;
-    // No client connects here, and three kube-proxies with this many rules would use all CPU time.
-    lab.signal_on_nodes("kube-proxy", Signal::SIGSTOP)?;
-    create(platform, NAMESPACE, SERVICES)?;
+pub(super) fn ten_thousand(platform: &Platform<'_>, _rounds: usize, report: &mut Report) -> Result<()> {
+    prepare(platform)?;
     for time in 1..=RELISTS {
         relist(platform)?;
-        lab.log(format_args!("{time} of {RELISTS}: the speakers have relisted everything"));
+        platform.lab.log(format_args!("{time} of {RELISTS} relists: {:?} bytes", all(platform, RESIDENT)?));
+        for size in resident_mebibytes("operator")? {
+            report.sample("operator_10k_mib", size as f64);
+        }
     }
     // The lab's observer requests 64 addresses a second. With this many addresses, each request reaches every speaker.
-    idle::speakers(platform, "speaker_asked_10k_cpu_percent", idle::SHORT_WINDOW, report)?;
-    lab.observers().without_solicitations(|| {
-        idle::speakers(platform, "speaker_idle_10k_cpu_percent", idle::REFRESH_WINDOW, report)
-    })?;
-    for (figure, metric) in [("speaker_rss_10k_mib", RESIDENT), ("speaker_rss_10k_peak_mib", PEAK)] {
-        for bytes in all(platform, metric)? {
-            report.sample(figure, bytes / f64::from(1 << 20));
-        }
-        report.quantile(figure, figure, 1.0);
+    platform
+        .lab
+        .observers()
+        .without_solicitations(|| idle::speakers(platform, "speaker_10k_idle_percent", idle::REFRESH_WINDOW, report))?;
+    for (series, metric) in [("speaker_10k_mib", RESIDENT), ("speaker_10k_peak_mib", PEAK)] {
+        all(platform, metric)?.into_iter().for_each(|bytes| report.sample(series, bytes / f64::from(1 << 20)));
     }
     Ok(())
+}
+
+fn prepare(platform: &Platform<'_>) -> Result<()> {
+    let lab = platform.lab;
+    ["d", "e"].into_iter().try_for_each(|name| lab.add_node(&NodeOptions::worker(name)).map(drop))?;
+    let mut spec = usual_spec();
+    spec["nodeRules"] = json!(true);
+    platform.permit_node_rules(true)?;
+    platform.replace_spec_and_wait(&spec)?;
+    platform.wait_node_rules(true)?;
+    lab.apply(&workload::manifest(&Vec::from_iter((lab.all_nodes().len()..NODES).map(node))))?;
+    // No client connects here, and kube-proxies with this many rules would use all CPU time.
+    lab.signal_on_nodes("kube-proxy", Signal::SIGSTOP)?;
+    NAMESPACES.into_iter().try_for_each(|namespace| create(platform, namespace))
 }
 
 /// Restarts the API server. That expires every resource version and forces a relist.

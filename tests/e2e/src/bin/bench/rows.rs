@@ -1,0 +1,141 @@
+//! Every row of `docs/performance.md` with its target, except those of `large`.
+
+use crate::table::Row;
+use crate::table::Target::{self, AtLeast, Median, Worst};
+
+const NONE: &[Target] = &[Worst(0.0)];
+const FAILOVER: &[Target] = &[Median(450.0)];
+const ONE_SECOND: &[Target] = &[Worst(1_000.0)];
+
+/// The tables, by their names in the page.
+pub(crate) const TABLES: [(&str, &[Row]); 9] = [
+    ("layer2", LAYER2),
+    ("moves", MOVES),
+    ("replies", REPLIES),
+    ("bgp", BGP),
+    ("fast-failover", FAST_FAILOVER),
+    ("api-server", API_SERVER),
+    ("allocation", ALLOCATION),
+    ("resources", RESOURCES),
+    ("plan", PLAN),
+];
+
+/// The series that the README repeats, with descriptions that need no context.
+pub(crate) const HEADLINE: [(&str, &str); 4] = [
+    ("layer 2: a client's outage after a node loses power", "power_cut_ms"),
+    ("BGP: until the router drops that node's path, with BFD at 50 ms × 3", "bfd_failover_ms"),
+    ("from a new Service to its address", "service_to_address_ms"),
+    ("a speaker's memory with 10,000 Services", "speaker_10k_mib"),
+];
+
+/// `make bench` leaves these out, because one sample takes minutes of waiting for timers.
+pub(crate) const UNPUBLISHED: &[Row] =
+    &[("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)])];
+
+const LAYER2: &[Row] = &[
+    ("power cut, IPv4", "power_cut_ms", &[Median(450.0), Worst(1_000.0)]),
+    ("power cut, IPv6", "power_cut_ipv6_ms", &[Median(450.0), Worst(1_000.0)]),
+    ("power cut, keepalived", "keepalived_ms", &[]),
+    ("power cut, compared with keepalived", "power_cut_ms/keepalived_ms", &[Median(1.0)]),
+    ("speaker crash", "crash_ms", FAILOVER),
+    ("cable pulled", "link_down_ms", FAILOVER),
+    ("switch port dropped", "segment_dropped_ms", FAILOVER),
+    ("speaker frozen", "speaker_stopped_ms", FAILOVER),
+    ("membership datagrams lost", "one_way_loss_ms", ONE_SECOND),
+    ("two of three nodes die at once", "two_deaths_ms", ONE_SECOND),
+    ("a node with a third of 5,000 addresses dies: all are announced", "many_announced_ms", &[Median(500.0)]),
+    ("the same: a sample of up to 200 addresses answers", "many_answered_ms", &[Median(1_000.0)]),
+    ("nodes die one by one under load: failed connections that began over 1 s after a death", "load_failed", NONE),
+    ("that load, in connections a second", "load_throughput", &[]),
+];
+
+const MOVES: &[Row] = &[
+    ("drain: new connections that are refused, unanswered or slower than 1 s", "drain_refused", NONE),
+    ("drain: open connections that are reset, per address", "drain_reset", &[Worst(1.0)]),
+    ("speaker rollout: failed connections", "rollout_failed", NONE),
+    ("repeated moves: open connections that are reset, per address and move", "moves_reset", &[Worst(1.0)]),
+    ("repeated moves: other failed connections, per move", "moves_failed", NONE),
+    ("a client switches back to the old owner, IPv4, per 60 moves", "moves_switched_back", NONE),
+    ("the same for IPv6", "moves_switched_back_ipv6", NONE),
+];
+
+const REPLIES: &[Row] = &[
+    ("lost replies", "replies_lost", NONE),
+    ("ARP, p50, compared with the kernel", "arp_p50_us/arp_kernel_p50_us", &[Median(3.0)]),
+    ("ARP, p99", "arp_p99_us", &[Median(250.0)]),
+    ("ARP, p99 of the kernel", "arp_kernel_p99_us", &[]),
+    ("NDP, p50, compared with the kernel", "ndp_p50_us/ndp_kernel_p50_us", &[Median(3.0)]),
+    ("NDP, p99", "ndp_p99_us", &[Median(250.0)]),
+    ("NDP, p99 of the kernel", "ndp_kernel_p99_us", &[]),
+    ("background packets a second; the benchmark tries to send 100,000", "background_throughput", &[]),
+];
+
+const BGP: &[Row] = &[
+    ("from a power cut until FRR reroutes, with BFD at 50 ms × 3", "bfd_failover_ms", &[Median(250.0)]),
+    ("from the write of an EndpointSlice until BIRD's route changes", "endpoint_to_route_ms", &[Median(50.0)]),
+    ("speaker rollout with BFD: withdrawn routes", "bgp_rollout_withdrawals", NONE),
+    ("drain: failed connections", "bgp_drain_failed", NONE),
+    ("from session up until FRR has 10,000 prefixes", "announce_10k_ms", &[]),
+    ("the same, compared with BIRD sending them", "announce_10k_ms/announce_10k_bird_ms", &[Median(1.0)]),
+    ("a speaker's memory with 10,000 prefixes and 16 peers", "bgp_speaker_mib", &[Worst(40.0)]),
+    ("its peak", "bgp_speaker_peak_mib", &[]),
+];
+
+const FAST_FAILOVER: &[Row] = &[
+    ("`pods` on: until the dead node's pod is not ready", "dead_pod_marked_ms", &[Median(1_000.0)]),
+    ("`pods` off: the same", "off_dead_pod_marked_ms", &[]),
+    ("`pods` on: failed connections", "dead_pod_failed", &[Median(70.0)]),
+    ("`pods` off: the same", "off_dead_pod_failed", &[]),
+    ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
+    ("`routes` off: the same", "off_no_bfd_failover_ms", &[]),
+];
+
+const API_SERVER: &[Row] = &[
+    ("the address's owner loses power", "api_server_power_cut_ms", &[Median(1_000.0)]),
+    ("the API server on that node is killed", "api_server_killed_ms", &[Median(3_000.0)]),
+];
+
+const ALLOCATION: &[Row] = &[
+    ("from a new Service to its address", "service_to_address_ms", &[Median(25.0)]),
+    ("the create and one status patch, without lbstack", "create_and_patch_ms", &[]),
+    ("from a new Service to a client's first page", "service_to_page_ms", &[Median(500.0)]),
+    ("1,000 Services created at full speed: time to the last address", "create_1k_s", &[]),
+    ("the same, compared with the creates alone", "create_1k_ratio", &[Median(1.5)]),
+    ("the creates with one bare status patch each, compared with the creates alone", "create_1k_patched_ratio", &[]),
+    ("status writes for each of these Services", "status_writes_per_service", &[Worst(2.0)]),
+    (
+        "a pool is unpaused for 1,000 Services: rate, compared with bare patches",
+        "backlog_1k_throughput_percent",
+        &[AtLeast(80.0)],
+    ),
+    ("the same for 5,000", "backlog_5k_throughput_percent", &[AtLeast(80.0)]),
+    ("Leases that the operator loses meanwhile", "backlog_5k_leases_lost", NONE),
+    ("until the next allocation after the leader is killed", "leader_killed_s", &[Worst(20.0)]),
+    ("the same after SIGTERM", "leader_terminated_s", &[Worst(2.0)]),
+    ("allocator alone: 10,000 Services", "allocate_10k_ms", &[Median(50.0)]),
+    ("allocator alone: 100,000 Services, compared with 10,000", "allocate_100k_ms/allocate_10k_ms", &[Median(12.0)]),
+    ("allocator alone: the last 10,000 addresses of a pool that is 95 % full", "allocate_full_ms", &[Median(100.0)]),
+    ("allocator alone: restoring 10,000 Services after a restart", "restore_10k_ms", &[Median(200.0)]),
+    ("a reference that scans the pool for each Service: 2,000 Services", "reference_2k_ms", &[]),
+];
+
+const RESOURCES: &[Row] = &[
+    ("an operator's memory, 1,000 Services", "operator_1k_mib", &[]),
+    ("an operator's memory, 10,000 Services", "operator_10k_mib", &[Worst(120.0)]),
+    ("a speaker's memory, 1,000 Services", "speaker_1k_mib", &[]),
+    ("a speaker's memory, 10,000 Services, after three relists", "speaker_10k_mib", &[Worst(20.0)]),
+    ("its peak", "speaker_10k_peak_mib", &[Worst(40.0)]),
+    ("an idle speaker's share of a core, one Service", "speaker_idle_percent", &[Worst(1.0)]),
+    ("the same with 10,000, over 330 s that refresh every address", "speaker_10k_idle_percent", &[Worst(1.0)]),
+    ("500 simulated nodes, 0 or 1 % loss: packets per node and second", "gossip_packets", &[Worst(60.0)]),
+    ("their size, with IPv4 and UDP headers", "gossip_kb", &[Worst(12.0)]),
+    ("500 simulated nodes, 20 % loss: addresses that leave a live node, per two minutes", "lossy_moved", NONE),
+    ("the same: time for which an address has two owners", "lossy_overlap_ms", NONE),
+];
+
+const PLAN: &[Row] = &[
+    ("a Flux repository of 2,000 files: an image bump", "plan_bump_s", &[Median(2.0)]),
+    ("the same repository: a pool shrinks", "plan_shrink_s", &[Median(2.0)]),
+    ("a tenth of 10,000 Services is renumbered, read with `--services`", "plan_10k_s", &[Median(2.0)]),
+    ("the same with 100,000 Services, compared with 10,000", "plan_100k_s/plan_10k_s", &[Median(12.0)]),
+];
