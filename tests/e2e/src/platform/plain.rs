@@ -209,7 +209,8 @@ fn patch_params() -> PatchParams {
     PatchParams { field_manager: Some("bare-status".to_owned()), ..PatchParams::default() }
 }
 
-fn numbered(number: impl std::fmt::Display) -> String {
+/// The name of one Service among many.
+pub fn numbered(number: impl std::fmt::Display) -> String {
     format!("web-{number}")
 }
 

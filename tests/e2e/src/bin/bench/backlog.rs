@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use crds::LoadBalancerStack;
-use e2e::platform::plain::{assign, bare_assignments, create_bare, create_many, patch_bare};
+use e2e::platform::plain::{assign, bare_assignments, create_bare, create_many, numbered, patch_bare};
 use e2e::platform::spec::usual_pool;
 use e2e::platform::{NAMESPACE as SYSTEM, Platform, workload};
 use k8s_openapi::api::core::v1::Service;
@@ -18,10 +18,10 @@ use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use crate::addresses::CONCURRENCY;
+use crate::bench_pool;
 use crate::options::{Area, Part, with_slow_proxies};
 use crate::report::Report;
 use crate::shown::all_shown;
-use crate::{POOL, RANGE};
 
 pub(crate) const AREA: Area = Area { name: "backlog", parts: PARTS, lab: with_slow_proxies, tools: &[] };
 
@@ -54,7 +54,7 @@ fn pairs(platform: &Platform<'_>, rounds: usize, (name, services): (&str, usize)
     let lab = platform.lab;
     lab.apply(&workload::namespace(BASELINE).to_string())?;
     lab.block_on(create_bare(lab.kube(), BASELINE, services, CONCURRENCY))?;
-    let baseline = (0..services).map(|number| format!("{BASELINE}/web-{number}"));
+    let baseline = (0..services).map(|number| format!("{BASELINE}/{}", numbered(number)));
     lab.observers().declare(|declared| declared.changes.extend(baseline));
     for round in 0..rounds {
         prepare(platform, services)?;
@@ -118,10 +118,9 @@ fn measured(
 }
 
 fn pools(paused: bool) -> Value {
-    let bench = json!({"name": POOL, "addresses": [RANGE], "autoAssign": false});
     json!([
         usual_pool(),
-        bench,
+        bench_pool(),
         {"name": PAUSED, "addresses": ["172.28.0.0/16"], "autoAssign": false, "paused": paused},
     ])
 }

@@ -84,7 +84,11 @@ fn run_in_lab(Options { area, parts, rounds }: &Options) -> Result<()> {
 
 /// The spec of the bench's stack.
 fn usual_spec() -> Value {
-    json!({"pools": [usual_pool(), {"name": POOL, "addresses": [RANGE], "autoAssign": false}]})
+    json!({"pools": [usual_pool(), bench_pool()]})
+}
+
+fn bench_pool() -> Value {
+    json!({"name": POOL, "addresses": [RANGE], "autoAssign": false})
 }
 
 /// Runs a measurement while frames are recorded, and writes a dump if it fails.
