@@ -1,6 +1,7 @@
 //! Finds lbstack in a cluster and reads its state.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use anyhow::ensure;
 use crds::names::{GROUP, VERSION, label, object};
@@ -13,6 +14,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::platform::Platform;
 
 /// The namespace into which the manifests and the documentation install lbstack.
 pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";
@@ -27,6 +29,7 @@ pub(crate) trait Source {
     fn list(&self, api_version: &str, plural: &str, namespace: Option<&str>) -> anyhow::Result<Vec<Value>>;
     fn config_map(&self, namespace: &str, name: &str) -> anyhow::Result<Option<Value>>;
     fn services(&self) -> anyhow::Result<Vec<ServiceView>>;
+    fn platform(&self) -> Arc<Platform>;
 }
 
 impl Source for Cluster {
@@ -44,6 +47,10 @@ impl Source for Cluster {
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
         self.list_as("v1", "services")
+    }
+
+    fn platform(&self) -> Arc<Platform> {
+        Arc::new(Platform::read(self))
     }
 }
 

@@ -145,12 +145,8 @@ impl fmt::Display for Finding {
 }
 
 /// The findings for an installed stack. With `addresses`, only those that concern them.
-pub(crate) fn check(
-    cluster: &Cluster,
-    live: &Installation<'_>,
-    addresses: Option<&[IpAddr]>,
-) -> anyhow::Result<Vec<Finding>> {
-    let platform = Platform::read(cluster);
+pub(crate) fn check(live: &Installation<'_>, addresses: Option<&[IpAddr]>) -> anyhow::Result<Vec<Finding>> {
+    let platform = live.cluster.platform();
     let mut usage = Usage::of_installation(live, &platform)?;
     if let Some(addresses) = addresses {
         usage.keep_only(addresses);

@@ -132,8 +132,7 @@ struct Waiting {
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     let cluster = args.cluster.connect()?;
     let live = Installation::existing(&cluster, args.cluster.namespace.as_deref())?;
-    let status = Status { platform: platform::check(&cluster, &live, None)?, ..read(&live)? };
-    args.output.print(&status, |status| render::text(status, args.all))
+    args.output.print(&read(&live)?, |status| render::text(status, args.all))
 }
 
 pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
@@ -165,6 +164,7 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     }
     status.without_stack = live.stack.is_none().then(|| without_stack(live, &announcements));
     status.notes = announcements.warnings().iter().filter(|it| !it.degrades()).map(ToString::to_string).collect();
+    status.platform = platform::check(live, None)?;
     speakers.into_iter().for_each(|speaker| status.add_speaker(speaker, &announcements));
     for service in services.iter().filter(|service| is_ours(&service.facts(), live.class())) {
         status.services += 1;

@@ -5,6 +5,7 @@
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use tokio::net::TcpListener;
@@ -42,15 +43,15 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
-    let cluster = args.cluster.connect()?;
-    let live = Installation::existing(&cluster, args.cluster.namespace.as_deref())?;
+    let cluster = Arc::new(args.cluster.connect()?);
+    let live = Installation::existing(&*cluster, args.cluster.namespace.as_deref())?;
     let checkout = Some(Checkout { path: args.path.clone(), vars: args.vars.load()? }).filter(Checkout::is_usable);
     cluster.runtime.block_on(async {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
         let listener =
             listener.with_context(|| format!("cannot listen on 127.0.0.1:{}; choose another --port", args.port))?;
         output::print(&format!("Open http://{}/ in a browser. Ctrl-C stops the server.\n", listener.local_addr()?))?;
-        let updates = watch::start(cluster.client.clone(), cache::Cache::new(&cluster.server, &live.namespace));
+        let updates = watch::start(Arc::clone(&cluster), &live.namespace);
         Ok(axum::serve(listener, server::router(updates, checkout)).await?)
     })
 }

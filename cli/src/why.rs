@@ -86,10 +86,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
         connect: args.connect,
     };
     let checkout = Checkout { path: args.path.clone(), vars: args.vars.load()? };
-    let mut chain = explain(&live, &question, Some(&checkout))?;
-    let addresses: Vec<_> = chain.targets.iter().map(|target| target.address).collect();
-    chain.links.extend(platform::check(&cluster, &live, Some(&addresses))?.into_iter().map(warnings::of_platform));
-    args.output.print(&chain, text)
+    args.output.print(&explain(&live, &question, Some(&checkout))?, text)
 }
 
 pub(crate) fn explain(
@@ -123,6 +120,8 @@ pub(crate) fn explain(
     if let Some(blamer) = checkout.and_then(|checkout| Blamer::open(&checkout.path, &checkout.vars)) {
         chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));
     }
+    let addresses: Vec<_> = chain.targets.iter().map(|target| target.address).collect();
+    chain.links.extend(platform::check(live, Some(&addresses))?.into_iter().map(warnings::of_platform));
     Ok(chain)
 }
 

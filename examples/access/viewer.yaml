@@ -1,4 +1,5 @@
-# Read-only access that is enough for `lbstack ui`, `status` and `why`. It includes no Secret. Grant it with:
+# Read-only access that is enough for `lbstack ui`, `status` and `why`, except for their platform checks. It includes no
+# Secret. Grant it with:
 #
 #   kubectl create clusterrolebinding lbstack-viewer --clusterrole=lbstack-viewer --group=network-team
 apiVersion: rbac.authorization.k8s.io/v1

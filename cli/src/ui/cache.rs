@@ -12,6 +12,7 @@ use operator_core::address::input::view::ServiceView;
 use serde_json::{Value, json};
 
 use crate::live::Source;
+use crate::platform::Platform;
 
 /// Copies share their objects, so a request can keep one while the watches go on.
 #[derive(Clone)]
@@ -22,19 +23,28 @@ pub(super) struct Cache {
     services: BTreeMap<ServiceKey, Arc<ServiceView>>,
     /// By plural and name.
     objects: BTreeMap<&'static str, BTreeMap<String, Arc<Value>>>,
+    platform: Arc<Platform>,
 }
 
-/// An event of one watch.
+/// An event of one watch, or a new reading of the platform.
 pub(super) enum Change {
     Service(Event<ServiceView>),
     /// With the plural of the resource.
     Object(&'static str, Event<DynamicObject>),
+    Platform(Arc<Platform>),
+}
+
+impl Change {
+    /// Whether the cache now has everything from this change's stream.
+    pub(super) fn completes_list(&self) -> bool {
+        matches!(self, Self::Service(Event::InitDone) | Self::Object(_, Event::InitDone) | Self::Platform(_))
+    }
 }
 
 impl Cache {
     pub(super) fn new(server: &str, namespace: &str) -> Self {
         let (server, namespace) = (server.to_owned(), namespace.to_owned());
-        Self { server, namespace, services: BTreeMap::new(), objects: BTreeMap::new() }
+        Self { server, namespace, services: BTreeMap::new(), objects: BTreeMap::new(), platform: Arc::default() }
     }
 
     /// Each watch must list only once: a second list would not remove the objects that it lacks.
@@ -55,6 +65,7 @@ impl Cache {
                     Event::Init | Event::InitDone => {}
                 }
             }
+            Change::Platform(platform) => self.platform = platform,
         }
     }
 
@@ -78,5 +89,9 @@ impl Source for Cache {
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
         Ok(self.services.values().map(|service| ServiceView::clone(service)).collect())
+    }
+
+    fn platform(&self) -> Arc<Platform> {
+        Arc::clone(&self.platform)
     }
 }

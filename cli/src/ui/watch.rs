@@ -19,10 +19,11 @@ use kube::{Api, Client, Resource};
 use runtime::backoff::after_errors;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch::{Receiver, Sender, channel};
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::cache::{Cache, Change};
-use crate::cluster::cause;
+use crate::cluster::{Cluster, cause};
 use crate::live::Source as _;
 
 /// The API server ends each watch request after this time, so the watcher notices a dead connection soon after.
@@ -34,6 +35,8 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 const RETRY: Duration = Duration::from_secs(2);
 /// The pause after a refusal. A role that allows `list` but not `watch` must not cause a list every two seconds.
 const RETRY_FORBIDDEN: Duration = Duration::from_secs(30);
+/// The platform's settings rarely change, and the account need not be allowed to watch them.
+const PLATFORM_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What is known about the cluster.
 #[derive(Clone)]
@@ -49,17 +52,18 @@ pub(super) enum Update {
 }
 
 /// Starts to follow the cluster, beginning with an empty cache.
-pub(super) fn start(client: Client, empty: Cache) -> Receiver<Update> {
+pub(super) fn start(cluster: Arc<Cluster>, namespace: &str) -> Receiver<Update> {
+    let empty = Cache::new(&cluster.server, namespace);
     let (sender, receiver) = channel(Update::Loading);
     tokio::spawn(async move {
-        let api = Api::namespaced(client.clone(), &empty.namespace);
+        let api = Api::namespaced(cluster.client.clone(), &empty.namespace);
         let (mut version, mut answered_at) = (0, None);
         loop {
             let attempt = async {
                 // The API server may answer lists from its cache, so they prove nothing.
                 check(&api, &mut answered_at).await?;
                 tokio::select! {
-                    ended = follow(&client, empty.clone(), &mut version, &sender) => ended,
+                    ended = follow(&cluster, empty.clone(), &mut version, &sender) => ended,
                     ended = heartbeat(&api, &mut answered_at) => ended,
                 }
             };
@@ -90,15 +94,16 @@ async fn check(api: &Api<ConfigMap>, answered_at: &mut Option<Timestamp>) -> any
 }
 
 async fn follow(
-    client: &Client,
+    cluster: &Arc<Cluster>,
     mut cache: Cache,
     version: &mut u64,
     sender: &Sender<Update>,
 ) -> anyhow::Result<Infallible> {
-    let mut watches = watches(client, &cache.namespace);
+    let mut watches = watches(&cluster.client, &cache.namespace);
+    watches.push(poll_platform(Arc::clone(cluster)));
     for watch in &mut watches {
         while let Some(change) = watch.try_next().await? {
-            let is_listed = matches!(change, Change::Service(Event::InitDone) | Change::Object(_, Event::InitDone));
+            let is_listed = change.completes_list();
             cache.apply(change);
             if is_listed {
                 break;
@@ -140,6 +145,19 @@ fn watches(client: &Client, namespace: &str) -> Vec<BoxStream<'static, anyhow::R
         events(api, config).map_ok(move |event| Change::Object(plural, event)).boxed()
     });
     objects.chain([events(Api::all(client.clone()), all()).map_ok(Change::Service).boxed()]).collect()
+}
+
+/// Reads the platform at once, and again after each interval.
+fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Change>> {
+    let readings = stream::try_unfold(Duration::ZERO, move |pause| {
+        let cluster = Arc::clone(&cluster);
+        async move {
+            sleep(pause).await;
+            let platform = spawn_blocking(move || cluster.platform()).await?;
+            Ok(Some((Change::Platform(platform), PLATFORM_INTERVAL)))
+        }
+    });
+    readings.boxed()
 }
 
 /// A resource whose CRD is missing counts as empty, and is listed again until the operator has installed it.

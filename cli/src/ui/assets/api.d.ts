@@ -10,6 +10,7 @@ interface Status {
   revision: string | null;
   conditions: { type: string; status: string; reason: string; message: string }[];
   notes: string[];
+  platform?: { severity: "critical" | "warning" | "note"; product: string; message: string; fix: string }[];
   poolMaps: PoolMap[];
   nodes: NodeStatus[];
   peers: { name: string; sessions?: string }[];

@@ -13,7 +13,7 @@ const MAX_NAMES = 4;
 export function drawProblems(status) {
   /** @type {Problem[]} */
   const notes = status.notes.map((message) => ({ tone: "info", subject: "Note", message }));
-  const all = [...ofStack(status), ...ofNodes(status), ...ofSessions(status), ...ofServices(status), ...notes];
+  const all = [...[ofStack, ofPlatform, ofNodes, ofSessions, ofServices].flatMap((of) => of(status)), ...notes];
   all.sort((a, b) => TONES.indexOf(a.tone) - TONES.indexOf(b.tone));
   const [shown, more] = firstOf("problems", all, 8);
   const items = shown.map(({ tone, subject, message, links }) => {
@@ -39,6 +39,16 @@ function ofStack({ withoutStack, ready, isCurrent, conditions }) {
     found.push({ tone: "warning", subject: reason, message });
   }
   return found;
+}
+
+/**
+ * @param {Status} status
+ * @returns {Problem[]}
+ */
+function ofPlatform({ platform = [] }) {
+  return platform.map(({ severity, product, message, fix }) => {
+    return { tone: severity === "note" ? "info" : "warning", subject: product, message: `${message}; ${fix}` };
+  });
 }
 
 /**

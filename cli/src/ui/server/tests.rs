@@ -9,6 +9,7 @@ use tokio::sync::watch::{Sender, channel};
 use tower::ServiceExt as _;
 
 use super::*;
+use crate::platform::tests::platform;
 use crate::ui::cache::Change;
 
 /// A Service that holds 192.0.2.1.
@@ -159,6 +160,17 @@ async fn why_explains_a_service_or_an_address() {
     }
     let (code, headers, _) = fixture.get("/api/why/shop/%3Cb%3E").await;
     assert_eq!((code, headers["content-type"].to_str().unwrap()), (404, "text/plain; charset=utf-8"));
+}
+
+#[tokio::test]
+async fn status_and_why_include_findings_about_the_platform() {
+    let mut cache = cache();
+    cache.apply(Change::Platform(Arc::new(platform("servicelb", &[]))));
+    let fixture = Fixture::new();
+    fixture.updates.send_replace(Update::Current { cache: Arc::new(cache), version: 2 });
+    assert_eq!(fixture.json("/api/status").await["platform"][0]["reason"], "SecondAllocator");
+    let chain = fixture.json("/api/why/192.0.2.1").await;
+    assert!(chain.to_string().contains("--disable=servicelb"), "{chain}");
 }
 
 #[tokio::test]

@@ -45,6 +45,7 @@ fn page(lab: &Lab) -> Result<()> {
     browser.evaluate("window.sameDocument = true")?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 6")?;
     browser.wait("!document.querySelector('#problems .bad')")?;
+    browser.wait_text("#problems", "use an account that may read nodes")?;
     maps_explain_addresses(browser)?;
     follow_a_service_by_keyboard(browser)?;
     let owner = cluster.platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
