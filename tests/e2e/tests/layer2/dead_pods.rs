@@ -134,6 +134,7 @@ impl<'lab> Shop<'lab> {
     fn power_on(&self, node: &str) -> Result<()> {
         self.lab.node(node)?.power_on()?;
         self.lab.wait_node(node, true, DEFAULT_TIMEOUT)?;
+        self.platform.wait_operators()?;
         self.platform.wait_marking_possible()
     }
 
