@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use crds::names::field_manager::OPERATOR;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Service};
 use kube::Api;
@@ -51,13 +52,15 @@ impl Platform<'_> {
         })
     }
 
-    /// Reason and message of every Warning event about a Service.
+    /// Reason and message of every Warning event that the operator has emitted about a Service.
     ///
     /// # Errors
     /// The events cannot be listed.
     pub fn service_warnings(&self, namespace: &str, name: &str) -> Result<Vec<(String, String)>> {
         let api: Api<Event> = Api::namespaced(self.lab.kube(), namespace);
-        let about = format!("type=Warning,involvedObject.kind=Service,involvedObject.name={name}");
+        let about = format!(
+            "type=Warning,reportingComponent={OPERATOR},involvedObject.kind=Service,involvedObject.name={name}"
+        );
         let events = self.lab.block_on(api.list(&ListParams::default().fields(&about))).context("listing events")?;
         let summary = |event: Event| (event.reason.unwrap_or_default(), event.message.unwrap_or_default());
         Ok(events.into_iter().map(summary).collect())
