@@ -127,14 +127,17 @@ fn settle(change: &Change, waits_for_leader: bool) {
     while state().pending.as_ref() == Some(change) {
         let began = Instant::now();
         let (what, after) = (&change.what, began - change.at);
-        let outcome = match compare(lab) {
+        let outcome = match compare(lab).map_err(|error| (error, leadership(lab))) {
             Ok(count) => Ok(format!("{after:.1?} after {what}, the status of {count} Services is true")),
-            Err(_) if lacks_leader(lab) && waits_for_leader => {
+            Err((_, None)) if waits_for_leader => {
                 since = Instant::now();
                 continue;
             }
-            Err(_) if lacks_leader(lab) => Ok(format!("no operator leads, so the status cannot follow {what}")),
-            Err(error) if began - since >= LIMIT => Err(format!("{after:.1?} after {what}: {error:#}")),
+            Err((_, None)) => Ok(format!("no operator leads, so the status cannot follow {what}")),
+            // The leader may have taken over before this call began.
+            Err((error, Some(leadership))) if leadership.min(began - since) >= LIMIT => {
+                Err(format!("{after:.1?} after {what}: {error:#}"))
+            }
             Err(_) => {
                 thread::sleep(POLL);
                 continue;
@@ -148,11 +151,12 @@ fn settle(change: &Change, waits_for_leader: bool) {
     }
 }
 
-fn lacks_leader(lab: &Lab) -> bool {
-    lab.get_json(&["lease", "-n", NAMESPACE, OPERATOR_LEASE]).is_ok_and(|lease| {
-        let renewed = lease["spec"]["renewTime"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
-        renewed.is_none_or(|renewed| Timestamp::now().duration_since(renewed) > LEASE_AGE)
-    })
+/// How long the operator's leader has held the Lease; `None` without a leader. An unreadable Lease excuses nothing.
+fn leadership(lab: &Lab) -> Option<Duration> {
+    let Ok(lease) = lab.get_json(&["lease", "-n", NAMESPACE, OPERATOR_LEASE]) else { return Some(Duration::MAX) };
+    let age = |field: &str| Some(Timestamp::now().duration_since(lease["spec"][field].as_str()?.parse().ok()?));
+    age("renewTime").filter(|age| *age <= LEASE_AGE)?;
+    Some(age("acquireTime").map_or(Duration::MAX, SignedDuration::unsigned_abs))
 }
 
 fn state() -> MutexGuard<'static, State> {
