@@ -52,15 +52,16 @@ impl Platform<'_> {
         })
     }
 
-    /// Reason and message of every Warning event that the operator has emitted about a Service.
+    /// Reason and message of every Warning event that the operator has emitted about a Service. Events about an
+    /// earlier Service with the same name do not count.
     ///
     /// # Errors
-    /// The events cannot be listed.
+    /// The Service does not exist, or the events cannot be listed.
     pub fn service_warnings(&self, namespace: &str, name: &str) -> Result<Vec<(String, String)>> {
         let api: Api<Event> = Api::namespaced(self.lab.kube(), namespace);
-        let about = format!(
-            "type=Warning,reportingComponent={OPERATOR},involvedObject.kind=Service,involvedObject.name={name}"
-        );
+        let service = self.lab.get_json(&["service", "-n", namespace, name])?;
+        let uid = service["metadata"]["uid"].as_str().context("the Service has no uid")?;
+        let about = format!("type=Warning,reportingComponent={OPERATOR},involvedObject.uid={uid}");
         let events = self.lab.block_on(api.list(&ListParams::default().fields(&about))).context("listing events")?;
         let summary = |event: Event| (event.reason.unwrap_or_default(), event.message.unwrap_or_default());
         Ok(events.into_iter().map(summary).collect())
