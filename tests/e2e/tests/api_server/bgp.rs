@@ -93,6 +93,8 @@ fn all_servers_down(lab: &Lab) -> Result<()> {
     lab.node("b")?.start_api_server()?;
     routed.works_over(&["b"])?;
     lab.control_plane().api_server().start_again(lab.site())?;
+    // Until then, kube-proxy sends connections to servers that refuse them.
+    lab.restore_api_servers()?;
     drop(unknown);
     lab.api_server_nodes().iter().try_for_each(|node| routed.platform.restore_control_plane_node(node.name()))?;
     routed.works_over(&["a", "b", "c"])

@@ -124,6 +124,8 @@ fn all_servers_down(lab: &Lab) -> Result<()> {
     let now = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     ensure!(now == first_back.name(), "{now} answers, but only {} has an API server", first_back.name());
     lab.control_plane().api_server().start_again(lab.site())?;
+    // Until then, kube-proxy sends connections to servers that refuse them.
+    lab.restore_api_servers()?;
     drop(unknown);
     nodes.iter().try_for_each(|node| platform.restore_control_plane_node(node.name()))
 }
