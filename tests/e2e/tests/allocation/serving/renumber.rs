@@ -91,8 +91,9 @@ fn renumber(platform: &Platform<'_>, step: Move) -> Result<bool> {
     let in_time = holds(platform, &[new, old]).is_ok();
     ensure!(!in_time || after == deadline, "a restart moved the deadline: {deadline:?} became {after:?}");
 
-    until("only the new address", drain_for + DEFAULT_TIMEOUT, || holds(platform, &[new]))?;
-    let (began, ended) = overlap(lab, step)?;
+    // The lab's watch can lag behind a direct read, so the test waits for the watch.
+    let (began, ended) = until("only the new address", drain_for + DEFAULT_TIMEOUT, || overlap(lab, step))?;
+    holds(platform, &[new])?;
     let lasted = ended.duration_since(began).unsigned_abs();
     lab.log(format_args!("the old address was released {lasted:.1?} after both were held, drainFor: {drain_for:?}"));
     ensure!(lasted > drain_for - MARGIN, "the old address was released after {lasted:?}");
@@ -119,8 +120,8 @@ fn overlap(lab: &Lab, step: Move) -> Result<(Timestamp, Timestamp)> {
     let history = lab.observers().allocations().history();
     let ours = history.changes().iter().filter(|change| change.service == format!("{NAMESPACE}/web"));
     let mut ours = ours.skip_while(|change| change.addresses != [old, new].into());
-    let began = ours.next().context("it never held both")?.at;
-    let ended = ours.find(|change| change.addresses == [new].into()).context("it holds both still")?.at;
+    let began = ours.next().context("the Service never held both addresses")?.at;
+    let ended = ours.find(|change| change.addresses == [new].into()).context("the Service still holds both")?.at;
     Ok((began, ended))
 }
 
