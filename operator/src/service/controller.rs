@@ -93,8 +93,8 @@ impl Controller {
         self.announcements.pools.clone_from(&configuration.content.pools);
         self.announcements.schedule(self.next_scan);
         // Addresses allocated since the last snapshot may be in a range that was just removed. They keep draining only
-        // if the stack controller knows of them.
-        if self.holdings.wake_at().is_some() {
+        // if the stack controller knows of them. The pool counts in the stack's status also come from the snapshot.
+        if self.sync.is_done() {
             self.holdings.schedule_now();
         }
         if number > 0 {

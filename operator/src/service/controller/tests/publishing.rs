@@ -25,6 +25,19 @@ async fn holdings_are_published_only_once_every_holder_was_seen() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn new_configuration_publishes_its_pool_counts_without_delay() {
+    let mut world = World::start(Fence::held_for_tests());
+    world.controller.configure(&Configuration::default());
+    world.sync();
+    world.run().await;
+    assert!(published(&world).pools.is_empty() && world.controller.holdings.wake_at().is_none());
+    world.configure();
+    world.controller.reconcile();
+    world.controller.handle_timeout();
+    assert_eq!(counters(&world).available_v4, 8);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_blocked_address_is_published_even_if_no_service_moves() {
     let mut world = World::start(Fence::held_for_tests());
     world.sync();
