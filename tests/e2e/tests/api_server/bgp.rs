@@ -52,6 +52,10 @@ impl<'lab> Routed<'lab> {
         let mut router = Router::start(lab, 2, FRR)?;
         let client = router.add_client()?;
         platform.replace_spec_and_wait(&spec())?;
+        // Ready does not wait for kube-proxy's rules, and the router may choose any of these nodes.
+        for node in lab.api_server_nodes() {
+            platform.wait_kubectl_through(&Client::new(node.netns()?), ADDRESS)?;
+        }
         let routed = Self { platform, router, client };
         routed.works_over(&["a", "b", "c"])?;
         Ok(routed)

@@ -68,6 +68,12 @@ fn rolling_update(lab: &Lab) -> Result<()> {
     cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({}))]}))?;
     let address = local_service(&cluster, &["a"])?;
     router.wait_route(&address, &["a"])?;
+    // An endpoint counts as new only if the speaker has seen the Service without it.
+    until("the speaker of node b to see the Service", TIMEOUT, || {
+        let table = lab.client().curl(&format!("http://{}:7947/announcements", NODE_ADDRESSES[1]))?;
+        ensure!(table.contains(&format!("{address}\tNoLocalEndpoints (BGP)")), "it shows {table}");
+        Ok(())
+    })?;
 
     let (mut slice, since) = (workload::endpoints(SERVED, "local", &["a", "b"]), Timestamp::now());
     slice["endpoints"][0]["conditions"] = json!({"ready": false, "serving": true, "terminating": true});

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::faults::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::client::Client;
 use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
 use e2e::platform::served::{HUNDRED_A_SECOND, NAMESPACE as SERVED};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
@@ -84,6 +85,11 @@ fn reboot(lab: &Lab) -> Result<()> {
     };
     routed_over(NODES)?;
     let (node, url) = (lab.node("c")?, format!("http://{address}/"));
+    // The router spreads the probe over all nodes, so each kube-proxy must know the new pod.
+    for name in NODES {
+        let on_node = Client::new(lab.node(name)?.netns()?);
+        until(&format!("a page on node {name}"), TIMEOUT, || on_node.pod_behind(&url))?;
+    }
     until("a page", TIMEOUT, || client.pod_behind(&url))?;
 
     for scheduling in ["cordon", "uncordon"] {

@@ -181,14 +181,22 @@ fn start_speakers_late(platform: &Platform<'_>, mac: &str) -> Result<()> {
     Ok(())
 }
 
+/// Waits for the reason and the message together, because they can come from different reports of the speakers.
+fn wait_announced(platform: &Platform<'_>, wanted: &str, text: &str) -> Result<()> {
+    until(&format!("the reason {wanted} with {text:?}"), DEFAULT_TIMEOUT, || {
+        let (_, reason, message) = platform.service_condition(TEST_NAMESPACE, "web", ANNOUNCED)?;
+        ensure!(reason == wanted && message.contains(text), "{reason}: {message}");
+        Ok(())
+    })
+}
+
 fn interface_problems(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let mut stack = with_pool("10.78.0.10");
     stack["l2Advertisements"] = json!([{"name": "vlan", "ipAddressPools": ["extra"], "interfaces": ["bare0"]}]);
     platform.replace_spec_and_wait(&stack)?;
     create(lab, [workload::deployment(TEST_NAMESPACE, "web", 1), extra_service("web")])?;
-    let (_, message) = platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "NoInterface")?;
-    ensure!(message.contains("L2Advertisement vlan needs interface bare0, but node a has eth0"), "{message}");
+    wait_announced(&platform, "NoInterface", "L2Advertisement vlan needs interface bare0, but node a has eth0")?;
     let client = Netns::create("vlan")?;
     let outcome =
         filtered_until_it_has_an_address(lab, &client).and_then(|()| dead_until_it_has_a_route(&platform, &client));
@@ -223,9 +231,12 @@ fn filtered_until_it_has_an_address(lab: &Lab, client: &Netns) -> Result<()> {
 fn dead_until_it_has_a_route(platform: &Platform<'_>, client: &Netns) -> Result<()> {
     let (lab, advice) = (platform.lab, "`ip route add 10.78.0.0/24 dev bare0`");
     let node = lab.node("a")?.netns()?;
+    // The interface also had no route before it got its address, and the conditions may still report that.
+    platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "Announced")?;
+    platform.wait_not_degraded()?;
     node.run("sysctl", &["-w", "net.ipv4.conf.bare0.rp_filter=0"])?;
     node.run("ip", &["address", "delete", "10.78.0.1/24", "dev", "bare0"])?;
-    platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "NoReturnRoute")?;
+    wait_announced(platform, "NoReturnRoute", "OffSubnet")?;
     let degraded = platform.wait_condition(("Degraded", "True", "TrafficAtRisk"), DEFAULT_TIMEOUT)?;
     ensure!(degraded.contains(advice) && platform.condition("Ready")?.0 == "True", "{degraded}");
     let page = || client.run("curl", &["-sf", "-m", "2", "http://10.78.0.10/"]);

@@ -118,7 +118,9 @@ pub(super) fn stalled(lab: &Lab) -> Result<()> {
         ensure!(now > served + SERVED, "{now} have an address");
         Ok(())
     })?;
-    let next = first_of_another(&platform, &Ended { leader: first.clone(), at, mark }, &burst)?;
+    // The stopped leader's last writes can raise that count too.
+    let ended = Ended { leader: first.clone(), at, mark };
+    let next = until("an address from another pod", DEFAULT_TIMEOUT, || first_of_another(&platform, &ended, &burst))?;
     // The kubelet may already have killed the process after a failed probe.
     let resumed = processes.iter().filter(|process| process.signal(Signal::SIGCONT).is_ok()).count();
     lab.log(format_args!("{} leads, {resumed} process resumed", successor.pod));
