@@ -21,6 +21,7 @@ use crate::preflight;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::exactly_one_node_answers_during_speaker_and_link_faults", speaker_and_link_faults),
+    ("long::owner_defends_its_addresses_against_a_node_that_receives_nothing", inbound_traffic_blocked),
     ("long::blocked_gossip_port_leaves_one_owner_and_is_reported_as_is_a_bound_address", blocked_gossip_port),
 ];
 
@@ -45,7 +46,6 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("stalled speakers", stalled_speakers),
     ("unplugged cable", unplugged_cable),
     ("outbound gossip blocked", outbound_gossip_blocked),
-    ("inbound traffic blocked", inbound_traffic_blocked),
 ];
 
 pub(crate) fn rounds() -> u32 {
@@ -136,10 +136,15 @@ fn outbound_gossip_blocked(platform: &Platform<'_>, served: &Served<'_>) -> Resu
 /// The node's probes get no reply, so it announces every address, like a partitioned node that has not yet received its
 /// death notice. Once it is declared dead, the owner must defend at once. An owner that had withdrawn would probe for
 /// 380 ms first.
-fn inbound_traffic_blocked(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
+///
+/// This test cannot follow the [`SCENARIOS`] directly, because the end of one of their hold-downs changes the owner.
+fn inbound_traffic_blocked(lab: &Lab) -> Result<()> {
+    let platform = &crate::installed(lab)?;
+    let served = Served::dual_stack(platform)?;
+    let _solicitor = served.solicit()?;
     sleep(CONVERGENCE);
     let (owner, since) = (served.wait_owner()?, served.mark()?);
-    let nodes = platform.lab.all_nodes();
+    let nodes = lab.all_nodes();
     let other = nodes.iter().map(|node| node.name()).find(|node| *node != owner).context("a second node")?;
     let blocked = Fault::InboundDropped.inject(platform, other)?;
     sleep(OBSERVATION);
@@ -147,13 +152,14 @@ fn inbound_traffic_blocked(platform: &Platform<'_>, served: &Served<'_>) -> Resu
     for (address, claims) in served.claims(since)? {
         let defenses = claims.iter().zip(claims.iter().skip(1)).filter(|((_, node), _)| node == other);
         let waits: Vec<_> = defenses.map(|((claimed, _), (defended, _))| defended.duration_since(*claimed)).collect();
-        platform.lab.log(format_args!("{other} claimed {address}, and the owner defended it after {waits:?}"));
+        lab.log(format_args!("{other} claimed {address}, and the owner defended it after {waits:?}"));
         ensure!(waits.iter().any(|wait| wait.as_millis() < 100), "{address}: {claims:?}");
     }
     ensure!(served.last_claimant(since)? != other, "the last claim came from {other}");
     drop(blocked);
     sleep(CONVERGENCE);
-    served.wait_owner().map(drop)
+    served.wait_owner()?;
+    served.ensure_addresses_unchanged()
 }
 
 /// Blocks the port under running speakers, then restarts them all: a member that was never reached must not count as
