@@ -193,7 +193,16 @@ fn power_cut(lab: &Lab) -> Result<()> {
 
 fn leader_dies(lab: &Lab) -> Result<()> {
     let shop = Shop::open(lab)?;
-    let [dead, standby, _] = shop.roles()?;
+    let [dead, standby, third] = shop.roles()?;
+    // Once its node is NotReady, kube-proxy refuses connections to `single` with ICMP errors. The kernel's rate limit
+    // would hide them from the status comparison, because each connection first causes a redirect.
+    let limit_icmp = |milliseconds: u32| {
+        let setting = format!("net.ipv4.icmp_ratelimit={milliseconds}");
+        [&standby, &third]
+            .into_iter()
+            .try_for_each(|node| lab.node(node)?.netns()?.run("sysctl", &["-w", &setting]).map(drop))
+    };
+    limit_icmp(0)?;
     let mut objects = vec![annotated_service("included", "true"), workload::service(SHOP, "unowned")];
     objects.extend(["included", "unowned"].into_iter().flat_map(|app| [bare_pod(app, &dead), bare_pod(app, &standby)]));
     objects.extend([daemon_set("exempt"), annotated_service("exempt", "false")]);
@@ -213,11 +222,13 @@ fn leader_dies(lab: &Lab) -> Result<()> {
     shop.wait_endpoints("single", 1)?;
     shop.wait_counted(MARKED, 1.0)?;
     lab.wait_node(&dead, false, DEFAULT_TIMEOUT)?;
+    shop.platform.wait_successor(&leader)?;
     shop.has_marked(&[&web, &included])?;
     shop.power_on(&dead)?;
     shop.wait_endpoints("web", 3)?;
     sleep(Duration::from_secs(1));
     ensure!(shop.platform.operator_metric(FALSE_ALARMS)? <= before, "a reboot counted as a false alarm");
+    limit_icmp(1_000)?;
     shop.close()
 }
 
