@@ -148,6 +148,11 @@ impl Responder {
         for (address, take) in new.into_iter().filter(|_| self.state == State::Serving) {
             let (phase, due) = match take {
                 Take::AtOnce => (Phase::Answering(Schedule::default()), now),
+                // A hand-over still answers, and probing would interrupt that. The status waits for a probe's result.
+                Take::IfSilent if self.addresses.due(address).is_some() => {
+                    self.outputs.push(Output::TakenBack { address });
+                    (Phase::Answering(Schedule::default()), now)
+                }
                 Take::IfSilent => (Phase::Probing(Probing::new()), self.probe_pacer.first_slot(now)),
             };
             self.addresses.enter(address, phase, due);
@@ -260,8 +265,7 @@ impl Responder {
                     Origin::Yielded { .. } => {}
                     Origin::New { .. } => new.push((address, Take::AtOnce)),
                 },
-                // The address is still answered, and probing would interrupt that.
-                (Phase::HandingOver | Phase::GivingBack, Some(_)) => new.push((address, Take::AtOnce)),
+                (Phase::HandingOver | Phase::GivingBack, Some(take)) => new.push((address, take)),
                 (Phase::Answering(_) | Phase::Probing(_) | Phase::HandingOver | Phase::GivingBack, None) => {
                     gone.push(address)
                 }

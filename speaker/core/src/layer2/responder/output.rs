@@ -44,7 +44,8 @@ pub enum Output {
         /// The member's MAC address.
         from: Mac,
     },
-    /// Probes after a yield or a stall got no reply, so the address is answered again.
+    /// Probes after a yield or a stall got no reply, so the address is answered again. It is also emitted when
+    /// `Take::IfSilent` cancels a hand-over, which needs no probe.
     TakenBack {
         /// The address.
         address: IpAddr,

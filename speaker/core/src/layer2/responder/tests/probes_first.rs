@@ -27,6 +27,19 @@ fn address_is_probed_three_times_within_200_ms_and_then_taken() {
 }
 
 #[test]
+fn address_that_returns_during_its_hand_over_is_reported_as_taken_back_without_a_probe() {
+    for [one, _] in FAMILIES {
+        let (mut responder, now) = holding(&[one]);
+        responder.handle_wanted(&want(&[], &[one]), now);
+        responder.handle_wanted(&if_silent(&[one]), now);
+        let outputs = drain(&mut responder);
+        assert!(outputs.contains(&Output::TakenBack { address: one }), "{outputs:?}");
+        assert!(!kinds(&outputs).contains(&FrameKind::Probe), "{outputs:?}");
+        assert!(replies(&mut responder, one, now));
+    }
+}
+
+#[test]
 fn probes_do_not_claim_the_address() {
     for [one, _] in FAMILIES {
         let (mut responder, now) = holding(&[]);
