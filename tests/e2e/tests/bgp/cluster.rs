@@ -32,7 +32,10 @@ impl<'lab> Cluster<'lab> {
             let kinds = "bgpadvertisements,bgppeers,bfdprofiles,communities,ipaddresspools";
             lab.kubectl(&["delete", kinds, "-n", NAMESPACE, "-l", &format!("!{}", label::STACK)])?;
         }
-        Ok(Self { lab, platform: installed(lab)? })
+        let platform = installed(lab)?;
+        // The stack is Ready without the speaker of a node that the previous test has just booted.
+        platform.wait_speakers()?;
+        Ok(Self { lab, platform })
     }
 
     /// Replaces the stack's spec without waiting. The defaults are one dual-stack pool and one advertisement for it.
