@@ -91,7 +91,7 @@ unit: ## Run the unit tests
 # `unit` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \
-	  --include-ignored cases:: commits:: mutation:: --skip ::long_
+	  --include-ignored cases:: commits:: confinement:: mutation:: --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \

@@ -26,6 +26,8 @@ mod bgp;
 mod cases;
 #[path = "commands/commits.rs"]
 mod commits;
+#[path = "commands/confinement.rs"]
+mod confinement;
 #[path = "commands/indirect.rs"]
 mod indirect;
 #[path = "commands/init.rs"]

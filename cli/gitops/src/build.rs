@@ -9,16 +9,18 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
+use self::kustomize::Failure;
 use crate::files::Files;
 use crate::tree::{Tree, absolute, normalize};
 use crate::yaml::Document;
 use crate::yaml::field::{for_each_string, items};
-use crate::{Accuracy, Contents, Guess, Interest, Object, Options, helm};
+use crate::{Accuracy, Contents, Guess, Interest, Object, Options, Problem, helm};
 
 mod builtin;
 mod generate;
 mod kustomize;
 mod patch;
+mod references;
 mod transform;
 
 const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -36,12 +38,6 @@ pub(crate) fn kustomization_in(tree: &Tree<'_>, directory: &Path) -> Option<Path
 /// Whether the name of a file is that of a kustomization.
 pub fn is_kustomization(path: &Path) -> bool {
     FILE_NAMES.iter().any(|name| path.ends_with(name))
-}
-
-fn is_remote(resource: &str) -> bool {
-    let is_url = resource.contains("://") || resource.contains("?ref=");
-    !resource.contains('\n')
-        && (is_url || ["git@", "github.com/", "github.com:"].iter().any(|it| resource.starts_with(it)))
 }
 
 /// The objects of one unit, before variables are substituted.
@@ -113,12 +109,19 @@ impl Build {
         let is_skipped = objects.iter().flat_map(|it| &it.guesses).any(|guess| guess.accuracy == Accuracy::Skipped);
         let mut failure = None;
         if is_needed || (is_changed && objects.len() <= kustomize::MAX_OBJECTS) {
-            let run = |may_fetch| kustomize::build(files, self, (&directory, &kustomization), may_fetch);
-            match run(false).or_else(|error| if is_essential && is_skipped { run(true) } else { Err(error) }) {
+            match kustomize::build(files, self, &directory, &kustomization) {
                 Ok(documents) => self.replace(documents),
                 // Without its remote parts and charts, a correct kustomization may fail.
-                Err(_) if is_partial && !is_skipped => {}
-                Err(error) => failure = Some(error),
+                Err(Failure::Other(_)) if is_partial && !is_skipped => {}
+                Err(Failure::Other(why)) => failure = Some(why),
+                Err(Failure::Outside(error)) => {
+                    failure = Some(error.to_string().into());
+                    let problems = &mut self.contents.problems;
+                    // The built-in builder has checked the kustomizations already, but not their plugins.
+                    if !problems.iter().any(|problem| matches!(problem, Problem::Refused(_))) {
+                        problems.push(Problem::Refused(error));
+                    }
+                }
             }
         }
         self.explain_guesses(files, &kustomization, failure);

@@ -44,7 +44,7 @@ pub enum Interest {
     None,
     /// They are reported.
     Some,
-    /// Every name must be exact too, even if kustomize has to fetch remote resources for that.
+    /// Every name must be exact too.
     Essential,
 }
 

@@ -122,7 +122,7 @@ pub enum Problem {
     Unparsable(Error, Rc<str>),
     /// A kustomization and its files disagree, as when it lists a path that does not exist.
     Missing(Error),
-    /// Flux cannot substitute a variable, and so applies nothing of the unit.
+    /// Flux applies nothing of the unit: a variable cannot be substituted, or a path leaves the repository.
     Refused(Error),
 }
 

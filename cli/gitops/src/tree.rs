@@ -20,6 +20,8 @@ const FETCH_ALL: &str = "this clone is partial; run `git fetch --refetch --no-fi
 pub struct Tree<'repo> {
     /// The directory to which the paths of Flux Kustomizations are relative.
     pub root: PathBuf,
+    /// The top of the repository. Files outside it and in `.git` do not exist for the tree, even through a link.
+    boundary: PathBuf,
     repository: Option<&'repo Repository>,
     reads_disk: bool,
     /// What git supplies: all of a commit, or the submodules and the files outside a sparse checkout.
@@ -79,9 +81,15 @@ fn root_of(repository: &Repository) -> PathBuf {
 }
 
 impl<'repo> Tree<'repo> {
-    /// A directory, whether or not git knows it.
+    /// A directory or file. Without git, its repository is the current directory if that holds it, or else its own.
     pub fn directory(root: &Path) -> Self {
-        Self { root: absolute(root), reads_disk: true, ..Self::default() }
+        let (root, current) = (absolute(root), absolute(Path::new(".")));
+        let boundary = match discover(&root) {
+            Ok(repository) => root_of(&repository),
+            Err(_) if root.starts_with(&current) => current,
+            Err(_) => root.parent().filter(|_| !root.is_dir()).unwrap_or(&root).to_owned(),
+        };
+        Self { root, boundary, reads_disk: true, ..Self::default() }
     }
 
     /// The files that the next commit would have, including those outside a sparse checkout.
@@ -102,7 +110,8 @@ impl<'repo> Tree<'repo> {
 
     /// The files of a commit.
     pub fn commit(repository: &'repo Repository, commit: &git2::Commit<'repo>) -> anyhow::Result<Self> {
-        let mut tree = Self { root: root_of(repository), repository: Some(repository), ..Self::default() };
+        let root = root_of(repository);
+        let mut tree = Self { boundary: root.clone(), root, repository: Some(repository), ..Self::default() };
         let mut pending = vec![(tree.root.clone(), commit.tree_id())];
         while let Some((directory, id)) = pending.pop() {
             let missing = || format!("git has no files of {:.7}: {FETCH_ALL}", commit.id());
@@ -139,13 +148,31 @@ impl<'repo> Tree<'repo> {
         }
     }
 
+    /// Whether `name`, as a file in `directory` gives it, is absolute or passes through a place outside the repository.
+    pub(crate) fn leads_outside(&self, directory: &Path, name: &Path) -> bool {
+        let mut steps = name.ancestors().map(|step| normalize(&directory.join(step)));
+        name.is_absolute() || steps.any(|step| !step.starts_with(&self.boundary) || !self.contains(&step))
+    }
+
+    /// Whether `path` is in the repository once its links are resolved. `.git` is not, because it may hold a token.
+    fn contains(&self, path: &Path) -> bool {
+        let on_disk = || path.canonicalize().unwrap_or_else(|_| absolute(path));
+        let resolved = if self.reads_disk { on_disk() } else { self.follow(path).0 };
+        let relative = resolved.strip_prefix(&self.boundary);
+        relative.is_ok_and(|relative| !relative.iter().any(|name| name.eq_ignore_ascii_case(".git")))
+    }
+
+    fn is_on_disk(&self, path: &Path, is_of_kind: fn(&Path) -> bool) -> bool {
+        self.reads_disk && is_of_kind(path) && self.contains(path)
+    }
+
     pub(crate) fn is_dir(&self, path: &Path) -> bool {
-        (self.reads_disk && path.is_dir()) || matches!(self.find(path), Some(Stored::Directory(_)))
+        self.is_on_disk(path, Path::is_dir) || matches!(self.find(path), Some(Stored::Directory(_)))
     }
 
     /// Whether `path` is a file, or a link to one.
     pub fn is_file(&self, path: &Path) -> bool {
-        (self.reads_disk && path.is_file()) || matches!(self.find(path), Some(Stored::File(_)))
+        self.is_on_disk(path, Path::is_file) || matches!(self.find(path), Some(Stored::File(_)))
     }
 
     pub(crate) fn is_link(&self, path: &Path) -> bool {
@@ -161,9 +188,9 @@ impl<'repo> Tree<'repo> {
         if let Some(Stored::Directory(stored)) = self.find(directory) {
             entries.extend(stored.iter().filter_map(|path| Some(directory.join(path.file_name()?))));
         }
-        if self.reads_disk && directory.is_dir() {
+        if self.is_on_disk(directory, Path::is_dir) {
             for entry in fs::read_dir(directory).with_context(|| format!("cannot read {}", name_of(directory)))? {
-                entries.extend(Some(entry?.path()).filter(|path| !self.is_outside(path)));
+                entries.extend(Some(entry?.path()).filter(|path| !self.is_ignored(path)));
             }
         }
         let is_submodule = |path: &Path| matches!(self.stored.get(path), Some(Stored::Submodule(_)));
@@ -205,7 +232,7 @@ impl<'repo> Tree<'repo> {
     }
 
     /// Whether a commit of the working tree would not contain `path`.
-    fn is_outside(&self, path: &Path) -> bool {
+    fn is_ignored(&self, path: &Path) -> bool {
         let (Some(repository), Ok(relative)) = (self.repository, path.strip_prefix(&self.root)) else { return false };
         let is_tracked = || repository.index().is_ok_and(|index| index.find_prefix(relative).is_ok());
         path.join(".git").exists() || (repository.is_path_ignored(relative).unwrap_or(false) && !is_tracked())
@@ -215,7 +242,7 @@ impl<'repo> Tree<'repo> {
     pub fn read(&self, path: &Path) -> anyhow::Result<Vec<u8>> {
         let blob = match self.find(path) {
             Some(Stored::File(id)) => self.blob(*id, path),
-            _ if self.reads_disk => return read_bytes(path, MAX_FILE_BYTES),
+            _ if self.reads_disk && self.contains(path) => return read_bytes(path, MAX_FILE_BYTES),
             _ => None,
         };
         let blob = blob.with_context(|| format!("{} is not in the commit", name_of(path)))?;
@@ -229,13 +256,22 @@ impl<'repo> Tree<'repo> {
 
     /// What git has at `path`, following links.
     fn find(&self, path: &Path) -> Option<&Stored> {
-        let mut path = Some(path).filter(|_| !self.stored.is_empty())?.to_owned();
+        if self.stored.is_empty() { None } else { self.follow(path).1 }
+    }
+
+    /// The path to which git's links lead from `path`, and what git has there.
+    fn follow(&self, path: &Path) -> (PathBuf, Option<&Stored>) {
+        let mut path = path.to_owned();
         for _ in 0..MAX_LINKS {
-            let (found, stored) = path.ancestors().find_map(|part| Some((part, self.stored.get(part)?)))?;
-            let Stored::Link(id) = stored else { return (found == path).then_some(stored) };
-            let target = String::from_utf8_lossy(self.blob(*id, found)?.content()).into_owned();
-            path = normalize(&found.parent()?.join(target).join(path.strip_prefix(found).ok()?));
+            match path.ancestors().find_map(|part| Some((part, self.stored.get(part)?))) {
+                Some((link, Stored::Link(id))) => {
+                    let (Some(blob), Ok(rest)) = (self.blob(*id, link), path.strip_prefix(link)) else { break };
+                    path = normalize(&link.with_file_name(&*String::from_utf8_lossy(blob.content())).join(rest));
+                }
+                Some((found, stored)) if found == path => return (path, Some(stored)),
+                _ => break,
+            }
         }
-        None
+        (path, None)
     }
 }

@@ -55,7 +55,8 @@ fn releases_in(document: &Document) -> Vec<Entry> {
     }
     let directory = absolute(&document.directory().join("."));
     let repository = discover(&directory).ok();
-    let tree = Tree::directory(repository.as_ref().and_then(|found| found.workdir()).unwrap_or(Path::new(".")));
+    let without_git = if directory.starts_with(absolute(Path::new("."))) { Path::new(".") } else { &directory };
+    let tree = Tree::directory(repository.as_ref().and_then(|found| found.workdir()).unwrap_or(without_git));
     let (cache, problems) = (Cache::default(), &mut Vec::new());
     let files = Files::new(&tree, &cache);
     if is_chart {

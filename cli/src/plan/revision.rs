@@ -232,6 +232,13 @@ impl<'a> Reader<'a> {
         if tree.is_file(&absolute(file)) && absolute(file).starts_with(&tree.root) {
             return tree.read(&absolute(file)).or_else(|error| tree.ensure_delivered().and(Err(error)));
         }
+        // A commit could replace the file with a link to any file of the machine.
+        let is_in_repository = normalize(&std::path::absolute(file)?).starts_with(&tree.root);
+        ensure!(
+            !is_in_repository || absolute(file).starts_with(&tree.root),
+            "{} is a link to a file outside the repository; name that file itself",
+            file.display()
+        );
         if !self.outside.contains_key(file) {
             self.outside.insert(file.to_owned(), read_bytes(file, MAX_FILE_BYTES)?);
         }

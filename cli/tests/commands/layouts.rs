@@ -244,6 +244,7 @@ fn patches_of_a_service_need_no_kustomize() {
     let base = [("base/kustomization.yaml", "resources: [a.yaml]"), ("base/a.yaml", &service("a", ""))];
     let clone = with_stack(&[base[0], base[1], ("prod/kustomization.yaml", &overlay(5))]);
     assert_eq!(clone.write("prod/kustomization.yaml", &overlay(6)).plan(""), "3: move web/prod-a 192.0.2.6");
+    clone.write("prod/other.yaml", "{apiVersion: builtin, kind: SuffixTransformer, metadata: {name: a}, suffix: b}");
     clone.write("prod/kustomization.yaml", &(overlay(5) + "\ntransformers: [other.yaml]"));
     clone.run("plan").expect(3, &["neither kustomize nor kubectl is installed", "Unknown: "]);
     clone.run("validate .").expect(0, &["Service web/prod-a: is not checked: transformers at ", "1 warning"]);

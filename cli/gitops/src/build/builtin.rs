@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use serde_json::json;
 
-use super::{generate, is_remote, kustomization_in, texts, transform};
+use super::references::{self, is_remote};
+use super::{generate, kustomization_in, texts, transform};
 use crate::files::Files;
 use crate::tree::normalize;
 use crate::yaml::{Document, Error};
@@ -94,6 +95,8 @@ impl Builder<'_> {
             self.count <= MAX_KUSTOMIZATIONS,
             "{place}: one build includes more than the limit of {MAX_KUSTOMIZATIONS} kustomizations; list each base once"
         );
+        let outside = references::ensure_inside(self.files.tree, directory, kustomization).err();
+        self.problems.extend(outside.map(Problem::Refused));
         self.parents.push(directory.to_owned());
         let mut layer = Layer { files: self.files, directory, kustomization, resources };
         self.add_listed(&mut layer, "resources")?;
@@ -129,7 +132,7 @@ impl Builder<'_> {
                 let directory = layer.name();
                 let title = if is_remote(name) { ("remote resource of", &*directory) } else { ("resource", name) };
                 layer.add([Object::stand_in(&entry, title, json!({"url": name}), "is not in the repository")]);
-                if !is_remote(name) {
+                if !is_remote(name) && !tree.leads_outside(layer.directory, Path::new(name)) {
                     let message = format!("{name:?} is not in the repository, so kustomize cannot build this; add it");
                     self.problems.push(Problem::Missing(Error::new(entry.place(), message)));
                 }

@@ -1,4 +1,7 @@
 //! Runs the real kustomize on a copy that holds only the inputs of a unit, so that an overlooked input fails the build.
+//!
+//! kustomize loads any path and URL that it is given. The copy therefore has no links, and its kustomizations and plugin
+//! configurations are written from the values that [`references`] has checked.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,13 +11,13 @@ use std::process::{Command, Stdio};
 use std::rc::Rc;
 
 use anyhow::{Context as _, bail};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{Build, FILE_NAMES, RESOURCE_FIELDS, is_kustomization, is_remote, kustomization_in};
+use super::references::{self, is_remote};
+use super::{Build, FILE_NAMES, PLUGIN_FIELDS, RESOURCE_FIELDS, builtin, is_kustomization, kustomization_in, texts};
 use crate::files::{self, Files};
 use crate::tree::absolute;
-use crate::yaml::Document;
-use crate::yaml::field::for_each_string;
+use crate::yaml::{self, Document};
 
 /// kustomize's time grows with the square of the number of objects.
 pub(super) const MAX_OBJECTS: usize = 1000;
@@ -22,48 +25,98 @@ pub(super) const NOT_INSTALLED: &str = "neither kustomize nor kubectl is install
 /// Flux builds with the same option.
 const OPTIONS: [&str; 2] = ["--load-restrictor", "LoadRestrictionsNone"];
 
-/// Builds `kustomization` in `directory`. Charts are left out, and so are remote resources unless `may_fetch` is set.
+/// Why kustomize gave no objects.
+pub(super) enum Failure {
+    /// A path leads out of the repository.
+    Outside(yaml::Error),
+    Other(Rc<str>),
+}
+
+impl From<String> for Failure {
+    fn from(why: String) -> Self {
+        Self::Other(why.into())
+    }
+}
+
+/// Builds `kustomization` in `directory`, without its charts and remote resources.
 pub(super) fn build(
     files: &Files<'_>,
     build: &Build,
-    (directory, kustomization): (&Path, &Document),
-    may_fetch: bool,
-) -> Result<Vec<Document>, Rc<str>> {
+    directory: &Path,
+    kustomization: &Document,
+) -> Result<Vec<Document>, Failure> {
     if build.contents.objects.len() > MAX_OBJECTS {
         return Err(format!("the unit has more than the limit of {MAX_OBJECTS} objects for kustomize; split it").into());
     }
     let mut copy = BTreeMap::new();
     for path in build.inputs.iter().filter(|path| files.tree.is_file(path)) {
-        let inner = is_kustomization(path).then(|| files.map(path, &mut Vec::new())).flatten();
-        let bytes = inner.map(|inner| localize(inner.value, may_fetch)).transpose()?;
-        copy.insert(path.clone(), bytes.or_else(|| files.tree.read(path).ok()).unwrap_or_default());
+        let bytes = match path.parent().filter(|_| is_kustomization(path)) {
+            Some(parent) => files.map(path, &mut Vec::new()).map(|inner| localize(files, parent, inner)).transpose()?,
+            None => files.tree.read(path).ok(),
+        };
+        copy.insert(path.clone(), bytes.unwrap_or_default());
     }
     let own = kustomization_in(files.tree, directory).unwrap_or_else(|| directory.join(FILE_NAMES[0]));
-    copy.insert(own, localize(kustomization.value.clone(), may_fetch)?);
+    copy.insert(own, localize(files, directory, kustomization.clone())?);
     let run = || run(&copy, directory, &kustomization.place().file).map_err(|error| format!("{error:#}").into());
-    let documents =
-        files.cache.built.borrow_mut().entry(files::hash((&copy, directory))).or_insert_with(run).clone()?;
+    let built = files.cache.built.borrow_mut().entry(files::hash((&copy, directory))).or_insert_with(run).clone();
+    let documents = built.map_err(Failure::Other)?;
     copy.keys().for_each(|path| files.mark_used(path));
     Ok(documents)
 }
 
-/// The text of a kustomization without the parts that need Helm or the network.
-fn localize(mut fields: Value, may_fetch: bool) -> Result<Vec<u8>, Rc<str>> {
-    if let Some(fields) = fields.as_object_mut() {
-        fields.retain(|key, value| !key.starts_with("helm") && !value.is_null());
+/// The text of a kustomization without its charts and remote resources, and with its plugins inline.
+fn localize(files: &Files<'_>, directory: &Path, mut kustomization: Document) -> Result<Vec<u8>, Failure> {
+    if let Some(fields) = kustomization.value.as_object_mut() {
+        fields.retain(|key, value| !key.starts_with("helm") && key != "<<" && !value.is_null());
         // kustomize refuses a kustomization without any field.
         fields.entry("resources").or_insert(Value::Array(Vec::new()));
-        let lists = fields.iter_mut().filter(|(key, _)| !may_fetch && RESOURCE_FIELDS.contains(&key.as_str()));
+        let lists = fields.iter_mut().filter(|(key, _)| RESOURCE_FIELDS.contains(&key.as_str()));
         lists
             .filter_map(|it| it.1.as_array_mut())
             .for_each(|list| list.retain(|it| !it.as_str().is_some_and(is_remote)));
     }
-    let mut needs_network = false;
-    for_each_string(&mut fields, "", &mut |field, text| {
-        let is_text = ["literals[", "nnotations", ".patch"].iter().any(|part| field.contains(part));
-        needs_network |= !may_fetch && !is_text && text.as_str().is_some_and(is_remote);
-    });
-    if needs_network { Err("rendering needs the network".into()) } else { Ok(fields.to_string().into_bytes()) }
+    ensure_local(files, directory, &kustomization)?;
+    let mut fields = kustomization.value.clone();
+    for (key, entries) in fields.as_object_mut().into_iter().flatten() {
+        if PLUGIN_FIELDS.contains(&&*references::fold(key)) {
+            let plugins = plugins(files, directory, &kustomization, entries)?;
+            plugins.iter().try_for_each(|plugin| ensure_local(files, directory, plugin))?;
+            // kustomize takes an entry that it cannot parse for a path, so no entry may have a plain slash.
+            *entries = plugins.iter().map(|plugin| plugin.value.to_string().replace('/', "\\u002f")).collect();
+        }
+    }
+    Ok(fields.to_string().into_bytes())
+}
+
+/// The plugin configurations that `entries` list, in kustomize's order: the inline ones come first.
+fn plugins(files: &Files<'_>, directory: &Path, owner: &Document, entries: &Value) -> Result<Vec<Document>, Failure> {
+    let (mut plugins, mut paths) = (Vec::new(), Vec::new());
+    for entry in texts(entries) {
+        match yaml::parse("", entry).ok().filter(|all| all.iter().all(|it| it.value.is_object())) {
+            Some(inline) => plugins.extend(inline.into_iter().map(|it| Document::new(&owner.place().file, it.value))),
+            None => paths.push(entry),
+        }
+    }
+    let listed = builtin::build(files, directory, &owner.with_value(json!({"resources": paths})));
+    let listed = listed.map_err(|error| error.to_string())?;
+    plugins.extend(listed.documents().cloned());
+    let is_exact = listed.problems.is_empty() && listed.objects.iter().all(|object| object.guesses.is_empty());
+    if is_exact && plugins.iter().all(|plugin| plugin.value["apiVersion"] == "builtin") {
+        return Ok(plugins);
+    }
+    Err(format!("{} lists a plugin that is not built in, or whose configuration cannot be read", owner.place()).into())
+}
+
+fn ensure_local(files: &Files<'_>, directory: &Path, document: &Document) -> Result<(), Failure> {
+    references::ensure_inside(files.tree, directory, document).map_err(Failure::Outside)?;
+    // A URL may hold a token, so the message gives only its place.
+    match references::of(document).into_iter().find(|(_, name)| is_remote(name)) {
+        Some((field, _)) => {
+            Err(format!("{} names a URL, which lbstack does not fetch", document.place_of(&field)).into())
+        }
+        None => Ok(()),
+    }
 }
 
 fn run(copy: &BTreeMap<PathBuf, Vec<u8>>, directory: &Path, name: &str) -> anyhow::Result<Vec<Document>> {
@@ -76,6 +129,8 @@ fn run(copy: &BTreeMap<PathBuf, Vec<u8>>, directory: &Path, name: &str) -> anyho
     }
     for (program, verb) in [("kustomize", "build"), ("kubectl", "kustomize")] {
         let mut command = Command::new(program);
+        // kustomize runs git for more forms of address than `is_remote` knows.
+        command.env("GIT_ALLOW_PROTOCOL", "none");
         let output = match command.arg(verb).args(OPTIONS).arg(place(directory)).stdin(Stdio::null()).output() {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             output => output.with_context(|| format!("{program} cannot be started"))?,
