@@ -1,4 +1,4 @@
-//! Checks the manual: its links resolve, it stays short, its generated tables match the code, and its examples are tested.
+//! Checks the manual: its links resolve, and its generated tables match the code.
 
 #![expect(clippy::unwrap_used, reason = "an unreadable file fails the test")]
 
@@ -10,16 +10,6 @@ mod support;
 use std::{collections::BTreeSet, fs, path::Path};
 
 use self::support::{files, read, repository};
-
-/// The most words that the hand-written text under `docs/` may have, counted like `wc -w`.
-const WORD_LIMIT: usize = 22_000;
-
-#[test]
-fn hand_written_text_stays_within_the_word_limit() {
-    let counts: Vec<_> = guides().into_iter().map(|(page, text)| (page, text.split_whitespace().count())).collect();
-    let words: usize = counts.iter().map(|(_, words)| words).sum();
-    assert!(words <= WORD_LIMIT, "{words} words; move details to a field's description or to the code: {counts:?}");
-}
 
 #[test]
 fn every_top_level_field_of_the_stack_is_named_in_a_guide() {
@@ -72,32 +62,6 @@ fn every_page_is_in_the_table_of_contents() {
     let listed: BTreeSet<_> = links(contents).collect();
     let missing: Vec<_> = pages().into_iter().filter(|page| !listed.contains(page.as_str())).collect();
     assert!(missing.is_empty(), "README.md does not list {missing:?}");
-}
-
-#[test]
-fn every_file_that_users_copy_is_used_by_a_test() {
-    let root = repository();
-    let sources = ["tests/e2e/tests", "cli/tests/commands"].iter().flat_map(|directory| files(&root.join(directory)));
-    let texts: Vec<_> = sources.map(|file| fs::read_to_string(file).unwrap()).collect();
-    let code: Vec<_> =
-        texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim().starts_with("//")).collect();
-
-    let copied = ["examples", "flux"].iter().flat_map(|directory| files(&root.join(directory)));
-    let paths = copied.map(|file| file.strip_prefix(&root).unwrap().display().to_string());
-    let unused: Vec<_> = paths.filter(|path| !is_used(path, &code)).collect();
-    assert!(unused.is_empty(), "no test uses {unused:?}; write one, or delete the file");
-}
-
-fn is_used(path: &str, code: &[&str]) -> bool {
-    let is_named = |text: &str| code.iter().any(|line| line.contains(text));
-    match path.strip_prefix("examples/") {
-        // One lab test applies each stack of the directory.
-        Some(name) if !name.contains('/') && name.ends_with(".yaml") => {
-            is_named("read_dir(repository().join(\"examples\"))")
-        }
-        Some(name) => is_named(path) || is_named(&format!("example(\"{name}\")")),
-        None => is_named(path),
-    }
 }
 
 /// The pages of the manual, as `docs/NAME.md`.

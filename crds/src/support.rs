@@ -1,7 +1,4 @@
 //! The fields that the CRDs accept and that have no effect. The operator reports them in the status.
-//!
-//! A field that is silently ignored misleads users. `support/table.rs` therefore names, for every other field, a test
-//! that proves its effect.
 
 mod table;
 
@@ -56,7 +53,7 @@ pub fn ignored_fields(kind: &str, spec: &Value) -> Vec<String> {
 
 /// Looks up a field of `kind` by a path such as `spec.pools[].addresses[]`. Returns `None` for an unknown field.
 ///
-/// An object or a list has no test of its own, so it gets the test that requires one for each of its fields.
+/// The test names are those of 0.4.0. Objects, lists and later fields all get the same name.
 #[deprecated(note = "use `ignored_fields`")]
 #[must_use]
 pub fn of(kind: &str, path: &str) -> Option<Support> {

@@ -1,4 +1,4 @@
-//! Lists every leaf of every schema with the test that proves its effect.
+//! The answers of the deprecated [`super::of`] for the fields of 0.4.0. They are frozen, and a new field needs no row.
 //!
 //! The rows of a kind also apply to its inline form in the stack. A row that ends in `*` covers all fields below it,
 //! such as those of an embedded Kubernetes type.
@@ -26,28 +26,6 @@ pub(super) fn rows(kind: &str, path: &str) -> Option<(&'static [Row], String)> {
         }
     }
     Some((spec_rows(kind), rest.trim_start_matches('.').to_owned()))
-}
-
-/// Returns the rows of all kinds, so that a test can find stale ones.
-#[cfg(test)]
-pub(super) fn all() -> Vec<(&'static str, &'static str, &'static [Row])> {
-    const KINDS: [&str; 8] = [
-        "LoadBalancerStack",
-        "IPAddressPool",
-        "L2Advertisement",
-        "BGPAdvertisement",
-        "BGPPeer",
-        "BFDProfile",
-        "Community",
-        "Speaker",
-    ];
-    let mut all: Vec<_> = KINDS
-        .iter()
-        .flat_map(|kind| [(*kind, "spec.", spec_rows(kind)), (*kind, "status.", status_rows(kind))])
-        .collect();
-    all.push(("LoadBalancerStack", "status.", EVERY_STATUS));
-    all.push(("LoadBalancerStack", "spec.pools[].", NAMES));
-    all
 }
 
 const INLINE: [(&str, &str); 5] = [
