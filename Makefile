@@ -27,41 +27,43 @@ MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
 BENCH_AREAS := plan allocator latency addresses layer2 bgp failover api-server many backlog large simulation
-BENCH = $(RELEASE_IMAGE) target/release/bench
+# The areas and parts that measure the README's rows.
+HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts latency:address many:relists
+BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
 # All builds select the whole workspace and then targets within it: dependencies are compiled once, with one set of features.
 # Selecting an example also enables the features that tests add, so programs and tests share their dependencies.
-BUILD = $(CARGO) build $(LOCKED) --workspace --example cases
-INTEGRATION_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard */tests/*.rs */core/tests/*.rs))))
-LAB_TESTS = $(patsubst %,--test %,$(basename $(notdir $(wildcard tests/e2e/tests/*.rs))))
-# The lab's suites and the demo mostly wait, so they run in three lanes side by side.
-LANES := "install lab single_node large" "layer2 allocation reconfiguration api_server upgrade" "demo bgp stack node_rules"
-LONG_LANES := "stack install demo large node_rules" "layer2 allocation reconfiguration lab" "bgp api_server single_node upgrade"
+BUILD = $(CARGO) build $(LOCKED) --example cases
+LAB_TESTS = $(CARGO) test $(LOCKED) --test suites --
 RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
 # that is configured by its link-local address.
-CURRENT_ROUTER_TESTS := examples:: sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
+CURRENT_ROUTER_TESTS := bgp::examples:: bgp::sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
   rebooting_node --skip link_local_peer
 # The pod networks besides the lab's default, and the tests that also run on each of them.
 NETWORKS ?= flannel
-NETWORK_SUITES := layer2 reconfiguration bgp api_server single_node node_rules
 NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deleting_a_speaker_pod pod_of_a_node_that_loses_power rolling:: \
-  frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after node_address:: \
-  addresses:: return_path:: lifecycle:: node_rules::
+  frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules::
 
-# Steps that fail quickly come first.
-STEPS := setup fmt shellcheck workflows javascript clippy unit doc crates-alone cores-pure deny crds-fresh fuzz tools kustomize manifests installers
+# The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
+STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image e2e-busy e2e-all e2e-current-routers e2e-networks
 
-.PHONY: help test test-all $(STEPS) debug-image image release e2e e2e-all e2e-current-routers e2e-networks crds docs demo lab sim soak bench bench-programs bench-page
-.PHONY: dist cross-tools test-arm64 test-install kustomize-all check-tag sign github-release runner-disk
+.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e crds docs lab sim soak
+.PHONY: bench bench-all bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
 
-test: ## Run what CI runs: lints, unit tests, lab tests of every feature, the demo and the README's commands
-	@.ci/steps $(STEPS) debug-image image e2e
+test: ## Run the tests that need no cluster; needs Rust, a C compiler and git, but no root
+	@mkdir -p target
+	@$(CARGO) test $(LOCKED) --quiet --no-fail-fast 2>&1 | tee target/test.log
+	@! grep '^skipped: ' target/test.log || echo "The tests above did not run on this machine, although cargo counts them as passed."
 
-test-all: ## Run `make test`, and add the long fault, rollout and scale tests
-	@.ci/steps $(STEPS) kustomize-all debug-image image e2e-all e2e-current-routers e2e-networks
+ci: ## Run `make test`, the linters, the demo, the README's commands and a lab test of every feature; needs root
+	@LBSTACK_NO_SKIPS=1 .ci/steps $(STEPS) e2e
+
+test-all: ## Run everything, on the release image; a second call on the same commit repeats only what has not passed
+	@LBSTACK_NO_SKIPS=1 .ci/steps --resume $(STEPS) $(LONG_STEPS)
 
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
 	@tests/e2e/tools/setup --build
@@ -82,23 +84,23 @@ javascript: ## Lint and type-check the page of `lbstack ui`
 	@.ci/javascript
 
 clippy: ## Lint everything; a warning fails
-	@$(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
+	@$(CARGO) clippy $(LOCKED) --all-targets -- -D warnings
+	@$(CARGO) clippy $(LOCKED) --test suites -- -D warnings
 
-unit: ## Run the unit tests
-	@$(CARGO) test $(LOCKED) --workspace --lib --bins $(INTEGRATION_TESTS)
-	@$(CARGO) test $(LOCKED) --workspace --doc
+test-long: ## Run the cores' tests with their large simulations and all random cases, optimized
+	@LBSTACK_SEQUENCES=2000 $(CARGO) test $(LOCKED) --profile long -p operator-core -p speaker-core --tests -- --include-ignored
 
-# `unit` runs the same cases without kubectl.
+# `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
-	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \
+	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
 	  --include-ignored cases:: commits:: confinement:: mutation:: --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
-	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --workspace --test commands -- \
+	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
 	  --ignored --show-output mutation::long_
 
 doc: ## Build the documentation; a broken link fails
-	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --workspace --no-deps
+	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --no-deps
 
 crates-alone: ## Check that each package compiles without the features that other packages enable
 	@for package in $(PACKAGES); do echo "$$package"; $(CARGO) check $(LOCKED) --quiet -p $$package; done
@@ -118,7 +120,7 @@ crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and
 	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin
 
 docs: ## Generate the tables of docs/conditions.md and docs/metrics.md from the code
-	@LBSTACK_WRITE_DOCS=1 $(CARGO) test $(LOCKED) --quiet --workspace --lib --test docs -- generated_docs
+	@LBSTACK_WRITE_DOCS=1 $(CARGO) test $(LOCKED) --quiet --lib --test docs -- generated_docs
 
 crds-fresh: ## Check that the committed CRDs and their reference page match the Rust types
 	@$(BUILD) --quiet --bin crdgen
@@ -135,12 +137,15 @@ fuzz: ## Fuzz every parser of network input, 10 s each
 	@.ci/fuzz
 
 image: ## Build the static binary and its image, target/image/lbstack.tar
-	@RUSTFLAGS="-C target-feature=+crt-static" $(CARGO) build $(LOCKED) --release --target $(TRIPLE) -p lbstack
+	@release/build $(HOST_ARCH) > /dev/null
 	@tests/e2e/tools/image target/image/lbstack.tar $(IMAGE) /lbstack $(BINARY)
 
 dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
 	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }
 	@binaries=$(call binaries,$(HOST_ARCH)); release/dist $$binaries
+
+install: ## Install the command line where `cargo install` would, from the build of `make dist`
+	@binary=$(call binaries,$(HOST_ARCH)); install -Dv "$${binary#*=}" "$${CARGO_INSTALL_ROOT:-$${CARGO_HOME:-$$HOME/.cargo}}/bin/lbstack"
 
 release: ## Push the image, the chart and the manifests, and write target/dist: make release REGISTRY=registry.example.com
 	@[ -n "$(REGISTRY)" ] || { echo "make release: name the registry, such as REGISTRY=registry.example.com" >&2; exit 1; }
@@ -169,57 +174,63 @@ test-arm64: setup tools cross-tools ## Build for arm64 without optimization, and
 	@$(BUILD) --bin lab
 	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"
 
-e2e: ## Run the lab tests except those marked long, and the demo (needs `make tools debug-image image`)
-	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
-	@$(RELEASE_IMAGE) .ci/lanes target/lanes $(LANES) -- --skip ::long::
+e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
+	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)
 
-# The `busy` test saturates every CPU, so it runs alone.
-e2e-all: ## Run all lab tests and the demo (needs `make tools debug-image image`)
+e2e-busy: image debug-image ## Run the lab test that saturates every CPU, alone
+	@$(RELEASE_IMAGE) $(LAB_TESTS) bgp::busy::
+
+e2e-all: image debug-image ## Run all other lab tests on the release image
 	@tests/e2e/tools/setup chromium:chromium
-	@$(CARGO) test $(LOCKED) --workspace $(LAB_TESTS) --no-run
-	@$(RELEASE_IMAGE) $(CARGO) test $(LOCKED) --workspace --test bgp -- busy::
-	@$(RELEASE_IMAGE) .ci/lanes target/lanes $(LONG_LANES) -- --skip busy::
+	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy::
 
-e2e-current-routers: ## Run the main BGP tests against FRR 10.3 and BIRD 3.1 (needs `make tools debug-image`)
-	@LBSTACK_ROUTERS=current $(CARGO) test $(LOCKED) --workspace --test bgp -- $(CURRENT_ROUTER_TESTS)
+e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.3 and BIRD 3.1
+	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS) $(CURRENT_ROUTER_TESTS)
 
-e2e-networks: ## Run the main lab tests on the other pod networks (needs `make tools debug-image`); only one: NETWORKS=flannel
+e2e-networks: image debug-image ## Run the main lab tests on the other pod networks; only one: NETWORKS=flannel
 	@for network in $(NETWORKS); do \
 	  echo "--- $$network"; \
-	  LBSTACK_NETWORK=$$network $(CARGO) test $(LOCKED) --workspace $(addprefix --test ,$(NETWORK_SUITES)) -- $(NETWORK_TESTS); \
+	  $(RELEASE_IMAGE) LBSTACK_NETWORK=$$network $(LAB_TESTS) $(NETWORK_TESTS); \
 	done
 
-debug-image: ## Build target/image/debug.tar, the unoptimized image that the demo and single lab tests run
-	@$(BUILD) --bin lbstack
+debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimized image that they run
+	@MAKEFLAGS= $(BUILD) --bin lbstack --bin lab --bin demo
 	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
 
-demo: setup tools debug-image ## Start the lab and run the guided demo
-	@$(BUILD) --bin demo
+lab-programs:
+	@echo "The first run downloads Kubernetes, and compiles Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
+	@echo "on two cores. Without micromamba, mamba or conda, it compiles Kubernetes too. Later runs start within seconds."
+	@$(MAKE) setup
+	@$(MAKE) --jobs=2 tools debug-image
+
+demo: lab-programs ## Start the lab and run the guided demo
 	@target/debug/demo
 
-lab: setup tools debug-image ## Start the lab and open a shell in it
-	@$(BUILD) --bin lab
+lab: lab-programs ## Start the lab and open a shell in it
 	@target/debug/lab
 
-# An area that fails does not stop the others. After `make bench AREA=NAME` for it, `make bench-page` completes the run.
-bench: bench-programs ## Measure everything and write docs/performance.md; takes hours. Only print one area: AREA=layer2
+bench: bench-programs ## Measure the README's rows and write them to the manual. Only print one area: AREA=layer2
 ifeq ($(AREA),)
-	@rm -rf target/bench
-	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
+	@for bench in $(HEADLINE_BENCHES); do $(MAKE) "measure-$${bench%:*}" PART="$${bench#*:}"; done
 	@$(MAKE) bench-page
 else
 	@$(MAKE) measure-$(AREA)
 endif
 
-bench-page: ## Write docs/performance.md from the samples in target/bench
+# An area that fails does not stop the others. After `make bench AREA=NAME` for it, `make bench-page` completes the run.
+bench-all: bench-programs ## Measure every row of docs/performance.md; takes hours
+	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
+	@$(MAKE) bench-page
+
+bench-page: ## Update the rows of docs/performance.md that have samples in target/bench
 	@$(BENCH) page
 
 bench-programs: setup tools image
 	@tests/e2e/tools/setup keepalived:keepalived
-	@$(BUILD) --release --bin bench
+	@RUSTFLAGS="-C target-feature=+crt-static" $(CARGO) build $(LOCKED) --release --target $(TRIPLE) -p lbstack -p e2e --bin bench
 
 measure-allocator measure-simulation: measure-%:
-	@$(CARGO) bench $(LOCKED) --quiet --workspace --bench $*
+	@$(CARGO) bench $(LOCKED) --quiet --bench $*
 	@$(BENCH) show $*
 
 measure-plan:
@@ -237,11 +248,10 @@ sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table 
 
 soak: setup tools image ## Search for rare failures with fuzzing, random sequences, simulations and lab faults; takes hours. ROUNDS=20
 	@.ci/fuzz $$((30 * $(ROUNDS)))
-	@LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
+	@LBSTACK_RANDOM=1 LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
 	@$(MAKE) sim MINUTES=10
-	@$(CARGO) test $(LOCKED) --workspace --test layer2 --no-run
 	@for round in $$(seq $(ROUNDS)); do \
 	  echo "=== round $$round of $(ROUNDS)"; \
 	  $(RELEASE_IMAGE) LBSTACK_ROUNDS=$$round \
-	    $(CARGO) test $(LOCKED) --workspace --test layer2 -- --skip telemetry:: --skip withheld::; \
+	    $(LAB_TESTS) layer2:: --skip api_server:: --skip telemetry:: --skip withheld::; \
 	done

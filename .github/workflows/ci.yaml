@@ -12,7 +12,10 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
+    env:
+      CARGO_INCREMENTAL: "0"
+      LBSTACK_CACHE: /home/runner/.cache/lbstack
     steps:
       - uses: actions/checkout@v5
         with:
@@ -23,8 +26,16 @@ jobs:
           go-version: "1.26"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          key: ${{ runner.arch }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}
+          path: |
+            ~/.cache/lbstack
+            ~/.cargo/registry
+            target/debug
+            target/*-linux-gnu/debug
       # The lab needs root for its network namespaces.
-      - run: sudo --preserve-env env "PATH=$PATH" make test
+      - run: sudo --preserve-env env "PATH=$PATH" make ci
       - run: sudo --preserve-env env "PATH=$PATH" make test-arm64
       - if: failure()
         uses: actions/upload-artifact@v4

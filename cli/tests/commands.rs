@@ -44,6 +44,8 @@ mod node_addresses;
 mod plan;
 #[path = "commands/repositories.rs"]
 mod repositories;
+#[path = "../../tests/support/skip.rs"]
+mod skip;
 #[path = "support/files.rs"]
 mod support;
 #[path = "commands/validate.rs"]

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
@@ -13,6 +14,7 @@ use serde_json::json;
 /// The samples of one benchmark.
 pub(crate) struct Report {
     name: String,
+    commit: String,
     load_before: Option<String>,
     samples: BTreeMap<String, Vec<f64>>,
 }
@@ -20,7 +22,7 @@ pub(crate) struct Report {
 impl Report {
     /// Starts an empty report. `name` is `AREA` or `AREA.PART`.
     pub(crate) fn begin(name: impl Into<String>) -> Self {
-        Self { name: name.into(), load_before: load(), samples: BTreeMap::new() }
+        Self { name: name.into(), commit: commit(), load_before: load(), samples: BTreeMap::new() }
     }
 
     /// Adds one sample to a series. The name of a series is unique among all benchmarks, and ends with its unit.
@@ -34,6 +36,7 @@ impl Report {
     /// The file cannot be written; the error names it.
     pub(crate) fn save(self, versions: &[(&str, String)]) -> io::Result<()> {
         let report = json!({
+            "commit": self.commit,
             "load": {"before": self.load_before, "after": load()},
             "versions": BTreeMap::from_iter(versions.iter().cloned()),
             "samples": self.samples,
@@ -54,6 +57,15 @@ pub(crate) fn millis(duration: Duration) -> f64 {
 pub(crate) fn directory() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
     target.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target")).join("bench")
+}
+
+/// The commit that is checked out, with a `+` if anything but the manual differs from it.
+fn commit() -> String {
+    let git = |line: &str| {
+        let output = Command::new("git").args(line.split(' ')).current_dir(env!("CARGO_MANIFEST_DIR")).output();
+        output.map(|it| String::from_utf8_lossy(&it.stdout).trim().to_owned()).unwrap_or_default()
+    };
+    git("rev-parse --short=8 HEAD") + if git("status --porcelain -- :/ :/!*.md").is_empty() { "" } else { "+" }
 }
 
 /// The kernel's load averages.

@@ -31,7 +31,12 @@ struct Runner {
 }
 
 impl Runner {
-    fn new() -> Self {
+    /// `None` if this machine lacks a program that GitHub's runners have.
+    fn new() -> Option<Self> {
+        if let Some(missing) = ["curl", "jq"].iter().find(|it| Command::new(it).arg("--version").output().is_err()) {
+            skip::skip(&format!("{missing} is not installed"));
+            return None;
+        }
         let checkout = Checkout::with(&[("stack.yaml", &stack(&pool(1, 3))), ("web.yaml", &services())]);
         let repository = Repository::open(&checkout.0).unwrap();
         repository
@@ -46,7 +51,7 @@ impl Runner {
              tar -czf lbstack-{VERSION}-linux-$arch.tar.gz -C \"$OLDPWD\" lbstack; done && sha256sum *.gz > checksums.txt"
         );
         assert!(Command::new("bash").args(["-c", &publish]).current_dir(&runner.home).status().unwrap().success());
-        runner
+        Some(runner)
     }
 
     fn script(&self, name: &str, text: &str) {
@@ -81,7 +86,7 @@ const RELEASE: &str = concat!("mirror/lbstack/releases/download/v", env!("CARGO_
 
 #[test]
 fn the_action_keeps_one_comment_up_to_date() {
-    let runner = Runner::new();
+    let Some(runner) = Runner::new() else { return };
     runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe"]);
     assert!(runner.read("comment").contains("lbstack plan: safe"));
 
@@ -96,14 +101,14 @@ fn the_action_keeps_one_comment_up_to_date() {
 
 #[test]
 fn the_action_is_silent_when_nothing_changed() {
-    let runner = Runner::new();
+    let Some(runner) = Runner::new() else { return };
     assert_eq!(runner.push("README.md", "# Fleet\n").expect(0, &[]).text, "");
     assert_eq!(runner.read("comment") + &runner.read("summary"), "");
 }
 
 #[test]
 fn the_action_reports_on_a_fork_and_exits_with_the_code_of_the_plan() {
-    let runner = Runner::new();
+    let Some(runner) = Runner::new() else { return };
     runner.script("fork", "");
     runner.push("stack.yaml", &stack(&pool(1, 9))).expect(0, &["lbstack plan: safe", "::notice::"]);
     assert!(runner.read("summary").contains("lbstack plan: safe"));
@@ -112,7 +117,7 @@ fn the_action_reports_on_a_fork_and_exits_with_the_code_of_the_plan() {
 
 #[test]
 fn the_action_reports_a_plan_that_cannot_run() {
-    let runner = Runner::new();
+    let Some(runner) = Runner::new() else { return };
     Repository::open(&runner.checkout.0).unwrap().find_reference("refs/remotes/origin/main").unwrap().delete().unwrap();
     runner.push("README.md", "# Fleet\n").expect(1, &[]);
     let summary = runner.read("summary");
@@ -121,7 +126,7 @@ fn the_action_reports_a_plan_that_cannot_run() {
 
 #[test]
 fn the_action_refuses_an_archive_with_another_checksum() {
-    let runner = Runner::new();
+    let Some(runner) = Runner::new() else { return };
     for arch in ["amd64", "arm64"] {
         runner.script(&format!("{RELEASE}/lbstack-{VERSION}-linux-{arch}.tar.gz"), "damaged");
     }
@@ -130,7 +135,7 @@ fn the_action_refuses_an_archive_with_another_checksum() {
 
 #[test]
 fn the_action_downloads_a_private_release_with_its_own_token() {
-    let mut runner = Runner::new();
+    let Some(mut runner) = Runner::new() else { return };
     fs::rename(runner.home.path().join("mirror/lbstack"), runner.home.path().join("private")).unwrap();
     runner.inputs.push(("GH_TOKEN", "of-the-job"));
     runner.push("stack.yaml", &stack(&pool(1, 7))).expect(1, &["set download-token if it is private"]);
@@ -150,7 +155,7 @@ fn the_action_settles_a_chart_upgrade_with_rendered_versions() {
              spec: {{chart: {{spec: {{chart: shop, version: {version}.0.0}}}}, values: {{service: {{type: LoadBalancer}}}}}}\n"
         )
     };
-    let mut runner = Runner::new();
+    let Some(mut runner) = Runner::new() else { return };
     runner.checkout.write("release.yaml", &release(1)).commit();
     runner.checkout.git("update-ref refs/remotes/origin/main HEAD");
     runner.push("release.yaml", &release(2)).expect(3, &["lbstack plan: unknown"]);

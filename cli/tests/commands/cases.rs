@@ -81,12 +81,11 @@ fn files_outside_a_sparse_checkout_still_exist() {
 }
 
 #[test]
+#[ignore = "only root can give a directory away; `make kustomize` runs it"]
 fn repository_of_another_user_names_the_setting_of_git() {
     let clone = case("plan-checkout-kinds/repo");
-    // Only root can give a directory away, and `make test` runs as root.
-    if std::os::unix::fs::chown(&clone.0, Some(1001), None).is_ok() {
-        clone.run("plan HEAD --offline").expect(1, &["safe.directory"]).hides("not a file");
-    }
+    std::os::unix::fs::chown(&clone.0, Some(1001), None).unwrap();
+    clone.run("plan HEAD --offline").expect(1, &["safe.directory"]).hides("not a file");
 }
 
 #[test]

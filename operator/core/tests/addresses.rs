@@ -1,8 +1,9 @@
 //! Property tests that compare the allocator with a brute-force model in a simulated cluster.
 //!
-//! Each property runs 2,000 sequences of 10 to 39 random operations on four pools and up to twelve Services. The seeds
-//! are fixed, so only a code change can make a test fail. `LBSTACK_SEQUENCES=50000` runs that many sequences with a
-//! random seed instead. A failure prints the shortest failing sequence; add it to `regressions`.
+//! Each property runs 100 sequences of 10 to 39 random operations on four pools and up to twelve Services. The seeds
+//! are fixed, so only a code change can make a test fail. `LBSTACK_SEQUENCES=2000`, as in `make test-all`, runs more, and
+//! `LBSTACK_RANDOM=1` draws the seeds. A failure prints the shortest failing sequence;
+//! add it to `regressions`.
 
 mod addresses {
     pub(crate) mod cluster;
@@ -29,8 +30,8 @@ fn config() -> ProptestConfig {
     let name = std::thread::current()
         .name()
         .map_or(0, |name| name.bytes().fold(7_u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into())));
-    let rng_seed = if cases.is_some() { RngSeed::Random } else { RngSeed::Fixed(name) };
-    ProptestConfig { cases: cases.unwrap_or(2_000), rng_seed, failure_persistence: None, ..ProptestConfig::default() }
+    let rng_seed = if std::env::var_os("LBSTACK_RANDOM").is_some() { RngSeed::Random } else { RngSeed::Fixed(name) };
+    ProptestConfig { cases: cases.unwrap_or(100), rng_seed, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 fn ensure_no_violation(cluster: &Cluster, violations: &[Violation]) -> Result<(), TestCaseError> {

@@ -52,6 +52,7 @@ fn seeds_that_arrive_after_the_start_suffice_to_join() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn new_node_gets_100_records_within_a_second_or_three_at_20_percent_loss() {
     for (loss, limit) in [(0.0, SECOND), (0.2, SECOND * 3)] {
         let mut network = settled(100, loss, 2);
@@ -63,6 +64,7 @@ fn new_node_gets_100_records_within_a_second_or_three_at_20_percent_loss() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn changed_record_reaches_100_nodes_within_a_second() {
     let mut network = settled(100, 0.01, 3);
     let mut times: Vec<_> = (2..12).filter_map(|version| spread(&mut network, 7, version)).collect();
@@ -86,6 +88,7 @@ fn record_of_maximum_size_reaches_all_nodes() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn idle_cluster_of_100_sends_few_datagrams_per_node() {
     for (loss, packets, bytes) in [(0.01, 4, 1_000), (0.2, 12, 3_000)] {
         let mut network = settled(100, loss, 5);
@@ -97,6 +100,7 @@ fn idle_cluster_of_100_sends_few_datagrams_per_node() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn no_live_node_is_marked_down_at_20_percent_loss() {
     for (count, seconds) in [(3, 600), (100, 60)] {
         let mut network = settled(count, 0.2, 6);
@@ -140,6 +144,7 @@ fn dead_node_is_forgotten_after_ten_minutes_unless_it_is_a_seed() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn graceful_leave_reaches_100_nodes_within_a_second() {
     let mut network = settled(100, 0.01, 8);
     network.act(5, |gossip, now| gossip.handle_leave(now));
@@ -189,6 +194,7 @@ fn node_stalled_for_two_seconds_is_not_marked_down() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn halves_partitioned_for_a_minute_converge_again() {
     for (count, limit) in [(4, SECOND * 5), (100, SECOND * 5)] {
         let mut network = settled(count, 0.01, 12);
@@ -206,6 +212,7 @@ fn halves_partitioned_for_a_minute_converge_again() {
 /// Only the third node can probe for them. If that probe is lost too, the node reported down refutes it at once, and
 /// heartbeats decide whether it is alive. With loss that happens about once in half an hour; without, never.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn broken_link_between_two_of_three_nodes_marks_none_down_without_loss() {
     let new_incarnations = |loss, seed| {
         let mut network = settled(3, loss, seed);

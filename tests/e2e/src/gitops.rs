@@ -1,6 +1,4 @@
 //! A git repository, and Flux, which applies the commits that tests push to it.
-//!
-//! Both start once per lab and are not reset between tests, so each test uses its own directory and Kustomization.
 
 pub mod flux;
 pub mod git;

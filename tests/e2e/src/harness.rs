@@ -1,64 +1,114 @@
-//! The main function of a test binary whose tests share one lab.
+//! The main function of the lab tests.
 //!
-//! The lab starts once, and the tests run sequentially in the order of their areas. The observers check each test's
-//! recording afterwards, [`status`] follows its faults, and a failed test leaves a dump. Listing and filtering work as in
-//! cargo's harness and start no lab. The harness does not undo changes to the cluster: each test cleans up or uses its
-//! own names.
+//! Each test runs in a process and a lab of its own, so no test depends on another or has to clean up. Several labs run
+//! side by side, in a random order. Listing and filtering work as in cargo's harness and start no lab.
 
-use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+mod single;
+
+use std::collections::BTreeSet;
+use std::env;
+use std::fs::{self, File};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
-use std::process;
-use std::sync::OnceLock;
+use std::process::{self, Command, Stdio};
 use std::time::Instant;
 
-use anyhow::{Error, Result, anyhow};
-use libtest_mimic::{Arguments, Failed, Trial};
+use anyhow::{Result, bail};
+use libtest_mimic::{Arguments, Trial};
 
-use crate::faults::status;
 use crate::lab::{Lab, LabOptions};
-use crate::observers::Mark;
 use crate::system::sandbox;
-use crate::system::tools::repository;
+use crate::system::tools::{Tools, repository};
 
-/// A test that shares the lab.
+/// A test, which gets a new lab that has settled.
 pub type Test = fn(&Lab) -> Result<()>;
 
 /// A named group of tests, each with its name and function.
 pub type Area = (&'static str, &'static [(&'static str, Test)]);
 
-/// Runs the tests of all areas in one lab and exits.
-pub fn main(areas: &[Area], options: &LabOptions) -> ! {
+/// The tests that need the same kind of lab. A test's full name is `SUITE::AREA::NAME`.
+pub struct Suite {
+    /// The first part of its tests' names.
+    pub name: &'static str,
+    /// Its tests.
+    pub areas: &'static [Area],
+    /// The options of each test's lab.
+    pub lab: fn() -> LabOptions,
+}
+
+/// Lab tests mostly wait, so this many labs fit on two cores.
+const LABS: usize = 3;
+/// The first argument of the process that runs one test. The test's name and its directory follow.
+const SINGLE: &str = "--single";
+
+/// Runs the selected tests and exits.
+pub fn main(suites: &[Suite]) -> ! {
     sandbox::run_as_node_if_requested();
-    let (mut arguments, filters) = parse(std::env::args());
-    // Tests share one cluster and power its nodes off, so they cannot run in parallel.
-    arguments.test_threads = Some(1);
-    let repeat = std::env::var("LBSTACK_REPEAT").ok().and_then(|times| times.parse().ok());
-    let mut trials = trials(areas, repeat.unwrap_or(1));
-    trials.retain(|trial| selected(&arguments, &filters, trial));
-    if arguments.list || trials.is_empty() {
-        libtest_mimic::run(&arguments, trials).exit();
+    let mut tests = Vec::from_iter(suites.iter().flat_map(Suite::tests));
+    if let [_, flag, name, directory] = &Vec::from_iter(env::args())[..]
+        && let Some((_, suite, test)) = tests.iter().find(|(known, ..)| flag == SINGLE && known == name)
+    {
+        single::run(*test, &(suite.lab)(), directory.as_ref());
     }
-    match sandbox::enter(options.tool_sets).and_then(|sandbox| Lab::start(sandbox, options)) {
-        Ok(lab) => status::start(LAB.get_or_init(|| lab)),
-        Err(error) => {
+    let (mut arguments, filters) = parse(env::args());
+    arguments.test_threads.get_or_insert(LABS);
+    tests.retain(|(name, ..)| selected(&arguments, &filters, name));
+    if !arguments.list {
+        let order = number("LBSTACK_ORDER").unwrap_or_else(process::id);
+        eprintln!("LBSTACK_ORDER={order} repeats this order. Each test writes its log to target/lab/.");
+        tests.sort_by_key(|(name, ..)| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, name)));
+        // A build beside running labs would starve them.
+        let sets = BTreeSet::from_iter(tests.iter().flat_map(|(_, suite, _)| (suite.lab)().tool_sets).copied());
+        if let Err(error) = Tools::prepare(&Vec::from_iter(sets)) {
             eprintln!("lab: {error:#}");
             process::exit(1);
         }
     }
-    let conclusion = libtest_mimic::run(&arguments, trials);
-    conclusion.exit();
+    let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
+    let trials = rounds.flat_map(|round| tests.iter().map(move |(name, ..)| trial(name.clone(), round)));
+    libtest_mimic::run(&arguments, trials.collect()).exit();
 }
 
-/// The lab is never dropped. The sandbox kills its processes when this process exits.
-static LAB: OnceLock<Lab> = OnceLock::new();
+impl Suite {
+    fn tests(&self) -> impl Iterator<Item = (String, &Self, Test)> {
+        self.areas.iter().flat_map(move |(area, tests)| {
+            tests.iter().map(move |(name, test)| (format!("{}::{area}::{name}", self.name), self, *test))
+        })
+    }
+}
 
-/// Appends the number of each repetition to the test's name, so that each has its own dump.
-fn trials(areas: &[Area], times: u32) -> Vec<Trial> {
-    let named =
-        areas.iter().flat_map(|(area, tests)| tests.iter().map(move |(name, test)| (format!("{area}::{name}"), *test)));
-    let again = (2..=times).flat_map(|time| named.clone().map(move |(name, test)| (format!("{name}_{time}"), test)));
-    named.clone().chain(again).map(|(name, test)| Trial::test(name.clone(), move || run(&name, test))).collect()
+fn number(variable: &str) -> Option<u32> {
+    env::var(variable).ok()?.parse().ok()
+}
+
+/// A test that passes leaves a file in the directory `LBSTACK_PASSED`, and is ignored while that file exists.
+fn trial(name: String, round: u32) -> Trial {
+    let title = if round == 1 { name.clone() } else { format!("{name}_{round}") };
+    let (directory, network) = (directory(&title), env::var("LBSTACK_NETWORK").unwrap_or_default());
+    let passed = env::var_os("LBSTACK_PASSED").map(|it| PathBuf::from(it).join(network + &title));
+    let has_passed = passed.as_ref().is_some_and(|file| file.exists());
+    let run = move || {
+        run_in_process(&name, directory).map_err(|error| format!("{error:#}"))?;
+        Ok(passed.map_or(Ok(()), |file| fs::write(file, ""))?)
+    };
+    Trial::test(title, run).with_ignored_flag(has_passed)
+}
+
+fn run_in_process(name: &str, directory: PathBuf) -> Result<()> {
+    let (began, path) = (Instant::now(), directory.with_extension("log"));
+    fs::create_dir_all(repository().join("target/lab"))?;
+    let log = File::create(&path)?;
+    // This path still leads to the running program if cargo replaces its file.
+    let mut command = Command::new("/proc/self/exe");
+    command.args([SINGLE, name]).arg(directory).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+    let status = command.status()?;
+    eprint!("{:>4} s ", began.elapsed().as_secs());
+    if !status.success() {
+        let text = String::from_utf8_lossy(&fs::read(&path)?).into_owned();
+        let error = text.split_once(single::FAILED).map_or(&*text, |(_, error)| error);
+        bail!("{error}{status}; the log is {}", path.display());
+    }
+    Ok(())
 }
 
 /// Separates the filters from the other arguments. libtest-mimic accepts only one, and cargo's own harness several.
@@ -74,48 +124,15 @@ fn parse(words: impl Iterator<Item = String>) -> (Arguments, Vec<String>) {
 }
 
 /// Whether a test matches one of the filters, if there are any, and is not skipped.
-fn selected(arguments: &Arguments, filters: &[String], trial: &Trial) -> bool {
-    let matches =
-        |pattern: &str| if arguments.exact { trial.name() == pattern } else { trial.name().contains(pattern) };
+fn selected(arguments: &Arguments, filters: &[String], name: &str) -> bool {
+    let matches = |pattern: &str| if arguments.exact { name == pattern } else { name.contains(pattern) };
     (filters.is_empty() || filters.iter().any(|filter| matches(filter)))
         && !arguments.skip.iter().any(|pattern| matches(pattern))
 }
 
-fn run(name: &str, test: Test) -> Result<(), Failed> {
-    let lab = LAB.get().ok_or("the lab has not been started")?;
-    let began = Instant::now();
-    status::reset();
-    let mark = lab.observers().begin().map_err(|error| format!("{error:#}"))?;
-    let outcome = catch_unwind(AssertUnwindSafe(|| test(lab)))
-        .unwrap_or_else(|panic| Err(anyhow!("panicked: {}", panic_message(&*panic))));
-    let outcome = outcome.and_then(|()| status::verify()).and_then(|()| lab.verify(mark));
-    status::reset();
-    eprint!("({:.1} s) ", began.elapsed().as_secs_f64());
-    outcome.map_err(|error| failure(lab, name, mark, &error))
-}
-
-/// Writes the dump, then restores the lab for the following tests.
-fn failure(lab: &Lab, name: &str, mark: Mark, error: &Error) -> Failed {
-    // Log the error now, because the summary only appears after the last test.
-    lab.log(format_args!("{error:#}"));
-    let directory = dump_directory(name);
-    let dumped = lab.dump(&directory, mark);
-    let dumped = dumped.map_or_else(|error| format!("{error:#}"), |()| directory.display().to_string());
-    let recovered =
-        lab.recover().err().map_or_else(String::new, |error| format!("\nthe lab did not recover: {error:#}"));
-    Failed::from(format!("{error:#}\ndump: {dumped}{recovered}"))
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
-}
-
-/// Returns `target/lab/<test>`, the directory for a failed test's dump.
-fn dump_directory(name: &str) -> PathBuf {
-    let name: String =
-        name.chars().map(|letter| if letter.is_alphanumeric() || letter == '_' { letter } else { '-' }).collect();
-    repository().join("target/lab").join(name)
+/// Returns `target/lab/TEST`, the directory for a failed test's dump.
+fn directory(name: &str) -> PathBuf {
+    repository().join("target/lab").join(name.replace(|letter: char| !letter.is_alphanumeric() && letter != '_', "-"))
 }
 
 #[cfg(test)]

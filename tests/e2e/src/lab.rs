@@ -9,6 +9,7 @@ mod objects;
 mod options;
 mod pods;
 mod registration;
+mod settle;
 mod start;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use std::fmt::Display;
 use std::future::Future;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -58,8 +59,6 @@ pub struct Lab {
     catalogue: objects::Catalogue,
     observers: Observers,
     gitops: OnceLock<GitOps>,
-    /// Whether a test has failed since the last call of [`Lab::take_failure`].
-    failed: AtomicBool,
 }
 
 impl Lab {
@@ -141,25 +140,6 @@ impl Lab {
         self.kubectl.delete(&["node", name])?;
         self.nodes().remove(name);
         Ok(())
-    }
-
-    /// Restores the API server, the network and the nodes' power after a failed test, and waits until all nodes are
-    /// `Ready`. Objects in the cluster are left to the next test's setup, which calls [`Lab::take_failure`].
-    ///
-    /// # Errors
-    /// A component does not recover.
-    pub fn recover(&self) -> Result<()> {
-        self.failed.store(true, Ordering::Relaxed);
-        self.control_plane.api_server().recover(&self.site)?;
-        for node in self.all_nodes() {
-            if node.is_on() { node.heal()? } else { node.power_on()? }
-        }
-        self.wait_ready()
-    }
-
-    /// Returns whether a test has failed since the last call.
-    pub fn take_failure(&self) -> bool {
-        self.failed.swap(false, Ordering::Relaxed)
     }
 
     /// The client on the segment.
@@ -333,14 +313,6 @@ impl Lab {
     /// Logs a line of progress to stderr, with the time since the lab started.
     pub fn log(&self, message: impl Display) {
         log(self.started, message);
-    }
-
-    fn wait_ready(&self) -> Result<()> {
-        for node in self.all_nodes() {
-            self.wait_node(node.name(), true, DEFAULT_TIMEOUT)?;
-        }
-        self.restore_api_servers()?;
-        self.block_on(registration::wait_service_account(&self.kube(), DEFAULT_TIMEOUT))
     }
 
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Node>>> {

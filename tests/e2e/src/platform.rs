@@ -2,6 +2,7 @@
 //!
 //! The operator and the speakers run with the service accounts from the shipped manifests.
 
+pub mod accounts;
 pub mod api_server;
 pub mod canary;
 pub mod dead_pods;
@@ -298,6 +299,14 @@ fn read_tree(root: &Path, under: &Path, files: &mut BTreeMap<String, String>) ->
 /// # Errors
 /// The processes cannot be listed.
 pub fn resident_mebibytes(component: &str) -> Result<Vec<u64>> {
+    Ok(memory_kibibytes(component, "VmRSS:")?.into_iter().map(|size| size.div_ceil(1_024)).collect())
+}
+
+/// Returns one line of `/proc/PID/status` for each `lbstack <component>` process in this lab.
+///
+/// # Errors
+/// The processes cannot be listed.
+pub fn memory_kibibytes(component: &str, field: &str) -> Result<Vec<u64>> {
     let mut sizes = Vec::new();
     for entry in fs::read_dir("/proc").context("list processes")?.flatten() {
         let Ok(line) = fs::read_to_string(entry.path().join("cmdline")) else { continue };
@@ -305,9 +314,9 @@ pub fn resident_mebibytes(component: &str) -> Result<Vec<u64>> {
             continue;
         }
         let status = fs::read_to_string(entry.path().join("status")).unwrap_or_default();
-        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let resident = status.lines().find_map(|line| line.strip_prefix(field));
         let kibibytes = resident.and_then(|text| text.split_whitespace().next()?.parse::<u64>().ok());
-        sizes.extend(kibibytes.map(|size| size.div_ceil(1_024)));
+        sizes.extend(kibibytes);
     }
     Ok(sizes)
 }

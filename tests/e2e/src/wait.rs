@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-/// The default timeout. It is ten times what any step needs on an idle machine, so that a busy one also passes.
-pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
+/// The default timeout. A wait that needs more says why.
+///
+/// Only the benchmarks are built for release. They wait for Kubernetes' default timers and for thousands of objects.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(if cfg!(debug_assertions) { 60 } else { 300 });
 
 /// The polling interval.
 pub const POLL: Duration = Duration::from_millis(50);

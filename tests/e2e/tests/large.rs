@@ -1,7 +1,7 @@
 //! Ten real speakers without kubelets: what a change costs the API server. `bench large` measures larger clusters.
 
 use anyhow::{Result, ensure};
-use e2e::harness::Test;
+use e2e::harness::{Suite, Test};
 use e2e::lab::Lab;
 use e2e::large::{self, Cluster};
 
@@ -15,11 +15,9 @@ const MAX_EVENTS_PER_NODE: f64 = 8.0;
 const SAMPLES: usize = 5;
 
 const TESTS: &[(&str, Test)] =
-    &[("new_service_costs_one_speaker_write_and_at_most_eight_events_per_node", new_service)];
+    &[("long::new_service_costs_one_speaker_write_and_at_most_eight_events_per_node", new_service)];
 
-fn main() {
-    e2e::harness::main(&[("costs", TESTS)], &large::lab_options());
-}
+pub(crate) const SUITE: Suite = Suite { name: "large", areas: &[("costs", TESTS)], lab: large::lab_options };
 
 fn new_service(lab: &Lab) -> Result<()> {
     let mut cluster = Cluster::install(lab)?;

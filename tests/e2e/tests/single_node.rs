@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::cluster::node::NodeOptions;
-use e2e::harness::Test;
+use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
@@ -15,11 +15,10 @@ const NAMESPACE: &str = "default";
 const OWN: &str = "192.168.33.21";
 const SECOND: &str = "192.168.33.22";
 
-const TESTS: &[(&str, Test)] = &[("long::services_share_the_address_of_the_only_node", only_node)];
+const TESTS: &[(&str, Test)] = &[("services_share_the_address_of_the_only_node", only_node)];
 
-fn main() {
-    e2e::harness::main(&[("node_address", TESTS)], &LabOptions::with_nodes(1));
-}
+pub(crate) const SUITE: Suite =
+    Suite { name: "single_node", areas: &[("node_address", TESTS)], lab: || LabOptions::with_nodes(1) };
 
 fn only_node(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;

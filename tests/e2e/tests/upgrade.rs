@@ -1,23 +1,21 @@
 //! An install of an earlier release upgrades to this version by one commit, while clients probe. 0.3.0 also rolls back.
 //!
-//! This is a binary of its own, so that only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
+//! Only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
 //! also makes each test rewrite its directory in `tests/fixtures/releases`, which unit tests read.
 
-#[path = "upgrade/fixtures.rs"]
 mod fixtures;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use e2e::gitops::flux::{self, Delivery};
-use e2e::harness;
+use e2e::gitops::flux::Delivery;
+use e2e::harness::{self, Suite};
 use e2e::lab::{Lab, LabOptions};
 use e2e::network::router::{Frr, Router};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{
-    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, definitions, spec,
-    workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, spec, workload,
 };
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -62,24 +60,27 @@ const ROUTER: &str = "router bgp 64501
     neighbor 192.168.33.23 peer-group nodes
 ";
 
-fn main() {
-    let tests: &[(&str, harness::Test)] = &[
-        ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
-        ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
-        ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", from_0_3),
-    ];
-    harness::main(&[("upgrade", tests)], &LabOptions { tool_sets: &["released", "routers"], ..LabOptions::default() });
-}
+const TESTS: &[(&str, harness::Test)] = &[
+    ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
+    ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
+    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", from_0_3),
+];
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "upgrade",
+    areas: &[("releases", TESTS)],
+    lab: || LabOptions { tool_sets: &["released", "routers"], ..LabOptions::default() },
+};
 
 fn from_0_1(lab: &Lab) -> Result<()> {
-    let platform = without_last_install(lab)?;
+    let platform = Platform::new(lab)?;
     install(&platform, RELEASE_0_1, &spec::usual())?;
     fixtures::write_if_requested(&platform, RELEASE_0_1)?;
     upgrade(&platform)
 }
 
 fn from_0_2(lab: &Lab) -> Result<()> {
-    let platform = without_last_install(lab)?;
+    let platform = Platform::new(lab)?;
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
     install(&platform, RELEASE_0_2, &routed_spec())?;
     upgrade_with_sessions(&platform, &router, RELEASE_0_2)?;
@@ -88,7 +89,7 @@ fn from_0_2(lab: &Lab) -> Result<()> {
 
 /// The switches make 0.3.0 store and send what it added to the formats.
 fn from_0_3(lab: &Lab) -> Result<()> {
-    let platform = without_last_install(lab)?;
+    let platform = Platform::new(lab)?;
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
     let mut spec = routed_spec();
     spec["fastFailover"] = json!({"routes": true});
@@ -223,19 +224,6 @@ fn install(platform: &Platform<'_>, release: Release, spec: &Value) -> Result<()
     SERVICES.into_iter().try_for_each(|(name, _)| platform.wait_reason((SHOP, name), ANNOUNCED, "Announced").map(drop))
 }
 
-/// Call this before a router starts, which would otherwise count the sessions of the last test's speakers as dropped.
-fn without_last_install(lab: &Lab) -> Result<Platform<'_>> {
-    let platform = Platform::new(lab)?;
-    if platform.stack().is_err() {
-        return Ok(platform);
-    }
-    lab.remove_namespace(SHOP)?;
-    lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, KUSTOMIZATION, "--timeout=300s"])?;
-    lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=300s"])?;
-    definitions::wait_ours_gone(lab)?;
-    Ok(platform)
-}
-
 fn stack(spec: &Value) -> Result<String> {
     let mut stack: Value = serde_yaml::from_str(STACK)?;
     stack["spec"] = spec.clone();
@@ -256,7 +244,7 @@ fn create_services(platform: &Platform<'_>) -> Result<()> {
         platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?;
     }
     platform.delete_service(SHOP, "deleted")?;
-    lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"]).map(drop)
+    lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=60s"]).map(drop)
 }
 
 fn service(name: &str, port: u16, annotations: &Value) -> Value {

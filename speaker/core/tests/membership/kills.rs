@@ -106,6 +106,7 @@ fn node_whose_link_was_down_during_a_broadcast_still_learns_of_the_death() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn returning_node_learns_of_deaths_that_it_missed() {
     for seed in 0..30 {
         let mut world = World::new(Setup::new(100, seed));
@@ -121,6 +122,7 @@ fn returning_node_learns_of_deaths_that_it_missed() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn returning_node_learns_of_a_death_even_among_many_earlier_ones() {
     for seed in 0..10 {
         let mut world = World::new(Setup::new(100, seed));

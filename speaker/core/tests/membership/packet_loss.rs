@@ -51,6 +51,7 @@ fn outages_of_200_ms_move_no_address() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn idle_node_sends_less_than_48_datagrams_a_second() {
     for (nodes, loss) in [(3, 0), (100, 0), (100, 1)] {
         let mut world = World::new(Setup::new(nodes, 4).losing(loss));

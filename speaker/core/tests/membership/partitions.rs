@@ -15,6 +15,7 @@ fn assert_healed(world: &mut World, context: &str) {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn both_sides_answer_during_a_partition_and_only_the_majority_afterwards() {
     for (nodes, minority) in [(3, 1), (5, 2), (100, 1), (100, 3), (100, 30)] {
         for seed in 0..3 {
@@ -31,6 +32,7 @@ fn both_sides_answer_during_a_partition_and_only_the_majority_afterwards() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn partition_into_equal_halves_heals_to_one_answerer() {
     for (nodes, seed) in [(4, 0), (4, 1), (100, 0), (100, 1)] {
         let mut world = World::new(Setup::new(nodes, seed));

@@ -23,6 +23,7 @@ fn run_checked(scenario: Scenario, setup: Setup) -> Outcome {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn packet_loss_moves_nothing_and_failover_takes_at_most_a_second() {
     for (seed, loss) in [(1, 0), (2, 20), (3, 20)] {
         assert!(!run_checked(Scenario::Deaths { after: 60 }, Setup::new(3, seed).losing(loss)).taken_over.is_empty());
@@ -60,6 +61,7 @@ fn node_that_cannot_send_fails_over_and_stops_answering() {
 
 /// With these seeds, a join ack once overtook the death notice, and the node returned without a hold-down.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn flapping_node_takes_no_address_back() {
     for seed in 1..4 {
         run_checked(Scenario::Flapping { times: 20 }, Setup::new(3, seed).losing(1));
@@ -74,6 +76,7 @@ fn flapping_node_takes_no_address_back() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn blocked_port_leaves_one_answerer_per_address() {
     for scenario in [Scenario::PortNeverOpen, Scenario::PortClosed] {
         run_checked(scenario, Setup::new(3, 1));
@@ -88,6 +91,7 @@ fn blocked_port_leaves_one_answerer_per_address() {
 /// With these seeds, the majority once gave up its addresses: gossip reported its nodes down, or it considered the
 /// minority alive before that had stepped down.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn healed_partition_leaves_one_answerer_per_address_and_moves_none_from_the_majority() {
     for seed in 1..8 {
         run_checked(Scenario::Partition { minority: 1, millis: 10_000 }, Setup::new(3, seed).losing(1));
@@ -102,6 +106,7 @@ fn healed_partition_leaves_one_answerer_per_address_and_moves_none_from_the_majo
 /// The minority repeats its announcements for 3 s, and frames cross sooner than death notices. At 1,050 ms, one follows
 /// the join ack.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn majority_keeps_answering_whenever_the_partition_heals() {
     for (nodes, minority, shortest) in [(3, 1, 200), (5, 2, 700)] {
         for millis in (shortest..2_400).step_by(50) {
@@ -113,6 +118,7 @@ fn majority_keeps_answering_whenever_the_partition_heals() {
 /// Each side has declared only some of the other dead by then, and those step down. Of two nodes, each returns what it
 /// took.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn partition_that_heals_before_a_majority_forms_leaves_one_answerer_within_a_second() {
     for (nodes, minority, span) in [(7, 3, 260..700), (2, 1, 500..1_500)] {
         for millis in span.step_by(40) {
@@ -131,6 +137,7 @@ fn datagrams_of_a_later_release_are_understood() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn idle_node_sends_less_than_60_datagrams_and_12_kb_a_second_with_all_headers() {
     for (nodes, loss) in [(3, 0), (40, 1)] {
         let outcome = run_checked(Scenario::Idle { seconds: 10 }, Setup::new(nodes, 1).losing(loss));

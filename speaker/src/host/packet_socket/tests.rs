@@ -282,7 +282,7 @@ fn a_missing_capability_is_named_with_its_fix() {
 
 #[test]
 fn with_the_capability_the_check_passes() {
-    check_capability().expect("this test needs root");
+    in_own_network(|| async { check_capability().unwrap() });
 }
 
 async fn pair() -> (PacketSocket, PacketSocket) {

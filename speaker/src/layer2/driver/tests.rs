@@ -142,7 +142,7 @@ impl World {
         let (readiness, []) = Readiness::of([]);
         let watchdog = Health::new(readiness).liveness.watchdog("answering", LIMIT);
         let metrics = Arc::new(Layer2Metrics::new(&mut Registry::default()));
-        let (driver, reports) = Driver::start(1, metrics, watchdog).expect("packet sockets need root");
+        let (driver, reports) = Driver::start(1, metrics, watchdog).unwrap();
         Self { driver, reports }
     }
 

@@ -168,15 +168,14 @@ impl ApiServer {
 
     fn wait_ready(&self, site: &Site) -> Result<()> {
         let deadline = Instant::now() + DEFAULT_TIMEOUT;
-        let kubeconfig = format!("--kubeconfig={}", site.admin_kubeconfig().display());
+        let url = format!("{}/readyz", crate::network::api_url());
         loop {
-            let mut probe = site.command("kubectl");
-            let answer = crate::system::command::output(probe.args([
-                &kubeconfig,
-                "get",
-                "--raw=/readyz",
-                "--request-timeout=2s",
-            ]));
+            // curl starts in a fraction of kubectl's CPU time, which the server needs now.
+            let mut probe = site.command("curl");
+            probe
+                .args(["--silent", "--fail-with-body", "--max-time", "2", "--cacert"])
+                .arg(site.authority.certificate());
+            let answer = crate::system::command::output(probe.arg(&url));
             let Err(error) = answer else { return Ok(()) };
             if let Some(status) = self.lock().as_ref().and_then(Process::ended) {
                 bail!("the API server ended with {status}; its log is {}", site.log("kube-apiserver").display());
@@ -184,7 +183,7 @@ impl ApiServer {
             if Instant::now() > deadline {
                 return Err(error.context(format!("the API server is not ready after {DEFAULT_TIMEOUT:?}")));
             }
-            std::thread::sleep(Duration::from_millis(50));
+            std::thread::sleep(Duration::from_millis(200));
         }
     }
 

@@ -49,6 +49,15 @@ impl Images {
         let files = [pause, podinfo].into_iter().chain(lbstack()?).collect();
         Ok(Self { files })
     }
+
+    /// Puts the images into the root directory of a containerd that has never run.
+    pub(super) fn preload(&self, site: &Site, root: &Path) -> Result<()> {
+        if self.files.is_empty() {
+            return Ok(());
+        }
+        let mut script = site.command(&scripts().join("preload").display().to_string());
+        command::output(script.arg(repository().join("target/image/imported")).arg(root).args(&self.files)).map(drop)
+    }
 }
 
 /// The file of lbstack's image, when it has been built.

@@ -114,7 +114,7 @@ impl Node {
         self.lock().as_ref().map(|running| running.since)
     }
 
-    /// Connects and boots the node, starts containerd and imports the images. kubelet and kube-proxy wait for
+    /// Connects and boots the node, and starts containerd with the images. kubelet and kube-proxy wait for
     /// [`Node::join`].
     ///
     /// # Errors
@@ -122,6 +122,7 @@ impl Node {
     pub fn boot_without_joining(&self, images: &Images) -> Result<()> {
         let mut running = self.lock();
         ensure!(running.is_none(), "node {} is already powered on", self.name());
+        images.preload(&self.site, &self.directory.join("containerd"))?;
         for stale in [self.socket(), self.directory.join(boot::GO)] {
             let _ = std::fs::remove_file(stale);
         }
@@ -132,8 +133,7 @@ impl Node {
         }
         let machine = self.boot(plug.netns())?;
         let on = running.insert(Running { machine, api_server: None, plug, since: Timestamp::now() });
-        self.wait_for_containerd(&on.machine)?;
-        images.files.iter().try_for_each(|file| self.import(file))
+        self.wait_for_containerd(&on.machine)
     }
 
     /// Lets kubelet and kube-proxy start. Call it once the API server has the Node object.

@@ -41,7 +41,7 @@ struct State {
     /// The latest change, until the status has been compared.
     pending: Option<Change>,
     exceptions: usize,
-    /// The end of [`DEAD_CONNECTIONS`], which may be in a later test.
+    /// The end of [`DEAD_CONNECTIONS`].
     reconnected_by: Option<Instant>,
     failures: Vec<String>,
 }
@@ -104,6 +104,7 @@ pub(crate) fn skip() {
 
 /// Starts the thread.
 pub(crate) fn start(lab: &'static Lab) {
+    skip();
     LAB.get_or_init(|| lab);
     thread::spawn(|| {
         loop {
@@ -112,12 +113,6 @@ pub(crate) fn start(lab: &'static Lab) {
             due.inspect(|change| settle(change, true));
         }
     });
-}
-
-/// Forgets the changes and failures so far.
-pub(crate) fn reset() {
-    let mut state = state();
-    (state.pending, state.failures) = (None, Vec::new());
 }
 
 /// Waits until the status has followed the last change of a test, and fails if it was wrong after any.

@@ -50,21 +50,4 @@ impl Platform<'_> {
             (format!("https://{address}:{API_PORT}/readyz"), self.lab.site().authority.certificate());
         Probe::start_tls(self.lab.client().netns(), &url, &authority, every)
     }
-
-    /// Restores a node's power and all API servers, and waits until the operator and the speakers have settled.
-    ///
-    /// # Errors
-    /// Something does not come back.
-    pub fn restore_control_plane_node(&self, name: &str) -> Result<()> {
-        let node = self.lab.node(name)?;
-        if !node.is_on() {
-            node.power_on()?;
-        }
-        self.lab.restore_api_servers()?;
-        self.lab.wait_node(name, true, DEFAULT_TIMEOUT)?;
-        self.wait_operators()?;
-        self.wait_speakers()?;
-        self.end_hold_downs()?;
-        self.wait_settled(DEFAULT_TIMEOUT).map(drop)
-    }
 }

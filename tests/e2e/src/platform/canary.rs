@@ -51,7 +51,7 @@ impl<'p> Canary<'p> {
         let url = format!("http://{address}/");
         let client = platform.lab.client();
         until("the first page", DEFAULT_TIMEOUT, || client.pod_behind(&url))?;
-        let deployment = ["rollout", "status", "-n", namespace, "deployment/web", "--timeout=300s"];
+        let deployment = ["rollout", "status", "-n", namespace, "deployment/web", "--timeout=60s"];
         platform.lab.kubectl(&deployment)?;
         let owner = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
         let since = Timestamp::now();

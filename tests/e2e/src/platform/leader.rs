@@ -93,9 +93,9 @@ impl Platform<'_> {
     /// Waits until both operator replicas are available.
     ///
     /// # Errors
-    /// The rollout does not finish within five minutes.
+    /// The rollout does not finish within a minute.
     pub fn wait_operators(&self) -> Result<()> {
-        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"];
+        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"];
         self.lab.kubectl(&deployment).map(drop)
     }
 

@@ -1,6 +1,4 @@
 //! A reachable Service for layer 2 tests, with queries for its owner and for the claims of its addresses.
-//!
-//! Tests share this Service, and each must leave it as it found it.
 
 pub mod frames;
 pub mod probes;
@@ -234,7 +232,7 @@ impl Platform<'_> {
     }
 
     /// Ensures that no node is in hold-down or has addresses to take back, as after it was declared dead. Such a node
-    /// would move addresses in the middle of the next test. Speakers in hold-down are restarted, which resets the
+    /// would move addresses in the middle of the next step. Speakers in hold-down are restarted, which resets the
     /// hold-down to its minimum and is faster than waiting.
     ///
     /// # Errors
@@ -283,7 +281,7 @@ impl Platform<'_> {
     /// # Errors
     /// The replacements do not become available.
     pub fn delete_speakers(&self, pods: &[String]) -> Result<()> {
-        let mut arguments = vec!["delete", "pod", "-n", super::NAMESPACE, "--timeout=300s"];
+        let mut arguments = vec!["delete", "pod", "-n", super::NAMESPACE, "--timeout=60s"];
         arguments.extend(pods.iter().map(String::as_str));
         self.lab.kubectl(&arguments)?;
         self.wait_speakers()
@@ -323,9 +321,9 @@ impl Platform<'_> {
     /// Waits until the `Ready` condition of a node's `Speaker` has the status `ready`: `True`, `False` or `Unknown`.
     ///
     /// # Errors
-    /// That does not happen within five minutes.
+    /// That does not happen within a minute.
     pub fn wait_speaker(&self, node: &str, ready: &str) -> Result<()> {
         let (speaker, condition) = (format!("speaker/{node}"), format!("--for=condition=Ready={ready}"));
-        self.lab.kubectl(&["wait", "-n", super::NAMESPACE, &speaker, &condition, "--timeout=300s"]).map(drop)
+        self.lab.kubectl(&["wait", "-n", super::NAMESPACE, &speaker, &condition, "--timeout=60s"]).map(drop)
     }
 }

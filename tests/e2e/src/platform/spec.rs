@@ -114,8 +114,8 @@ impl Platform<'_> {
     /// The replacements do not become Ready.
     pub fn restart_operator(&self) -> Result<()> {
         let pods = ["-n", NAMESPACE, "-l", "lbstack.dev/component=operator"];
-        self.lab.kubectl(&[&["delete", "pod", "--wait=true", "--timeout=300s"], &pods[..]].concat())?;
-        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"];
+        self.lab.kubectl(&[&["delete", "pod", "--wait=true", "--timeout=60s"], &pods[..]].concat())?;
+        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"];
         self.lab.kubectl(&deployment).map(drop)
     }
 }

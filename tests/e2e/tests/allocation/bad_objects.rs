@@ -24,14 +24,14 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::schema;
+use crate::allocation::schema;
 
 /// The namespace of the invalid Services.
 const NAMESPACE: &str = "bad";
 /// The minimum number of cases, which shows that the tables were read.
 const MIN_CASES: usize = 60;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("invalid_objects_change_no_announcement", change_nothing)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("long::invalid_objects_change_no_announcement", change_nothing)];
 
 fn change_nothing(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
@@ -162,7 +162,7 @@ fn check_object_errors(platform: &Platform<'_>) -> Result<usize> {
             );
             Ok(())
         })?;
-        platform.lab.kubectl(&["delete", kind, "-n", SYSTEM, "bad", "--timeout=300s"])?;
+        platform.lab.kubectl(&["delete", kind, "-n", SYSTEM, "bad", "--timeout=60s"])?;
     }
     Ok(rows.len())
 }

@@ -16,7 +16,7 @@ use e2e::system::tools::repository;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("api_server_accepts_every_converted_stack", results_are_accepted),
+    ("long::api_server_accepts_every_converted_stack", results_are_accepted),
     ("takeover_of_metallb_services_moves_no_address", takeover_keeps_addresses),
 ];
 
@@ -100,8 +100,7 @@ fn takeover_keeps_addresses(lab: &Lab) -> Result<()> {
     for kind in METALLB_KINDS {
         definitions::delete(lab, &format!("{}s.metallb.io", kind.to_lowercase()))?;
     }
-    lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 /// MetalLB's objects and Services, as they are once its controller and speakers have stopped.

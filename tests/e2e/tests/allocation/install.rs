@@ -6,7 +6,7 @@ use e2e::lab::Lab;
 use e2e::platform::Platform;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "one_file_with_the_stack_before_its_crd_is_ready_in_one_reconcile_without_a_warning",
+    "long::one_file_with_the_stack_before_its_crd_is_ready_in_one_reconcile_without_a_warning",
     one_file_is_ready_in_one_reconcile,
 )];
 

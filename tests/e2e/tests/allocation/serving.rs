@@ -1,16 +1,10 @@
 //! Address allocation: waiting reasons, latency, 1,000 Services, removed ranges, and leader failures.
 
-#[path = "serving/burst.rs"]
 mod burst;
-#[path = "serving/leader.rs"]
 mod leader;
-#[path = "serving/reasons.rs"]
 mod reasons;
-#[path = "serving/removal.rs"]
 mod removal;
-#[path = "serving/renumber.rs"]
 mod renumber;
-#[path = "serving/thousand.rs"]
 mod thousand;
 
 use std::time::Duration;
@@ -23,18 +17,20 @@ use e2e::platform::workload;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("every_waiting_reason_has_a_row", reasons::every_reason_has_a_row),
     ("every_waiting_reason_appears_in_the_condition_and_an_event", reasons::every_reason_is_reported),
-    ("operator_yields_after_another_controller_overwrites_the_status_three_times", reasons::another_writer_wins),
+    ("long::operator_yields_after_another_controller_overwrites_the_status_three_times", reasons::another_writer_wins),
     ("long::new_service_gets_its_address_in_milliseconds", allocation_latency),
-    ("new_service_answers_a_client_within_half_a_second", first_response_latency),
+    ("long::new_service_answers_a_client_within_half_a_second", first_response_latency),
     ("removed_range_drains_until_on_removal_is_release", removal::drains_and_is_released),
-    ("renumbered_service_answers_at_both_addresses_until_the_old_one_is_released", renumber::both_addresses_answer),
+    (
+        "long::renumbered_service_answers_at_both_addresses_until_the_old_one_is_released",
+        renumber::both_addresses_answer,
+    ),
     ("long::restarts_with_1000_services_write_only_leases", thousand::restarts_write_nothing),
     ("long::stalled_leader_allocates_no_address_twice_and_writes_nothing_after_resuming", leader::stalled),
     ("long::successor_of_a_leader_killed_under_load_allocates_no_address_twice", leader::killed),
     ("long::leader_hands_over_immediately_on_sigterm_under_load", leader::terminated),
-    ("services_wait_with_no_configuration_while_the_stack_is_missing", reasons::without_a_stack_services_wait),
+    ("long::services_wait_with_no_configuration_while_the_stack_is_missing", reasons::without_a_stack_services_wait),
 ];
 
 /// Ten times the promised 25 ms, to allow for a busy machine. If the API server is slow too, the limit is
@@ -66,7 +62,7 @@ fn allocation_latency(lab: &Lab) -> Result<()> {
 fn first_response_latency(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     lab.apply(&workload::manifest(&[workload::namespace("answer"), workload::deployment("answer", "web", 3)]))?;
-    lab.kubectl(&["rollout", "status", "-n", "answer", "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", "answer", "deployment/web", "--timeout=60s"])?;
     let mut took = Vec::new();
     for number in 0..5 {
         let service = typed(&workload::service("answer", "web"), "answer", &format!("number-{number}"))?;

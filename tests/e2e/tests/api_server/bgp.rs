@@ -13,7 +13,7 @@ use e2e::platform::Platform;
 use e2e::platform::installed::installed;
 use serde_json::{Value, json};
 
-use crate::layer2::{NOTICED, without_operator};
+use crate::api_server::layer2::{NOTICED, without_operator};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::kubectl_works_after_a_power_cut", power_cut),
@@ -72,7 +72,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     let routed = Routed::start(lab)?;
     lab.node("c")?.power_off()?;
     routed.works_over(&["a", "b"])?;
-    routed.platform.restore_control_plane_node("c")?;
+    lab.repair()?;
     routed.works_over(&["a", "b", "c"])
 }
 
@@ -100,6 +100,6 @@ fn all_servers_down(lab: &Lab) -> Result<()> {
     // Until then, kube-proxy sends connections to servers that refuse them.
     lab.restore_api_servers()?;
     drop(unknown);
-    lab.api_server_nodes().iter().try_for_each(|node| routed.platform.restore_control_plane_node(node.name()))?;
+    lab.repair()?;
     routed.works_over(&["a", "b", "c"])
 }

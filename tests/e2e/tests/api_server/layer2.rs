@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::kubectl_works_after_a_power_cut_of_the_owner", power_cut),
-    ("long::kubectl_works_after_the_owners_server_is_killed", killed_server),
+    ("kubectl_works_after_the_owners_server_is_killed", killed_server),
     ("long::address_stays_while_all_servers_are_down", all_servers_down),
     ("long::extra_port_of_the_example_reaches_the_owner", extra_port),
     ("long::status_reports_an_address_missing_from_the_certificate", missing_from_certificate),
@@ -43,7 +43,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     lab.node(&owner)?.power_off()?;
     platform.wait_other_owner(&ADDRESS.to_string(), &owner)?;
     platform.kubectl_through(&lab.client(), ADDRESS)?;
-    platform.restore_control_plane_node(&owner)?;
+    lab.repair()?;
     platform.kubectl_through(&lab.client(), ADDRESS)
 }
 
@@ -81,7 +81,7 @@ fn killed_server(lab: &Lab) -> Result<()> {
             Ok(())
         })
     })?;
-    platform.restore_control_plane_node(&owner)?;
+    lab.repair()?;
     platform.kubectl_through(&lab.client(), ADDRESS)
 }
 
@@ -127,7 +127,7 @@ fn all_servers_down(lab: &Lab) -> Result<()> {
     // Until then, kube-proxy sends connections to servers that refuse them.
     lab.restore_api_servers()?;
     drop(unknown);
-    nodes.iter().try_for_each(|node| platform.restore_control_plane_node(node.name()))
+    lab.repair()
 }
 
 fn extra_port(lab: &Lab) -> Result<()> {
@@ -172,7 +172,7 @@ fn lost_redundancy(lab: &Lab) -> Result<()> {
     platform.wait_degraded(&[&warning, "cannot take over the address"])?;
     platform.shows(&["status"], &[&warning])?;
     platform.shows(&["why", &ADDRESS.to_string()], &["is announced, with warnings", &warning])?;
-    platform.restore_control_plane_node(&owner)?;
+    lab.repair()?;
     platform.wait_not_degraded()
 }
 

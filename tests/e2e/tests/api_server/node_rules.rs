@@ -19,7 +19,7 @@ use e2e::wait::until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::layer2::{NOTICED, without_operator};
+use crate::api_server::layer2::{NOTICED, without_operator};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::cluster_returns_from_a_power_failure", layer2),
@@ -95,11 +95,11 @@ fn new_pods(lab: &Lab) -> Result<()> {
 
 fn bgp(lab: &Lab) -> Result<()> {
     let platform = installed(lab)?;
-    let mut router = Router::<Frr>::start(lab, 2, crate::bgp::FRR)?;
+    let mut router = Router::<Frr>::start(lab, 2, crate::api_server::bgp::FRR)?;
     // This also makes the nodes' default gateway forward.
     router.add_client()?;
     command::run_line(&format!("ip route replace {ROUTED_ADDRESS} via {}", router.host().ipv4()))?;
-    switch_on(&platform, crate::bgp::spec())?;
+    switch_on(&platform, crate::api_server::bgp::spec())?;
     cold_start(&platform, ROUTED_ADDRESS, || router.wait_route(&ROUTED_ADDRESS.to_string(), &[]))?;
     command::run_line(&format!("ip route delete {ROUTED_ADDRESS}")).map(drop)
 }
@@ -120,7 +120,7 @@ fn cold_start(platform: &Platform<'_>, address: Ipv4Addr, while_off: impl FnOnce
         let cluster_ip = || connect(lab, node.name(), Ipv4Addr::new(10, 96, 0, 1), 443);
         until(&format!("the service proxy of {} to work", node.name()), DEFAULT_TIMEOUT, cluster_ip)?;
     }
-    platform.restore_control_plane_node("a")
+    lab.repair()
 }
 
 /// kube-vip, or an administrator who creates the cluster, binds the address to an interface of one node.
@@ -159,7 +159,7 @@ fn dead_server(lab: &Lab) -> Result<()> {
         }
         Ok(())
     })?;
-    platform.restore_control_plane_node(&owner)
+    lab.repair()
 }
 
 fn connect(lab: &Lab, node: &str, address: Ipv4Addr, port: u16) -> Result<()> {

@@ -22,5 +22,5 @@ fn dead_servers(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
     platform.kubectl_through(&lab.client(), survivor)?;
-    platform.restore_control_plane_node(off.name())
+    lab.repair()
 }

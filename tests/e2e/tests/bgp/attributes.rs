@@ -9,9 +9,10 @@ use e2e::platform::workload;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, no_reset_since, on, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, no_reset_since, on, peer};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("every_advertisement_field_appears_in_the_frr_tables", advertisements)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::every_advertisement_field_appears_in_the_frr_tables", advertisements)];
 
 /// A prefix that the external router sends to the speakers.
 const FOREIGN: &str = "203.0.113.0/24";

@@ -8,7 +8,7 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::status_names_why_bfd_is_down_and_the_named_fix_brings_it_up", diagnosis),

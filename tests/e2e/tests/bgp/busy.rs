@@ -15,7 +15,7 @@ use e2e::platform::workload;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, merged, no_reset_since, peer, resets};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, merged, no_reset_since, peer, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] =
     &[("long::five_minutes_beside_saturating_pods_move_no_address_and_drop_no_session", saturated_nodes)];
@@ -39,9 +39,9 @@ fn saturated_nodes(lab: &Lab) -> Result<()> {
     node::set_pod_weight(lab.site(), 1)?;
     let (since, resets_before) = (Timestamp::now(), resets(&router.daemon)?);
     lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), saturating_pods()?]))?;
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/stress", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/stress", "--timeout=60s"])?;
     std::thread::sleep(DURATION);
-    lab.kubectl(&["delete", "namespace", NAMESPACE, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "namespace", NAMESPACE, "--timeout=60s"])?;
 
     let changes = router.route_changes(canary.address(), since)?;
     ensure!(changes.is_empty(), "the route changed: {changes:?}");

@@ -12,13 +12,13 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{
+use crate::bgp::cluster::{
     Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, no_reset_since, only_rehashed_failed, peer,
     resets,
 };
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("other_services_other_peers_and_a_bad_commit_reset_no_session", |lab| unrelated_changes(lab, 5)),
+    ("long::other_services_other_peers_and_a_bad_commit_reset_no_session", |lab| unrelated_changes(lab, 5)),
     ("long::churn_of_100_services_resets_no_session", |lab| unrelated_changes(lab, 100)),
     ("rollout_loses_no_route_and_drain_warns_before_it_withdraws", rollout_and_drain),
 ];

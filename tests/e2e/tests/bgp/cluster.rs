@@ -1,7 +1,6 @@
 //! Shared by the BGP tests: the cluster with pods to route to, and builders for peers and router configurations.
 
 use anyhow::{Context, Result, ensure};
-use crds::names::label;
 use e2e::lab::{Lab, PodProcess};
 use e2e::network::router::{Frr, TIMEOUT};
 use e2e::observers::probe::report::{Failure, Report};
@@ -24,18 +23,10 @@ pub(crate) struct Cluster<'lab> {
 }
 
 impl<'lab> Cluster<'lab> {
-    /// Removes the Services and objects of the previous test, and restores the usual stack.
+    /// Starts the pods, and installs the usual stack.
     pub(crate) fn prepare(lab: &'lab Lab) -> Result<Self> {
         lab.apply(&workload::manifest(&[workload::namespace(SERVED), workload::deployment(SERVED, "web", 3)]))?;
-        lab.kubectl(&["delete", "services,endpointslices", "--all", "-n", SERVED])?;
-        if lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"]).is_ok() {
-            let kinds = "bgpadvertisements,bgppeers,bfdprofiles,communities,ipaddresspools";
-            lab.kubectl(&["delete", kinds, "-n", NAMESPACE, "-l", &format!("!{}", label::STACK)])?;
-        }
-        let platform = installed(lab)?;
-        // The stack is Ready without the speaker of a node that the previous test has just booted.
-        platform.wait_speakers()?;
-        Ok(Self { lab, platform })
+        Ok(Self { lab, platform: installed(lab)? })
     }
 
     /// Replaces the stack's spec without waiting. The defaults are one dual-stack pool and one advertisement for it.

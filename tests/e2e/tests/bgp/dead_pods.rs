@@ -9,7 +9,7 @@ use e2e::platform::dead_pods::REASON;
 use e2e::platform::served::NAMESPACE;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("long::pod_of_a_dead_node_is_marked_with_bgp_only", power_cut)];
 
@@ -19,7 +19,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     platform.permit_marking(true)?;
     cluster.configure(json!({"bgpPeers": [peer("frr", 2, json!({}))], "fastFailover": {"pods": true}}))?;
     router.wait_route(&cluster.expose("web")?, NODES)?;
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
     platform.wait_marking_possible()?;
     let pod = platform.pod_on((NAMESPACE, "web"), "c")?;
 
@@ -31,6 +31,5 @@ fn power_cut(lab: &Lab) -> Result<()> {
     platform.wait_marking_possible()?;
     // The usual stack has no peer that could announce the Service's address.
     platform.delete_service(NAMESPACE, "web")?;
-    platform.restore()?;
-    platform.permit_marking(false)
+    Ok(())
 }

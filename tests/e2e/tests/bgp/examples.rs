@@ -7,15 +7,15 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{Bird, Frr, GoBgp, Router, TIMEOUT, example, example_with_bfd};
 use e2e::platform::service::ANNOUNCED;
-use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, STACK, condition, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, condition, workload};
 use e2e::system::command;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, items, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, items, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("one_commit_gives_two_firewalls_a_route_over_five_nodes", two_firewalls),
+    ("long::one_commit_gives_two_firewalls_a_route_over_five_nodes", two_firewalls),
     ("frr_bird_and_gobgp_get_routes_and_passwords_stay_secret", three_daemons),
 ];
 
@@ -26,10 +26,7 @@ fn two_firewalls(lab: &Lab) -> Result<()> {
     let added = FIVE[3..].iter().try_for_each(|name| lab.add_node(&NodeOptions::worker(name)).map(drop));
     let outcome = added.and_then(|()| route_over_five_nodes(&platform));
     FIVE[3..].iter().try_for_each(|name| lab.remove_node(name))?;
-    outcome?;
-    lab.kubectl(&["delete", "kustomization", "-n", FLUX, "podinfo", "--wait=false"])?;
-    lab.remove_namespace("podinfo")?;
-    platform.change_stack("Use the usual pool again", STACK)
+    outcome
 }
 
 fn route_over_five_nodes(platform: &Platform<'_>) -> Result<()> {

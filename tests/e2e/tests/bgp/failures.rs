@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::bfd_removes_the_path_of_a_node_without_power", power_cut),

@@ -16,10 +16,10 @@ use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("drained_node_keeps_its_route_until_another_node_has_a_session", drain_without_session),
+    ("long::drained_node_keeps_its_route_until_another_node_has_a_session", drain_without_session),
     ("long::new_local_endpoint_waits_for_kube_proxy_and_the_old_route_stays_meanwhile", rolling_update),
     ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence", hold_time_zero),
 ];

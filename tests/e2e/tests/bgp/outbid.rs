@@ -11,7 +11,7 @@ use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, NODES, frr, no_reset_since, peer, resets};
+use crate::bgp::cluster::{Cluster, NODES, frr, no_reset_since, peer, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("survivors_outbid_a_frozen_speaker_until_it_resumes", frozen_speaker),

@@ -8,7 +8,7 @@ use e2e::platform::NAMESPACE;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, no_reset_since, peer, resets};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, no_reset_since, peer, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] =
     &[("long::rollout_resets_no_session_and_rotation_only_those_of_one_router_at_a_time", rotation)];

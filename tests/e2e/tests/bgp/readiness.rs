@@ -11,10 +11,10 @@ use e2e::platform::{NAMESPACE, condition};
 use e2e::wait::until;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, frr, items, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, frr, items, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("routed_pool_in_the_nodes_subnet_is_a_warning_until_layer_2_announces_it", pool_in_the_nodes_subnet),
+    ("long::routed_pool_in_the_nodes_subnet_is_a_warning_until_layer_2_announces_it", pool_in_the_nodes_subnet),
     ("long::address_whose_family_the_router_lacks_is_not_announced", missing_family),
     ("long::router_without_a_common_family_is_named_once", no_common_family),
     ("long::bfd_that_never_comes_up_makes_the_stack_degraded", bfd_never_up),

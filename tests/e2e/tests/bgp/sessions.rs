@@ -8,15 +8,15 @@ use e2e::network::router::{Bird, Daemon, Frr, Router, TIMEOUT};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{
+use crate::bgp::cluster::{
     Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, items, merged, no_reset_since, on, peer,
 };
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("ipv6_and_unnumbered_peers_install_routes", ipv6_peers),
-    ("link_local_peer_installs_routes", link_local_peer),
-    ("gateway_multihop_ttl_source_and_device_settings_reach_their_peers", ipv4_peers),
-    ("status_names_why_each_session_is_down", errors),
+    ("long::ipv6_and_unnumbered_peers_install_routes", ipv6_peers),
+    ("long::link_local_peer_installs_routes", link_local_peer),
+    ("long::gateway_multihop_ttl_source_and_device_settings_reach_their_peers", ipv4_peers),
+    ("long::status_names_why_each_session_is_down", errors),
     ("long::second_peer_for_one_router_names_the_first_and_does_not_reset_its_session", duplicate_peers),
     ("long::speaker_works_beside_a_routing_daemon_on_its_node", daemon_on_the_node),
 ];

@@ -9,7 +9,7 @@ use e2e::system::command;
 use e2e::wait::until;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("long::commands_start_routers_and_switch_a_node_off_and_on", commands)];
 

@@ -16,10 +16,10 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use crate::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, only_rehashed_failed, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, only_rehashed_failed, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("stopped_speaker_sends_cease_despite_graceful_restart", stopped_speaker),
+    ("long::stopped_speaker_sends_cease_despite_graceful_restart", stopped_speaker),
     ("long::rebooting_node_has_no_path_from_its_shutdown_until_kube_proxy_runs", reboot),
     ("long::speaker_announces_in_a_cluster_without_kube_proxy", without_kube_proxy),
 ];
@@ -117,7 +117,7 @@ fn reboot(lab: &Lab) -> Result<()> {
         cluster.platform.wait_settled(TIMEOUT)?;
         only_rehashed_failed(&probe.stop()?, &frrs[0].route_changes(&address, since)?)?;
     }
-    lab.kubectl(&["delete", "deployment", "on-a", "-n", SERVED]).map(drop)
+    Ok(())
 }
 
 /// A closed health port on every node simulates a kube-proxy replacement, which still forwards traffic.

@@ -19,9 +19,8 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 use self::browser::Browser;
-use crate::cluster::{Cluster, NODE_ADDRESSES, frr, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, frr, peer};
 
-#[path = "ui/browser.rs"]
 mod browser;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("long::page_follows_the_cluster", page)];
@@ -58,8 +57,7 @@ fn page(lab: &Lab) -> Result<()> {
     browser.wait_text("#chain", &format!("{successor}: answering ARP"))?;
     browser.wait_text("#problems", &format!("Node {owner}"))?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 4")?;
-    lab.node(&owner)?.power_on()?;
-    lab.wait_node(&owner, true, DEFAULT_TIMEOUT)?;
+    lab.repair()?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 6")?;
 
     hostile_annotation_stays_text(lab, browser)?;

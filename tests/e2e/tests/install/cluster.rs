@@ -3,13 +3,12 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use e2e::gitops::flux;
 use e2e::lab::Lab;
-use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, NAMESPACE, Platform, definitions, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, definitions, workload};
 use e2e::wait::until;
 use serde_json::Value;
 
-use crate::release;
+use crate::install::release;
 
 /// The longest that the docs allow for a removal.
 const REMOVAL: Duration = Duration::from_secs(60);
@@ -19,17 +18,7 @@ pub(crate) const APPS: &str = "apps";
 /// A cluster without lbstack, beside a registry that holds a release.
 pub(crate) fn empty(lab: &Lab) -> Result<Platform<'_>> {
     release::publish(lab)?;
-    let platform = Platform::new(lab)?;
-    if lab.take_failure() {
-        lab.kubectl(&["delete", "kustomizations", "--all", "-n", flux::NAMESPACE, "--timeout=300s"])?;
-        lab.kubectl(&["delete", "namespace", APPS, NAMESPACE, "--ignore-not-found", "--timeout=300s"])?;
-        lab.kubectl(&["delete", CLUSTER_KINDS, "-l", "app.kubernetes.io/name=lbstack"])?;
-        definitions::delete_ours(lab, |_| true)?;
-    }
-    if platform.gitops.git().clone_directory().join(DIRECTORY).exists() {
-        lab.commit("Remove the load balancer", &[(DIRECTORY, None)])?;
-    }
-    Ok(platform)
+    Platform::new(lab)
 }
 
 const CLUSTER_KINDS: &str =

@@ -8,11 +8,11 @@ use e2e::lab::Lab;
 use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, NAMESPACE, Platform};
 use serde_json::{Value, json};
 
-use crate::cluster;
-use crate::release::{self, shipped};
+use crate::install::cluster;
+use crate::install::release::{self, shipped};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("oci_repository_installs_the_released_manifests", oci_repository),
+    ("long::oci_repository_installs_the_released_manifests", oci_repository),
     ("long::kustomization_installs_the_released_install_yaml", kustomization),
     ("long::kustomization_beside_an_oci_repository_follows_the_stack", |lab| {
         with_oci_repository(lab, follows_the_stack)
@@ -42,7 +42,7 @@ pub(crate) fn commit(platform: &Platform<'_>, files: &[(&str, String)]) -> Resul
 
 /// Deletes a Kustomization, which prunes what it applied.
 pub(crate) fn delete(lab: &Lab, name: &str) -> Result<()> {
-    lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=300s"]).map(drop)
+    lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=60s"]).map(drop)
 }
 
 fn stack() -> Result<String> {

@@ -15,13 +15,13 @@ use e2e::system::tools::repository;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster;
-use crate::flux;
-use crate::manual::{self, Shell};
-use crate::release::{self, PASSWORD, REGISTRY, USER};
+use crate::install::cluster;
+use crate::install::flux;
+use crate::install::manual::{self, Shell};
+use crate::install::release::{self, PASSWORD, REGISTRY, USER};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("manual_installs_into_a_bootstrapped_repository_and_uninstalls_by_git", install_and_uninstall)];
+    &[("long::manual_installs_into_a_bootstrapped_repository_and_uninstalls_by_git", install_and_uninstall)];
 
 /// The `--path` of `flux bootstrap`.
 const CLUSTER: &str = "clusters/home";

@@ -13,8 +13,8 @@ use e2e::system::{command, site};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{self, APPS};
-use crate::release::{self, REGISTRY, VERSION};
+use crate::install::cluster::{self, APPS};
+use crate::install::release::{self, REGISTRY, VERSION};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::upgrades_and_failures_keep_the_crds_and_every_address", lifecycle),
@@ -286,7 +286,7 @@ fn examples(lab: &Lab) -> Result<()> {
     // The examples' Services select these pods.
     const SELECTED: [&str; 3] = ["web", "mail", "my-cool-application"];
     lab.apply(&workload::manifest(&SELECTED.map(|app| workload::deployment("default", app, 1))))?;
-    lab.kubectl(&[&["wait", "--for=condition=Available", "--timeout=300s", "deployment"], &SELECTED[..]].concat())?;
+    lab.kubectl(&[&["wait", "--for=condition=Available", "--timeout=60s", "deployment"], &SELECTED[..]].concat())?;
     let (own, copy) = (lab.node("a")?.host().ipv4().to_string(), lab.site().directory.join("example.yaml"));
     for file in files {
         let (text, path) = (std::fs::read_to_string(&file)?, file.display().to_string());

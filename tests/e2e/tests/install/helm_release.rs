@@ -11,10 +11,10 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{self, APPS};
-use crate::flux::SYNC_HELM;
-use crate::release::{self, shipped};
-use crate::{flux, monitoring};
+use crate::install::cluster::{self, APPS};
+use crate::install::flux::SYNC_HELM;
+use crate::install::release::{self, shipped};
+use crate::install::{flux, monitoring};
 
 pub(crate) const TESTS: &[(&str, Test)] =
     &[("one_commit_routes_podinfo_and_later_commits_grow_break_and_heal_the_stack", home_lab)];

@@ -9,9 +9,9 @@ use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform};
 use e2e::system::site;
 use serde_json::{Value, json};
 
-use crate::flux::{self, SYNC_HELM};
-use crate::release::{self, shipped};
-use crate::{cluster, helm_release};
+use crate::install::flux::{self, SYNC_HELM};
+use crate::install::release::{self, shipped};
+use crate::install::{cluster, helm_release};
 
 pub(crate) const TESTS: &[(&str, Test)] =
     &[("long::helm_release_adopts_the_manifests_and_its_kustomization_follows_the_stack", adopt)];

@@ -8,7 +8,7 @@ use e2e::lab::Lab;
 use e2e::system::command;
 use e2e::system::tools::repository;
 
-use crate::release;
+use crate::install::release;
 
 /// Returns the code blocks of one language in a section of a page. An empty `heading` selects the whole page.
 ///

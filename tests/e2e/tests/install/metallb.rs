@@ -1,7 +1,6 @@
 //! The move from MetalLB in the steps of `docs/moving-from-metallb.md`, while clients probe a routed and a layer-2
 //! address.
 
-#[path = "metallb/old_speaker.rs"]
 mod old_speaker;
 
 use std::collections::BTreeMap;
@@ -19,8 +18,8 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::{self, APPS};
-use crate::helm;
+use crate::install::cluster::{self, APPS};
+use crate::install::helm;
 use old_speaker::OldSpeaker;
 
 pub(crate) const TESTS: &[(&str, Test)] =
@@ -87,7 +86,7 @@ fn start_metallb(lab: &Lab) -> Result<OldSpeakers> {
         let write = ["patch", "service", "-n", APPS, name, "--subresource=status", "--field-manager=controller"];
         lab.kubectl(&[&write[..], &["--type=merge", "--patch", &status]].concat())?;
     }
-    lab.kubectl(&["rollout", "status", "-n", APPS, "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", APPS, "deployment/web", "--timeout=60s"])?;
     let old = NODES.into_iter().map(|node| Ok((node, OldSpeaker::start(lab, node, ROUTED)?)));
     let old: OldSpeakers = old.collect::<Result<_>>()?;
     old["a"].announce(ON_LINK)?;

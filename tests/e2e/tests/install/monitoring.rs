@@ -7,8 +7,8 @@ use e2e::lab::Lab;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
 use e2e::wait::until;
 
-use crate::cluster;
-use crate::release::shipped;
+use crate::install::cluster;
+use crate::install::release::shipped;
 
 /// Waits until the pods export every metric that a query names. The stack must have a BGP session with BFD.
 pub(crate) fn queries_name_exported_metrics(lab: &Lab) -> Result<()> {

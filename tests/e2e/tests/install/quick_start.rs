@@ -14,14 +14,14 @@ use e2e::system::{command, site};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster;
-use crate::manual::{self, Shell};
-use crate::release::{ARCH, VERSION};
+use crate::install::cluster;
+use crate::install::manual::{self, Shell};
+use crate::install::release::{self, ARCH, VERSION};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("readme_and_quick_start_commands_give_a_client_a_page", printed_commands),
-    ("unpacked_command_line_works_outside_the_checkout", unpacked_command_line),
-    ("init_reads_a_populated_cluster_with_a_read_only_account", populated_cluster),
+    ("long::unpacked_command_line_works_outside_the_checkout", unpacked_command_line),
+    ("long::init_reads_a_populated_cluster_with_a_read_only_account", populated_cluster),
 ];
 
 /// The lab reaches no public registry, so podinfo on port 80 stands in for nginx.
@@ -31,18 +31,23 @@ fn dist() -> PathBuf {
     repository().join("target/dist")
 }
 
-/// Runs every shell block of both pages, except for `make demo` and `make test`, which `make test` itself covers.
+/// A shell in the checkout, with a `target/dist` of its own. It builds for release only if the lab runs that image.
+fn in_checkout(lab: &Lab) -> Result<Shell<'_>> {
+    let shell = Shell::new(lab, &repository());
+    shell.run("mkdir -p target/dist && mount -t tmpfs tmpfs target/dist")?;
+    let is_release = std::env::var_os("LBSTACK_IMAGE").is_some();
+    Ok(if is_release { shell } else { shell.with("BINARIES", &release::binaries(lab)?) })
+}
+
+/// Runs every shell block of both pages, except for `make demo` and `make test`, which `make ci` runs itself.
 fn printed_commands(lab: &Lab) -> Result<()> {
     let [install, without_a_cluster] = manual::blocks("README.md", "", "sh")?;
     let [expose, remove, manifests] = manual::blocks("docs/quick-start.md", "", "sh")?;
-    let shell = Shell::new(lab, &repository());
+    let shell = in_checkout(lab)?;
     install_lbstack(lab, &shell, &install)?;
     expose_a_service(lab, &shell, &expose)?;
     cluster::remove(lab, || shell.run_block(&remove).map(drop))?;
 
-    // With the target and the flags of `make dist`, `cargo install` finds its build and does not compile a second one.
-    let host = shell.run("rustc --print host-tuple")?;
-    let shell = shell.with("CARGO_BUILD_TARGET", host.trim()).with("RUSTFLAGS", "-C target-feature=+crt-static");
     let mut commands = manual::commands(&without_a_cluster);
     commands.retain(|line| !["make demo ", "make test "].iter().any(|recipe| line.starts_with(recipe)));
     let shown = shell.run_block(&commands.join("\n"))?;
@@ -52,9 +57,8 @@ fn printed_commands(lab: &Lab) -> Result<()> {
         ["docker.io/library", "registry.example.com"].map(|host| format!("{host}/lbstack:{VERSION}"));
     lab.all_nodes().iter().try_for_each(|node| node.images(&["tag", "--force", &archive, &named]))?;
     shell.run_block(&manifests)?;
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"])?;
-    cluster::remove(lab, || shell.run("lbstack manifests | kubectl delete --wait=false -f -").map(drop))?;
-    lab.import(&image::lbstack()?.context("the lab's own image is missing")?)
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"])?;
+    cluster::remove(lab, || shell.run("lbstack manifests | kubectl delete --wait=false -f -").map(drop))
 }
 
 fn install_lbstack(lab: &Lab, shell: &Shell<'_>, block: &str) -> Result<()> {
@@ -99,10 +103,8 @@ fn pods_run_the_archive(lab: &Lab) -> Result<()> {
 
 fn unpacked_command_line(lab: &Lab) -> Result<()> {
     let archive = format!("lbstack-{VERSION}-linux-{ARCH}.tar.gz");
-    let shell = Shell::new(lab, &repository());
-    if !dist().join(&archive).exists() {
-        shell.run("make dist")?;
-    }
+    let shell = in_checkout(lab)?;
+    shell.run("make dist")?;
     let checked = shell.run("cd target/dist && sha256sum --check checksums.txt")?;
     for file in [&archive, "lbstack-image.tar", "install.yaml", "lbstack.yaml", &format!("lbstack-{VERSION}.tgz")] {
         ensure!(checked.contains(&format!("{file}: OK")), "{checked}");

@@ -14,7 +14,8 @@ use e2e::system::{command, site};
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
 
 pub(crate) const USER: &str = "platform";
 pub(crate) const PASSWORD: &str = "registry-password";
@@ -47,7 +48,7 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
 
 /// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs
 /// quickly.
-fn binaries(lab: &Lab) -> Result<String> {
+pub(crate) fn binaries(lab: &Lab) -> Result<String> {
     if let Ok(binaries) = std::env::var("BINARIES") {
         return Ok(binaries);
     }

@@ -5,8 +5,8 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::system::{command, site};
 
-use crate::cluster;
-use crate::release::{self, VERSION};
+use crate::install::cluster;
+use crate::install::release::{self, VERSION};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("tofu_apply_turns_two_variables_into_a_pool", apply)];
 

@@ -14,7 +14,7 @@ use e2e::wait::DEFAULT_TIMEOUT;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("plan_builds_a_monorepo_as_flux_does", |lab| compare(lab, &["flux-monorepo"])),
+    ("long::plan_builds_a_monorepo_as_flux_does", |lab| compare(lab, &["flux-monorepo"])),
     ("long::plan_builds_each_fixture_as_flux_does", |lab| compare(lab, FIXTURES)),
 ];
 
@@ -44,7 +44,7 @@ fn compare(lab: &Lab, fixtures: &[&str]) -> Result<()> {
     lab.gitops()?;
     let crd = tools::repository().join("crds/yaml/loadbalancerstacks.lbstack.dev.yaml").display().to_string();
     lab.kubectl(&["apply", "--server-side", "-f", &crd])?;
-    lab.kubectl(&["wait", "--for=condition=Established", "-f", &crd, "--timeout=300s"])?;
+    lab.kubectl(&["wait", "--for=condition=Established", "-f", &crd, "--timeout=60s"])?;
     for name in NAMESPACES {
         lab.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).to_string())?;
     }
@@ -77,7 +77,7 @@ fn compare_versions(lab: &Lab, fixture: &str) -> Result<Vec<String>> {
     let after = difference(lab, &empty)?.map(|text| format!("{fixture}, after the commit: {text}"));
 
     let names = kustomizations(lab)?;
-    lab.kubectl(&["delete", "kustomization", ROOT, "-n", NAMESPACE, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "kustomization", ROOT, "-n", NAMESPACE, "--timeout=60s"])?;
     names.iter().try_for_each(|name| flux.wait_gone(name, DEFAULT_TIMEOUT).map(drop))?;
     command::output(lab.command("git").args(["read-tree", "--reset", "-u", &empty]).current_dir(clone))?;
     git.commit("Remove the fixture", &[])?;

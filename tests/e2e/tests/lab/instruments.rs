@@ -15,12 +15,12 @@ use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("flux_applies_a_push_prunes_a_deletion_and_applies_its_revert", flux_delivery),
-    ("checker_detects_two_responders_and_an_unallocated_address", checker_detects_bad_replies),
-    ("checker_detects_an_undeclared_address_change", checker_detects_changed_address),
-    ("arping_and_the_neighbor_table_identify_the_responder", arping_and_neighbor_table),
-    ("probe_measures_an_outage_from_start_to_end", probe_measures_outage),
-    ("fault_proxy_stops_an_api_client_between_two_writes", fault_proxy_stops_writes),
+    ("long::flux_applies_a_push_prunes_a_deletion_and_applies_its_revert", flux_delivery),
+    ("long::checker_detects_two_responders_and_an_unallocated_address", checker_detects_bad_replies),
+    ("long::checker_detects_an_undeclared_address_change", checker_detects_changed_address),
+    ("long::arping_and_the_neighbor_table_identify_the_responder", arping_and_neighbor_table),
+    ("long::probe_measures_an_outage_from_start_to_end", probe_measures_outage),
+    ("long::fault_proxy_stops_an_api_client_between_two_writes", fault_proxy_stops_writes),
 ];
 
 fn flux_delivery(lab: &Lab) -> Result<()> {
@@ -240,10 +240,7 @@ fn fault_proxy_stops_writes(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
     watch.kill()?;
-
-    lab.kubectl(&["delete", "configmap", "first", "third", "fourth"])?;
-    lab.kubectl(&["delete", "clusterrolebinding", "writer"])?;
-    lab.kubectl(&["delete", "serviceaccount", "writer"]).map(drop)
+    Ok(())
 }
 
 /// A Service whose status the test writes directly.

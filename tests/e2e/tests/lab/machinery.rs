@@ -1,8 +1,6 @@
 //! The lab's cluster and network: the assumptions of all other tests, including that a powered-off node is really dead.
 
-#[path = "machinery/sandbox.rs"]
 mod sandbox;
-#[path = "machinery/workload.rs"]
 mod workload;
 
 use anyhow::{Result, ensure};
@@ -18,13 +16,13 @@ use serde_json::Value;
 use workload::{ADDRESSES, Workload};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("every_node_is_ready_in_both_families", every_node_is_ready_in_both_families),
-    ("service_answers_on_every_range_from_pods_on_all_nodes", service_answers_from_all_nodes),
+    ("long::every_node_is_ready_in_both_families", every_node_is_ready_in_both_families),
+    ("long::service_answers_on_every_range_from_pods_on_all_nodes", service_answers_from_all_nodes),
     ("long::powered_off_node_answers_nothing_until_it_is_powered_on", power_cut),
-    ("partition_blocks_traffic_but_keeps_the_link_up", partition_keeps_link_up),
-    ("api_server_keeps_its_data_across_a_restart", api_server_restart),
+    ("long::partition_blocks_traffic_but_keeps_the_link_up", partition_keeps_link_up),
+    ("long::api_server_keeps_its_data_across_a_restart", api_server_restart),
     ("long::tainted_node_joins_on_request", tainted_node_joins_on_request),
-    ("dump_contains_objects_events_and_logs_but_no_secret", dump_omits_secrets),
+    ("long::dump_contains_objects_events_and_logs_but_no_secret", dump_omits_secrets),
     ("long::second_lab_runs_beside_the_first", sandbox::second_lab_runs_beside_the_first),
     ("long::nothing_is_left_when_any_process_of_a_lab_is_killed", sandbox::nothing_is_left_when_any_process_is_killed),
     ("long::next_lab_removes_a_lab_whose_guard_was_killed_too", sandbox::next_lab_removes_orphan),
@@ -56,7 +54,7 @@ fn service_answers_from_all_nodes(lab: &Lab) -> Result<()> {
     sandbox::every_process_is_in_a_cgroup_of(lab, "podinfo")?;
     no_connection_lingers_in_a_pod(lab, &workload)?;
     stopped_pod_becomes_unready(lab, &workload)?;
-    workload.remove()
+    Ok(())
 }
 
 /// A socket in TIME_WAIT can block a later connection and fail a test that allows no outage.
@@ -104,7 +102,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     node.power_on()?;
     lab.wait_node("a", true, DEFAULT_TIMEOUT)?;
     workload.wait_for_answers_from(ADDRESSES[0], &["a", "b", "c"])?;
-    workload.remove()
+    Ok(())
 }
 
 fn partition_keeps_link_up(lab: &Lab) -> Result<()> {
@@ -159,7 +157,7 @@ fn dump_omits_secrets(lab: &Lab) -> Result<()> {
         .arg(&directory)
         .output()?;
     ensure!(found.stdout.is_empty(), "the Secret is in {}", String::from_utf8_lossy(&found.stdout));
-    lab.kubectl(&["delete", "secret", "hidden"]).map(drop)
+    Ok(())
 }
 
 /// Returns the strings under `key` in a list of objects.

@@ -27,9 +27,7 @@ fn foreign_host_conflict(lab: &Lab) -> Result<()> {
     let foreign = lab.add_client("foreign", 1)?;
     let outcome = conflict_before_and_after_announcing(&platform, &foreign);
     foreign.remove()?;
-    outcome?;
-    platform.lab.remove_namespace(WEB.0)?;
-    platform.restore()
+    outcome
 }
 
 fn conflict_before_and_after_announcing(platform: &Platform<'_>, foreign: &Plug) -> Result<()> {

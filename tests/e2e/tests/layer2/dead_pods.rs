@@ -131,17 +131,9 @@ impl<'lab> Shop<'lab> {
         })
     }
 
-    fn power_on(&self, node: &str) -> Result<()> {
-        self.lab.node(node)?.power_on()?;
-        self.lab.wait_node(node, true, DEFAULT_TIMEOUT)?;
-        self.platform.wait_operators()?;
+    fn repair(&self) -> Result<()> {
+        self.lab.repair()?;
         self.platform.wait_marking_possible()
-    }
-
-    fn close(self) -> Result<()> {
-        self.lab.remove_namespace(SHOP)?;
-        self.platform.restore()?;
-        self.platform.permit_marking(false)
     }
 }
 
@@ -187,8 +179,8 @@ fn power_cut(lab: &Lab) -> Result<()> {
     shop.wait_marked(&pod)?;
     shop.wait_endpoints("web", 2)?;
     shop.has_marked(&[&pod])?;
-    shop.power_on(node)?;
-    shop.close()
+    shop.repair()?;
+    Ok(())
 }
 
 fn leader_dies(lab: &Lab) -> Result<()> {
@@ -224,12 +216,12 @@ fn leader_dies(lab: &Lab) -> Result<()> {
     lab.wait_node(&dead, false, DEFAULT_TIMEOUT)?;
     shop.platform.wait_successor(&leader)?;
     shop.has_marked(&[&web, &included])?;
-    shop.power_on(&dead)?;
+    shop.repair()?;
     shop.wait_endpoints("web", 3)?;
     sleep(Duration::from_secs(1));
     ensure!(shop.platform.operator_metric(FALSE_ALARMS)? <= before, "a reboot counted as a false alarm");
     limit_icmp(1_000)?;
-    shop.close()
+    Ok(())
 }
 
 fn node_lives(lab: &Lab) -> Result<()> {
@@ -248,7 +240,7 @@ fn node_lives(lab: &Lab) -> Result<()> {
     drop(blocked);
     shop.platform.wait_marking_possible()?;
     shop.has_marked(&[])?;
-    shop.close()
+    Ok(())
 }
 
 /// No kubelet answers the operator, so an unreachable kubelet does not prove that its node is dead.
@@ -267,7 +259,7 @@ fn kubelets_hidden(lab: &Lab) -> Result<()> {
     drop((stopped, firewalls));
     shop.platform.wait_marking_possible()?;
     shop.has_marked(&[])?;
-    shop.close()
+    Ok(())
 }
 
 fn false_alarm(lab: &Lab) -> Result<()> {
@@ -297,7 +289,7 @@ fn false_alarm(lab: &Lab) -> Result<()> {
     shop.wait_counted(&paused, before + 1.0)?;
     shop.has_marked(&[&pod])?;
     shop.platform.wait_marking_possible()?;
-    shop.close()
+    Ok(())
 }
 
 fn policy(lab: &Lab) -> Result<()> {
@@ -339,7 +331,7 @@ fn policy(lab: &Lab) -> Result<()> {
         })?;
     }
     patch(&marking)?;
-    shop.close()
+    Ok(())
 }
 
 fn two_nodes(lab: &Lab) -> Result<()> {
@@ -357,6 +349,6 @@ fn two_nodes(lab: &Lab) -> Result<()> {
     lab.register_node(&NodeOptions::worker(&third))?;
     removed.power_on()?;
     outcome?;
-    shop.power_on(&standby)?;
-    shop.close()
+    shop.repair()?;
+    Ok(())
 }

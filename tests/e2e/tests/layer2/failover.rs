@@ -16,8 +16,8 @@ use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
 
-use crate::membership::{SOON, wait_takeover};
-use crate::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
+use crate::layer2::membership::{SOON, wait_takeover};
+use crate::layer2::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::successive_node_failures_fail_over_only_while_a_speaker_runs", one_by_one),

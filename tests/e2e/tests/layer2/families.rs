@@ -11,7 +11,7 @@ use e2e::wait::until;
 use serde_json::Value;
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("client_resolves_both_families_and_its_duplicate_address_detection_fails", resolves_both_families)];
+    &[("long::client_resolves_both_families_and_its_duplicate_address_detection_fails", resolves_both_families)];
 
 fn resolves_both_families(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;

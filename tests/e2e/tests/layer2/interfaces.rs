@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("speaker_follows_an_interface_that_is_added_changed_and_removed", interface_lifecycle)];
+    &[("long::speaker_follows_an_interface_that_is_added_changed_and_removed", interface_lifecycle)];
 
 /// Ten times the promised second, because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,8 +54,7 @@ fn interface_lifecycle(lab: &Lab) -> Result<()> {
         Ok(node)
     })?;
     ensure!(back == far.0, "{} answered off the subnet, and now {back} does", far.0);
-    platform.lab.remove_namespace("iface")?;
-    platform.restore()
+    Ok(())
 }
 
 fn follow(platform: &Platform<'_>, behind: &Netns, address: &str) -> Result<()> {

@@ -9,7 +9,7 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "service_with_manual_endpoints_and_no_node_port_serves_only_allowed_sources",
+    "long::service_with_manual_endpoints_and_no_node_port_serves_only_allowed_sources",
     manual_endpoints_and_source_ranges,
 )];
 
@@ -34,7 +34,7 @@ fn manual_endpoints_and_source_ranges(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
     platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
-    lab.remove_namespace(NAMESPACE)
+    Ok(())
 }
 
 fn service(sources: &str) -> Value {

@@ -17,7 +17,7 @@ use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
 
-use crate::preflight;
+use crate::layer2::preflight;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::exactly_one_node_answers_during_speaker_and_link_faults", speaker_and_link_faults),

@@ -13,8 +13,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("gateways_are_published_and_an_address_bound_to_a_node_is_not_announced", node_addresses),
-    ("services_of_cilium_and_annotated_ones_are_announced_without_pods", services_without_pods),
+    ("long::gateways_are_published_and_an_address_bound_to_a_node_is_not_announced", node_addresses),
+    ("long::services_of_cilium_and_annotated_ones_are_announced_without_pods", services_without_pods),
     ("long::calico_restart_moves_nothing_and_the_last_candidate_stays", network_unavailable),
     ("long::address_allocated_before_the_speakers_start_is_probed", probed_at_start),
     ("long::missing_interface_and_interface_without_ipv4_are_named", interface_problems),
@@ -44,11 +44,6 @@ fn create(lab: &Lab, objects: impl IntoIterator<Item = Value>) -> Result<()> {
     lab.apply(&workload::manifest(&objects)).map(drop)
 }
 
-fn clean_up(platform: &Platform<'_>) -> Result<()> {
-    platform.lab.remove_namespace(TEST_NAMESPACE)?;
-    platform.restore()
-}
-
 fn speaker(lab: &Lab, node: &str) -> Result<Value> {
     lab.get_json(&["speaker", node, "-n", NAMESPACE])
 }
@@ -71,7 +66,7 @@ fn node_addresses(lab: &Lab) -> Result<()> {
     ensure!(status == "False" && message.contains(&format!("bound to eth0 of node {owner}")), "{status}: {message}");
     platform.wait_reason((TEST_NAMESPACE, "web"), ANNOUNCED, "Announced")?;
     ensure!(platform.addresses(TEST_NAMESPACE, "web")? == [ADDRESS], "the Service must keep its address");
-    clean_up(&platform)
+    Ok(())
 }
 
 fn services_without_pods(lab: &Lab) -> Result<()> {
@@ -98,7 +93,7 @@ fn services_without_pods(lab: &Lab) -> Result<()> {
         platform.wait_owner(&platform.wait_address(TEST_NAMESPACE, name, DEFAULT_TIMEOUT)?, DEFAULT_TIMEOUT)?;
     }
     platform.wait_reason((TEST_NAMESPACE, "plain"), ANNOUNCED, "NoEndpoints")?;
-    lab.remove_namespace(TEST_NAMESPACE)
+    Ok(())
 }
 
 /// Sets the condition as Calico does, with a transition that lies this many seconds in the past.
@@ -120,8 +115,7 @@ fn network_unavailable(lab: &Lab) -> Result<()> {
     for node in [owner.clone()].into_iter().chain(other_nodes(lab, &owner)) {
         set_network_unavailable(lab, &node, "False", 0)?;
     }
-    outcome?;
-    clean_up(&platform)
+    outcome
 }
 
 fn other_nodes(lab: &Lab, than: &str) -> Vec<String> {
@@ -157,7 +151,7 @@ fn probed_at_start(lab: &Lab) -> Result<()> {
     foreign.remove()?;
     outcome?;
     platform.wait_owner(ADDRESS, DEFAULT_TIMEOUT)?;
-    clean_up(&platform)
+    Ok(())
 }
 
 fn start_speakers_late(platform: &Platform<'_>, mac: &str) -> Result<()> {
@@ -202,8 +196,7 @@ fn interface_problems(lab: &Lab) -> Result<()> {
         filtered_until_it_has_an_address(lab, &client).and_then(|()| dead_until_it_has_a_route(&platform, &client));
     let _gone = client.run("ip", &["link", "delete", "eth0"]);
     client.delete()?;
-    outcome?;
-    clean_up(&platform)
+    outcome
 }
 
 fn filtered_until_it_has_an_address(lab: &Lab, client: &Netns) -> Result<()> {
@@ -267,6 +260,5 @@ fn many_addresses(lab: &Lab) -> Result<()> {
         let named = services.iter().filter(|service| condition(service, ANNOUNCED).2.contains(" from node b ")).count();
         ensure!(named == SERVICES, "{named} of {SERVICES} do");
         Ok(())
-    })?;
-    clean_up(&platform)
+    })
 }

@@ -17,8 +17,8 @@ use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
-use crate::membership::{rounds, wait_takeover};
-use crate::speakers::ensure_no_reply_gap;
+use crate::layer2::membership::{rounds, wait_takeover};
+use crate::layer2::speakers::ensure_no_reply_gap;
 
 pub(crate) const TESTS: &[(&str, Test)] =
     &[("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api)];

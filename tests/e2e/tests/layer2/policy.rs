@@ -17,11 +17,12 @@ use serde_json::{Deserializer, Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("speaker_token_can_write_only_its_own_nodes_status", speaker_token),
-    ("operator_token_cannot_create_a_privileged_pod", operator_token),
+    ("long::operator_token_cannot_create_a_privileged_pod", operator_token),
 ];
 
 fn speaker_token(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
+    e2e::platform::accounts::expect_denials();
     let page = fs::read_to_string(repository().join("docs/security.md")).context("the page with the recipe")?;
     let recipe = page.split("```").find(|block| block.contains("kubectl create token")).context("no recipe there")?;
     // The machine's proxy is outside of the lab's namespaces.
@@ -36,6 +37,7 @@ fn speaker_token(lab: &Lab) -> Result<()> {
 
 fn operator_token(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
+    e2e::platform::accounts::expect_denials();
     let token = lab.kubectl(&["create", "token", "-n", NAMESPACE, "lbstack-operator"])?;
     // Use a separate kubeconfig: the lab's client certificate would take precedence over the token.
     let operator = lab.site().directory.join("kubeconfig/operators-token");

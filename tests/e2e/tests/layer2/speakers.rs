@@ -16,20 +16,20 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::membership::{SOON, wait_metric, wait_takeover};
+use crate::layer2::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("deleting_a_speaker_pod_fails_no_new_connection", pod_deleted),
     ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
-    ("taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
-    ("returning_node_gets_no_address_back_without_preemption", no_preemption),
+    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
+    ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
         "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints",
         owner_restarts_without_endpoints,
     ),
-    ("speaker_without_net_raw_exits_and_names_the_capability", without_net_raw),
+    ("long::speaker_without_net_raw_exits_and_names_the_capability", without_net_raw),
     ("long::metrics_port_in_use_is_logged_with_its_field_and_announcements_continue", metrics_port_in_use),
-    ("operator_names_the_flag_when_its_port_is_in_use", operator_port_in_use),
+    ("long::operator_names_the_flag_when_its_port_is_in_use", operator_port_in_use),
 ];
 
 /// Over ten times the normal gap between replies, to allow for a busy machine. A successor that learned of the shutdown
@@ -42,7 +42,7 @@ fn pod_deleted(lab: &Lab) -> Result<()> {
     let owner = served.wait_owner()?;
     let pod = platform.speaker_pod(&owner)?;
     let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
-    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=60s"])?;
     platform.wait_speakers()?;
     served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
     let report = probe.stop()?;
@@ -208,7 +208,7 @@ fn drain_on(lab: &Lab) -> Result<()> {
         ensure_no_reply_gap(lab, &served, since)?;
         served.ensure_only_open_connections_failed(&report)?;
     }
-    platform.restore()
+    Ok(())
 }
 
 /// Runs the DaemonSet's pod template without the capability.
@@ -230,8 +230,7 @@ fn without_net_raw(lab: &Lab) -> Result<()> {
         let (_, reason, message) = condition(&speaker, "PreflightFailed");
         ensure!(reason != "MissingCapability", "{message}");
         Ok(())
-    })?;
-    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, "powerless", "--timeout=300s"]).map(drop)
+    })
 }
 
 /// Runs a pod in lbstack's namespace, waits until it fails, and returns its log, which must contain `word`.
@@ -315,5 +314,5 @@ fn operator_port_in_use(lab: &Lab) -> Result<()> {
         let line = log.lines().find(|line| line.contains("--listen") && line.contains("8080"));
         line.map(drop).with_context(|| format!("{}\n{log}", condition(&pod, "Ready").2))
     })?;
-    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, "two-operators", "--grace-period=1", "--timeout=300s"]).map(drop)
+    Ok(())
 }

@@ -10,11 +10,11 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::membership::SOON;
+use crate::layer2::membership::SOON;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::power_cut_shows_everywhere_before_kubernetes_notices_it", power_cut),
-    ("service_without_endpoints_is_not_announced_on_a_shared_address", shared_address),
+    ("long::service_without_endpoints_is_not_announced_on_a_shared_address", shared_address),
     ("long::page_reports_an_api_server_that_has_lost_etcd", lost_etcd),
 ];
 
@@ -57,11 +57,10 @@ fn power_cut(lab: &Lab) -> Result<()> {
     lab.wait_node(node, false, DEFAULT_TIMEOUT)?;
     platform.wait_speaker(node, "Unknown")?;
     is_degraded_by(&platform, node).context("after Kubernetes has noticed")?;
-    lab.node(node)?.power_on()?;
-    lab.wait_node(node, true, DEFAULT_TIMEOUT)?;
+    lab.repair()?;
     are_served()?;
     platform.wait_not_degraded()?;
-    lab.remove_namespace(SHOP)
+    Ok(())
 }
 
 fn is_degraded_by(platform: &Platform<'_>, node: &str) -> Result<()> {
@@ -102,7 +101,7 @@ fn shared_address(lab: &Lab) -> Result<()> {
     idle["spec"]["selector"] = json!({"app": "web"});
     lab.apply(&idle.to_string())?;
     platform.wait_reason((SHOP, "idle"), ANNOUNCED, "Announced")?;
-    lab.remove_namespace(SHOP)
+    Ok(())
 }
 
 fn lost_etcd(lab: &Lab) -> Result<()> {

@@ -154,10 +154,7 @@ fn one_trace_each(lab: &Lab) -> Result<()> {
     lab.log(format_args!("a takeover from the watch's event to the first frame: {took:?} us"));
     ensure!(took.is_some(), "a takeover without a frame: {takeover:?}");
     lab.log(format_args!("a reconcile of {} spans, an allocation of {}", reconcile.len(), allocation.len()));
-    platform.lab.remove_namespace("traced")?;
-    platform.restore()?;
-    deliver(&platform, "Disable tracing", KUSTOMIZATION_FILE)?;
-    wait_for_environment(&platform, false)
+    Ok(())
 }
 
 /// Waits until the operator has copied its environment to the DaemonSet and all speakers have restarted. A starting
@@ -205,6 +202,6 @@ fn deliver(platform: &Platform<'_>, message: &str, kustomization: &str) -> Resul
     let path = format!("{DIRECTORY}/kustomization.yaml");
     let commit = platform.gitops.git().commit(message, &[(&path, Some(kustomization))])?;
     platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
-    let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"];
+    let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"];
     platform.lab.kubectl(&deployment).map(drop)
 }

@@ -16,12 +16,12 @@ use e2e::system::command;
 use e2e::wait::until;
 use serde_json::json;
 
-use crate::cluster::{FRR, create_service, delete_service, patch_service, pods, prepare};
-use crate::packets::{Ping, ensure_reset, send_datagram};
+use crate::node_rules::cluster::{FRR, create_service, delete_service, patch_service, pods, prepare};
+use crate::node_rules::packets::{Ping, ensure_reset, send_datagram};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("address_answers_ping_and_refuses_wrong_ports", layer2),
-    ("udp_service_gets_its_datagrams", udp_service),
+    ("long::udp_service_gets_its_datagrams", udp_service),
     ("long::routed_datagram_to_a_wrong_port_arrives_once", bgp),
     ("long::ping_stops_with_source_ranges_or_without_endpoints", silence),
     ("long::ping_survives_a_power_cut", power_cut),
@@ -92,7 +92,7 @@ fn bgp(lab: &Lab) -> Result<()> {
     platform.wait_node_rules(true)?;
     addresses.iter().try_for_each(|address| ensure_served(lab, client.netns(), *address))?;
     FREE.iter().try_for_each(|free| ensure_arrives_once(lab, client.netns(), free.parse()?))?;
-    crate::lifecycle::ensure_lossless_rollout(&platform, client.netns(), &addresses)?;
+    crate::node_rules::lifecycle::ensure_lossless_rollout(&platform, client.netns(), &addresses)?;
     AGGREGATES.iter().try_for_each(|prefix| command::run_line(&format!("ip route delete {prefix}")).map(drop))?;
     delete_service(&platform)
 }
@@ -163,8 +163,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
         lab.log(format_args!("ping of {address} lost {lost} requests in {} ms", gap.as_millis()));
         ensure!(lost > 0 && gap < Duration::from_secs(1), "ping of {address} lost {lost} requests in {gap:?}");
     }
-    lab.node(&owner)?.power_on()?;
-    lab.wait_node(&owner, true, DEFAULT_TIMEOUT)?;
+    lab.repair()?;
     platform.wait_node_rules(true)?;
     platform.wait_operators()
 }

@@ -30,28 +30,17 @@ pub(crate) fn with_rules() -> Value {
     json!({"pools": [spec::usual_pool()], "nodeRules": true})
 }
 
-/// Returns the lab with rules on every node. On first use, Flux installs lbstack with the component.
+/// Returns the lab with rules on every node. Flux installs lbstack with the component.
 pub(crate) fn prepare(lab: &Lab) -> Result<Platform<'_>> {
     let platform = Platform::new(lab)?;
-    if platform.stack().is_ok() {
-        delete_service(&platform)?;
-        platform.permit_node_rules(true)?;
-        platform.replace_spec_and_wait(&with_rules())?;
-    } else {
-        let kustomization = format!("{KUSTOMIZATION_FILE}components: [../../mirrors/lbstack/components/node-rules]\n");
-        let stack = format!("{STACK}  nodeRules: true\n");
-        let paths = ["kustomization.yaml", "stack.yaml"].map(|file| format!("{DIRECTORY}/{file}"));
-        let files = [(paths[0].as_str(), Some(kustomization.as_str())), (paths[1].as_str(), Some(stack.as_str()))];
-        let path = format!("./{DIRECTORY}");
-        platform.gitops.deliver(
-            "Add a load balancer",
-            &files,
-            &Delivery::new(KUSTOMIZATION, &path),
-            DEFAULT_TIMEOUT,
-        )?;
-    }
+    let kustomization = format!("{KUSTOMIZATION_FILE}components: [../../mirrors/lbstack/components/node-rules]\n");
+    let stack = format!("{STACK}  nodeRules: true\n");
+    let paths = ["kustomization.yaml", "stack.yaml"].map(|file| format!("{DIRECTORY}/{file}"));
+    let files = [(paths[0].as_str(), Some(kustomization.as_str())), (paths[1].as_str(), Some(stack.as_str()))];
+    let path = format!("./{DIRECTORY}");
+    platform.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), DEFAULT_TIMEOUT)?;
     platform.wait_node_rules(true)?;
-    platform.end_hold_downs()?;
+    lab.settle()?;
     Ok(platform)
 }
 

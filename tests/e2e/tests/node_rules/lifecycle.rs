@@ -11,8 +11,8 @@ use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
 use e2e::wait::until;
 use nix::sys::signal::Signal;
 
-use crate::cluster::{prepare, wait_degraded, with_rules};
-use crate::packets::Ping;
+use crate::node_rules::cluster::{prepare, wait_degraded, with_rules};
+use crate::node_rules::packets::Ping;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::rollout_loses_no_ping", rollout),

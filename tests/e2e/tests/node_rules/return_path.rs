@@ -14,8 +14,8 @@ use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, spec};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
-use crate::cluster::{FRR, create_service, delete_service, pods, prepare, wait_degraded, why};
-use crate::packets::{Ping, ensure_reset};
+use crate::node_rules::cluster::{FRR, create_service, delete_service, pods, prepare, wait_degraded, why};
+use crate::node_rules::packets::{Ping, ensure_reset};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[("long::client_behind_a_firewall_downloads_through_the_gateway", download)];
 

@@ -40,8 +40,7 @@ pub(super) fn counted(lab: &Lab) -> Result<()> {
     ensure!(platform.condition("Ready")?.0 == "True", "the stack is not Ready while something drains");
     platform.delete_service(NAMESPACE, "drains")?;
     until("the Draining conditions to be removed", DEFAULT_TIMEOUT, || not_draining(&platform, &pool()?))?;
-    platform.lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 fn reports_draining(object: &Value, words: &[&str]) -> Result<()> {

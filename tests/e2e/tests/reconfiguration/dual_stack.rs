@@ -37,8 +37,7 @@ pub(super) fn ordered_and_changed(lab: &Lab) -> Result<()> {
         expect(&platform, "live", wanted)?;
     }
     history_is(&platform, &steps.map(|(_, wanted)| wanted))?;
-    lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 fn create(platform: &Platform<'_>, name: &str, spec: Value) -> Result<()> {

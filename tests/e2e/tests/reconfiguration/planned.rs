@@ -10,9 +10,7 @@ use serde_json::{Value, json};
 
 use self::repository::{Manifests, NAMESPACE, Repository};
 
-#[path = "planned/commands.rs"]
 mod commands;
-#[path = "planned/repository.rs"]
 mod repository;
 
 /// The subject of a commit, its edit, and the exit code and changes that the plan must give.
@@ -55,9 +53,7 @@ pub(super) fn as_planned(lab: &Lab) -> Result<()> {
     for commit in NETWORK_COMMITS {
         cluster.check(&mut repository, commit).context(commit.0)?;
     }
-    platform.restore()?;
-    lab.kubectl(&["delete", "configmap", "-n", SYSTEM, repository::VALUES])?;
-    lab.remove_namespace(NAMESPACE)
+    Ok(())
 }
 
 struct Cluster<'a> {

@@ -36,9 +36,7 @@ pub(super) fn address_returns(lab: &Lab) -> Result<()> {
         let ledger = ledger(&platform)?;
         ensure!(!ledger.contains("10.8.5.4"), "it has {ledger}");
         Ok(())
-    })?;
-    platform.lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    })
 }
 
 fn create(platform: &Platform<'_>, name: &str, wanted: &str) -> Result<()> {

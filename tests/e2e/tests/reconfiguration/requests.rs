@@ -35,8 +35,7 @@ pub(super) fn quota(lab: &Lab) -> Result<()> {
     ensure!(platform.addresses(a, "three")?.is_empty(), "the third has an address over the quota");
     platform.delete_service(a, "one")?;
     platform.wait_address(a, "three", DEFAULT_TIMEOUT)?;
-    NAMESPACES.iter().try_for_each(|namespace| platform.lab.remove_namespace(namespace))?;
-    platform.restore()
+    Ok(())
 }
 
 pub(super) fn disagreement(lab: &Lab) -> Result<()> {
@@ -82,8 +81,7 @@ pub(super) fn disagreement(lab: &Lab) -> Result<()> {
         message.contains("10.8.6.") && !message.contains("metallb.io"),
         "the condition has an unexpected warning: {message}"
     );
-    platform.lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 fn create(platform: &Platform<'_>, (namespace, name): (&str, &str), annotations: &[(&str, &str)]) -> Result<()> {

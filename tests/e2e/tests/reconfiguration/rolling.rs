@@ -42,7 +42,7 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
     for _ in 0..ROLLOUTS {
         let before = platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
         lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "deployment/web"])?;
-        lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
+        lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
         until("the old pod to be gone", DEFAULT_TIMEOUT, || {
             let pods = lab.get_json(&["pods", "-n", NAMESPACE])?;
             let count = pods["items"].as_array().map_or(0, Vec::len);
@@ -63,5 +63,5 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
     let cut =
         failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::Truncated))).count();
     ensure!(cut == failures.len() && cut <= moves, "connections failed that were not open during a move: {failures:?}");
-    lab.remove_namespace(NAMESPACE)
+    Ok(())
 }

@@ -18,11 +18,10 @@ pub(super) fn shared_and_separated(lab: &Lab) -> Result<()> {
     let pool = json!({"name": "shared", "addresses": ["192.168.33.241-192.168.33.244"], "autoAssign": false});
     platform.replace_spec_and_wait(&json!({"pools": [usual_pool(), pool]}))?;
     lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), workload::deployment(NAMESPACE, "web", 2)]))?;
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
     share_an_address(&platform)?;
     edited_service_moves(&platform)?;
-    platform.lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 /// Two Services with different ports share an address. One with a conflicting port or traffic policy gets its own.

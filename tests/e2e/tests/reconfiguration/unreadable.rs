@@ -31,7 +31,7 @@ pub(super) fn blocks_no_other_service(lab: &Lab) -> Result<()> {
     platform.wait_address(NAMESPACE, "next", DEFAULT_TIMEOUT)?;
     // This reason comes from the speakers.
     platform.wait_reason((NAMESPACE, "next"), ANNOUNCED, "NoEndpoints")?;
-    lab.remove_namespace(NAMESPACE)
+    Ok(())
 }
 
 fn insert_invalid_utf8(lab: &Lab) -> Result<()> {

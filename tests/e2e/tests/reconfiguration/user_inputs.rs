@@ -9,17 +9,16 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::spec::usual_pool;
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, STACK, condition, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition, workload};
 use e2e::system::tools::repository;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    // It installs lbstack, so it comes first.
-    ("service_that_predates_the_install_does_not_get_the_gateway", first_install),
-    ("services_get_the_addresses_that_they_request", requests),
-    ("pools_accept_common_ways_to_write_a_range", typed_pools),
-    ("pool_with_only_a_node_address_names_the_node", pools_of_nodes),
+    ("long::service_that_predates_the_install_does_not_get_the_gateway", first_install),
+    ("long::services_get_the_addresses_that_they_request", requests),
+    ("long::pools_accept_common_ways_to_write_a_range", typed_pools),
+    ("long::pool_with_only_a_node_address_names_the_node", pools_of_nodes),
     ("long::foreign_condition_without_a_time_blocks_no_service", condition_without_time),
 ];
 
@@ -38,8 +37,7 @@ fn first_install(lab: &Lab) -> Result<()> {
     let replay = format!("/api/v1/namespaces/{SHOP}/services?watch=true&timeoutSeconds=1&resourceVersion={before}");
     let history = lab.kubectl(&["get", "--raw", &replay])?;
     ensure!(!is_first || history.contains("WaitingForSpeakers"), "the Service never reported why it waited: {history}");
-    delete_services(lab)?;
-    platform.change_stack("Use the usual pool", STACK)
+    Ok(())
 }
 
 fn requests(lab: &Lab) -> Result<()> {
@@ -80,7 +78,7 @@ fn requests(lab: &Lab) -> Result<()> {
     swap.apply_services(lab)?;
     has(&platform, "one", "192.168.33.229")?;
     has(&platform, "two", "192.168.33.228")?;
-    delete_services(lab)
+    Ok(())
 }
 
 fn typed_pools(lab: &Lab) -> Result<()> {
@@ -103,9 +101,7 @@ fn typed_pools(lab: &Lab) -> Result<()> {
         let (_, _, message) = condition(&lab.get_json(&["lbpool", "-n", NAMESPACE, "production"])?, "Ready");
         ensure!(message.contains("192.168.33.192-192.168.33.207"), "the message is {message:?}");
         Ok(())
-    })?;
-    delete_services(lab)?;
-    platform.restore()
+    })
 }
 
 fn pools_of_nodes(lab: &Lab) -> Result<()> {
@@ -118,8 +114,7 @@ fn pools_of_nodes(lab: &Lab) -> Result<()> {
         let (status, message) = platform.wait_reason((SHOP, service), ALLOCATED, "NoFreeAddress")?;
         ensure!(status == "False" && message.contains(cause), "{name}: {status}: {message}");
     }
-    delete_services(lab)?;
-    platform.restore()
+    Ok(())
 }
 
 /// The API server does not validate the conditions of a Service. The restart makes the operator list all Services
@@ -139,7 +134,7 @@ fn condition_without_time(lab: &Lab) -> Result<()> {
     let mut conditions = odd["status"]["conditions"].as_array().into_iter().flatten();
     let is_kept = conditions.any(|c| c["type"] == "example.org/Checked" && c["lastTransitionTime"].is_null());
     ensure!(is_kept, "the foreign condition has changed: {}", odd["status"]);
-    delete_services(lab)
+    Ok(())
 }
 
 /// The documents of one file in `user_inputs/`.
@@ -200,8 +195,4 @@ fn patch_status(lab: &Lab, service: &str, manager: &str, status: &Value) -> Resu
     let (manager, patch) = (format!("--field-manager={manager}"), json!({"status": status}).to_string());
     lab.kubectl(&["patch", "service", "-n", SHOP, service, "--subresource=status", &manager, "--patch", &patch])
         .map(drop)
-}
-
-fn delete_services(lab: &Lab) -> Result<()> {
-    lab.kubectl(&["delete", "service", "-n", SHOP, "--all"]).map(drop)
 }

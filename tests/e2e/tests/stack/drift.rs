@@ -12,7 +12,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("edited_or_deleted_managed_objects_are_restored", managed_objects_are_restored),
+    ("long::edited_or_deleted_managed_objects_are_restored", managed_objects_are_restored),
     ("long::rollout_restart_with_a_new_key_is_not_reverted_and_moves_no_address", rollout_restart_stays),
     ("suspend_freezes_the_configuration_but_not_allocation", suspend_freezes),
 ];
@@ -87,7 +87,7 @@ fn rollout_restart_stays(lab: &Lab) -> Result<()> {
     let key = json!({"stringData": {"key": "a key of thirty-two bytes, here."}}).to_string();
     lab.kubectl(&["patch", "-n", NAMESPACE, "secret/lbstack-membership", "--type=merge", "--patch", &key])?;
     lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "daemonset/lbstack-speaker"])?;
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/lbstack-speaker", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "daemonset/lbstack-speaker", "--timeout=60s"])?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let set = lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;
     let annotations = &set["spec"]["template"]["metadata"]["annotations"];

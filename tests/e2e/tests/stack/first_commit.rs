@@ -4,15 +4,12 @@ use anyhow::{Result, ensure};
 use e2e::gitops::flux::Delivery;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, STACK, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, STACK, workload};
 use e2e::wait::until;
 
-/// Runs before any install, because Flux reports a missing kind differently once it has cached that kind.
-pub(crate) const CONTROL: &[(&str, Test)] =
-    &[("same_commit_without_the_crd_does_not_become_ready", without_the_crd_nothing_becomes_ready)];
-
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
+    ("long::same_commit_without_the_crd_does_not_become_ready", without_the_crd_nothing_becomes_ready),
+    ("long::one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
     // The bounds are those of the release image.
     ("long::speaker_and_operator_stay_small", speaker_and_operator_stay_small),
 ];
@@ -29,22 +26,16 @@ fn without_the_crd_nothing_becomes_ready(lab: &Lab) -> Result<()> {
     let flux = platform.gitops.flux();
     flux.deliver(&Delivery::new("control", "./control"))?;
     flux.reconcile_source(&commit, DEFAULT_TIMEOUT)?;
-    flux.wait_message("control", "no matches for kind", DEFAULT_TIMEOUT)?;
-    lab.kubectl(&["delete", "kustomization", "-n", "flux-system", "control", "--wait=true"])?;
-    git.commit("Take the control out", &[("control", None)])?;
-    lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=300s"]).map(drop)
+    flux.wait_message("control", "no matches for kind", DEFAULT_TIMEOUT).map(drop)
 }
 
 fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     // This Service exists before the load balancer, like a new cluster's first applications.
     let (namespace, deployment) = (workload::namespace("early"), workload::deployment("early", "web", 1));
-    let mut early = workload::service("early", "web");
-    // Avoid the pool's first address: a released address is retained for its last holder, and later tests expect the
-    // first one.
-    early["spec"]["loadBalancerIP"] = "192.168.33.239".into();
+    let early = workload::service("early", "web");
     lab.apply(&workload::manifest(&[namespace, deployment, early]))?;
-    lab.kubectl(&["rollout", "status", "-n", "early", "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", "early", "deployment/web", "--timeout=60s"])?;
     let push = platform.install(STACK)?;
     lab.log(format_args!("push to Ready: {} ms", push.ready.duration_since(push.pushed).as_millis()));
     let address = platform.wait_address("early", "web", DEFAULT_TIMEOUT)?;
@@ -62,8 +53,7 @@ fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     }
     ensure!(shown["status"]["summary"]["speakers"] == "3/3", "{}", shown["status"]["summary"]);
     ensure!(platform.addresses("early", "web")? == [address], "its address has moved");
-    lab.observers().declare(|declared| _ = declared.changes.insert("early/web".to_owned()));
-    platform.lab.remove_namespace("early")
+    Ok(())
 }
 
 fn speaker_and_operator_stay_small(lab: &Lab) -> Result<()> {

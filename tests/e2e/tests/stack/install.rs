@@ -11,7 +11,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("existing_namespace_is_left_unchanged_and_its_missing_label_is_named", existing_namespace),
+    ("long::existing_namespace_is_left_unchanged_and_its_missing_label_is_named", existing_namespace),
     ("long::name_prefix_is_named_as_the_cause_of_missing_speakers", name_prefix),
     ("long::upgrade_from_a_namespace_without_the_annotation_prunes_nothing", upgrade),
 ];
@@ -31,9 +31,9 @@ fn deliver(platform: &Platform<'_>, lines: &str) -> Result<()> {
 }
 
 fn remove(lab: &Lab) -> Result<()> {
-    lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, NAME, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, NAME, "--timeout=60s"])?;
     definitions::wait_ours_gone(lab)?;
-    lab.kubectl(&["wait", "--for=delete", "namespace", NAMESPACE, "--timeout=300s"]).map(drop)
+    lab.kubectl(&["wait", "--for=delete", "namespace", NAMESPACE, "--timeout=60s"]).map(drop)
 }
 
 fn wait_ready_message(lab: &Lab, namespace: &str, stack: &str, words: &str) -> Result<()> {
@@ -62,7 +62,7 @@ fn existing_namespace(lab: &Lab) -> Result<()> {
     let after = lab.get_json(&["namespace", "networking"])?;
     ensure!(after == before, "{before} became {after}");
     lab.get_json(&["configmap", "-n", "networking", "precious"])?;
-    lab.remove_namespace("networking")
+    Ok(())
 }
 
 fn name_prefix(lab: &Lab) -> Result<()> {

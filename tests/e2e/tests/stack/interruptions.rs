@@ -22,7 +22,7 @@ use e2e::wait::until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::stackless::binary;
+use crate::stack::stackless::binary;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::installation_completes_when_each_operator_is_killed_after_one_write", interrupted_installation),
@@ -235,7 +235,7 @@ impl<'p> Proxied<'p> {
     fn stop(self) -> Result<()> {
         let platform = self.platform;
         drop(self);
-        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=300s"];
+        let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"];
         platform.lab.kubectl(&deployment)?;
         platform.wait_settled(DEFAULT_TIMEOUT).map(drop)
     }
@@ -293,6 +293,6 @@ fn scale(lab: &Lab, replicas: u32) -> Result<()> {
     if replicas > 0 {
         return Ok(());
     }
-    let pods = ["pod", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator", "--timeout=300s"];
+    let pods = ["pod", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator", "--timeout=60s"];
     lab.kubectl(&[&["wait", "--for=delete"], &pods[..]].concat()).map(drop)
 }

@@ -16,9 +16,12 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::forced_kustomization_reconciles_change_no_object", forced_reconciles_change_nothing),
-    ("reconcile_requests_change_only_the_annotation_and_last_handled_field", reconcile_requests),
-    ("recreating_renaming_or_moving_the_stack_changes_no_announcement", stack_moved),
-    ("deleting_the_directory_removes_everything_and_reverting_restores_every_address", directory_deleted_and_restored),
+    ("long::reconcile_requests_change_only_the_annotation_and_last_handled_field", reconcile_requests),
+    ("long::recreating_renaming_or_moving_the_stack_changes_no_announcement", stack_moved),
+    (
+        "long::deleting_the_directory_removes_everything_and_reverting_restores_every_address",
+        directory_deleted_and_restored,
+    ),
 ];
 
 /// Time until the deletion is reverted. A person would need longer, but lbstack is not running meanwhile, so a longer
@@ -159,7 +162,7 @@ fn stack_moved(lab: &Lab) -> Result<()> {
         [("infra/edge".to_owned(), None), (file, Some(STACK)), (format!("{DIRECTORY}/kustomization.yaml"), Some(list))];
     let back: Vec<_> = back.iter().map(|(path, text)| (path.as_str(), *text)).collect();
     let commit = git.commit("Move the stack back", &back)?;
-    lab.kubectl(&["delete", "kustomization", "-n", "flux-system", "edge", "--wait=true", "--timeout=300s"])?;
+    lab.kubectl(&["delete", "kustomization", "-n", "flux-system", "edge", "--wait=true", "--timeout=60s"])?;
     platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).context("moved back")?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let after = platform.active_configuration()?;

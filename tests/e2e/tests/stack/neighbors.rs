@@ -12,7 +12,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("pool_in_another_namespace_reports_the_correct_namespace", pool_in_another_namespace),
+    ("long::pool_in_another_namespace_reports_the_correct_namespace", pool_in_another_namespace),
     ("long::unpullable_image_and_untolerated_taint_are_named", image_and_taint),
     ("long::webhook_that_times_out_after_three_seconds_blocks_no_write", slow_webhook),
 ];
@@ -29,8 +29,7 @@ fn pool_in_another_namespace(lab: &Lab) -> Result<()> {
             condition(&lab.get_json(&["ipaddresspool", "-n", "default", "extra"])?, "Ready");
         ensure!(status == "False" && reason == "WrongNamespace" && message.contains(NAMESPACE), "{reason}: {message}");
         Ok(())
-    })?;
-    lab.kubectl(&["delete", "ipaddresspool", "-n", "default", "extra"]).map(drop)
+    })
 }
 
 fn image_and_taint(lab: &Lab) -> Result<()> {
@@ -79,8 +78,7 @@ fn slow_webhook(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "validatingwebhookconfiguration", "slow"])?;
     served?;
     lab.observers().declare(|declared| _ = declared.changes.insert("webhook/web".to_owned()));
-    lab.remove_namespace("webhook")?;
-    platform.restore()
+    Ok(())
 }
 
 fn serve_from_a_new_pool(platform: &Platform<'_>) -> Result<()> {

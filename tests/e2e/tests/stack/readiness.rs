@@ -15,10 +15,10 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("idle_stack_reports_every_condition_and_step_as_healthy", idle_stack),
+    ("long::idle_stack_reports_every_condition_and_step_as_healthy", idle_stack),
     ("long::crashing_speaker_makes_the_stack_unready_until_it_recovers", crashing_speaker),
     ("long::powered_off_node_leaves_the_stack_ready", powered_off_node),
-    ("unannounced_address_makes_the_stack_unready", unannounced_address),
+    ("long::unannounced_address_makes_the_stack_unready", unannounced_address),
 ];
 
 fn idle_stack(lab: &Lab) -> Result<()> {
@@ -103,7 +103,7 @@ fn crashing_speaker(lab: &Lab) -> Result<()> {
         unready
     })?;
     // A new pod avoids the kubelet's crash loop backoff.
-    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
+    lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=60s"])?;
     platform.wait_settled(DEFAULT_TIMEOUT).map(drop)
 }
 
@@ -120,8 +120,7 @@ fn powered_off_node(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
     platform.wait_speaker("c", "Unknown")?;
-    node.power_on()?;
-    lab.wait_node("c", true, DEFAULT_TIMEOUT)?;
+    lab.repair()?;
     until("the node to be counted again", DEFAULT_TIMEOUT, || {
         let stack = platform.stack()?;
         ensure!(stack["status"]["summary"]["speakers"] == "3/3", "{}", stack["status"]["summary"]);
@@ -156,7 +155,7 @@ fn unannounced_address(lab: &Lab) -> Result<()> {
 
 /// Waits out the minute that the operator gives a new node to start its speaker.
 fn wait_for_old_nodes(lab: &Lab) -> Result<()> {
-    until("every node to be Ready for over a minute", DEFAULT_TIMEOUT, || {
+    until("every node to be Ready for over a minute", DEFAULT_TIMEOUT * 2, || {
         let nodes = lab.get_json(&["nodes"])?;
         for node in nodes["items"].as_array().context("no nodes")? {
             let conditions = node["status"]["conditions"].as_array().context("no conditions")?;

@@ -20,8 +20,8 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("operator_in_an_empty_cluster_names_the_missing_namespace_and_crd", empty_cluster),
-    ("direct_pools_serve_their_class_without_a_stack_and_sigterm_releases_the_lease", direct_pools),
+    ("long::operator_in_an_empty_cluster_names_the_missing_namespace_and_crd", empty_cluster),
+    ("long::direct_pools_serve_their_class_without_a_stack_and_sigterm_releases_the_lease", direct_pools),
 ];
 
 /// The operator's namespace.
@@ -49,7 +49,7 @@ fn empty_cluster(lab: &Lab) -> Result<()> {
     let waiting = operator(lab, "waiting")?;
     until("the operator to log the missing CRD", DEFAULT_TIMEOUT, || has_logged(&waiting, CRD))?;
     exits_quickly(lab, &waiting)?;
-    lab.remove_namespace(OPERATOR_NAMESPACE)
+    Ok(())
 }
 
 fn direct_pools(lab: &Lab) -> Result<()> {

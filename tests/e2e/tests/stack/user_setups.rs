@@ -8,7 +8,7 @@ use e2e::gitops::flux::{Delivery, NAMESPACE as FLUX};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, STACK, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, workload};
 use e2e::wait::until;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
@@ -83,7 +83,7 @@ fn tutorial(lab: &Lab) -> Result<()> {
     })?;
     ensure!(pods.iter().all(|pod| pod.starts_with("nginx-app-")), "{pods:?}");
     remove(&platform, "tutorial")?;
-    platform.change_stack("Use the usual pool again", STACK)
+    Ok(())
 }
 
 /// The first and last address that Terraform fills into its template.
@@ -142,8 +142,7 @@ fn terraform(lab: &Lab) -> Result<()> {
     let url = format!("http://{address}:8080/");
     until("a page from port 8080", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url))?;
     remove(&platform, "terraform")?;
-    platform.change_stack("Use the usual pool again", STACK)?;
-    lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "layer2-configuration"]).map(drop)
+    Ok(())
 }
 
 /// The pool that a managed cluster's creation form produces.
@@ -222,7 +221,7 @@ fn managed(lab: &Lab) -> Result<()> {
     ensure!(before == after, "the Services were touched: generations {before:?} became {after:?}");
     until("a page from 10.8.0.7 once more", DEFAULT_TIMEOUT, || lab.client().pod_behind("http://10.8.0.7:443/"))?;
     remove(&platform, "managed")?;
-    platform.change_stack("Use the usual pool again", STACK)
+    Ok(())
 }
 
 /// Checks that the condition and the Warning event in `kubectl describe service` explain the refusal.
@@ -323,7 +322,7 @@ fn recipe(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
     remove(&platform, "podinfo")?;
-    platform.change_stack("Use the usual pool again", STACK)
+    Ok(())
 }
 
 /// Runs podinfo in place of the original web server, on the same port. Its responses name the pod and the node.
@@ -359,6 +358,6 @@ fn change(platform: &Platform<'_>, message: &str, name: &str, files: &[(&str, Op
 
 /// Removes an application: first its Kustomization, which prunes the objects, then its files.
 fn remove(platform: &Platform<'_>, name: &str) -> Result<()> {
-    platform.lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=300s"])?;
+    platform.lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=60s"])?;
     platform.gitops.git().commit(&format!("Remove {name}"), &[(&format!("apps/{name}"), None)]).map(drop)
 }

@@ -16,7 +16,7 @@ use e2e::system::tools::repository;
 use serde_json::{Value, json};
 use socket2::{Domain, Protocol, Socket, Type};
 
-use crate::{RELEASE_0_1, Release, SHOP};
+use crate::upgrade::{RELEASE_0_1, Release, SHOP};
 
 const GOSSIP_PORT: u16 = 7945;
 /// Long enough for a speaker to resume after a handover and to gossip its record.

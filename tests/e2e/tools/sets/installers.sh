@@ -27,5 +27,7 @@ if apt-cache show promtool 2> /dev/null | grep '^Filename:' > /dev/null; then pa
 provide "$(from_debian "$package")/usr/bin/promtool"
 
 provide "$(from_go flux helm-controller github.com/fluxcd/helm-controller)"
-provide "$(go_source flux github.com/fluxcd/helm-controller)/config/crd/bases" helm-controller-crds
-provide "$(go_source workload github.com/stefanprodan/podinfo)/charts/podinfo" podinfo-chart
+# These are copies, so that the cache works without Go's.
+rm -rf "$bin"/{helm-controller-crds,podinfo-chart}
+cp -r --no-preserve=mode "$(go_source flux github.com/fluxcd/helm-controller)/config/crd/bases" "$bin/helm-controller-crds"
+cp -r --no-preserve=mode "$(go_source workload github.com/stefanprodan/podinfo)/charts/podinfo" "$bin/podinfo-chart"

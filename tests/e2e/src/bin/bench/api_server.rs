@@ -51,7 +51,7 @@ fn measure(platform: &Platform<'_>, rounds: usize, report: &mut Report, series: 
         platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;
         let owner = platform.wait_owner(&ADDRESS.to_string(), DEFAULT_TIMEOUT)?;
         report.sample(series, millis(outage(platform, &owner, fault)?));
-        platform.restore_control_plane_node(&owner)?;
+        platform.lab.repair()?;
     }
     Ok(())
 }

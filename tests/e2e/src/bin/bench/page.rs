@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use e2e::system::tools::repository;
 
 use crate::large;
@@ -13,13 +13,13 @@ use crate::rows::{HEADLINE, TABLES, UNPUBLISHED};
 use crate::table::{Figure, Row, cells, markdown};
 
 const PAGE: &str = "docs/performance.md";
-const HEADER: [&str; 6] = ["what", "target", "samples", "median", "worst", "benchmark"];
+const HEADER: [&str; 7] = ["what", "target", "samples", "median", "worst", "benchmark", "commit"];
 
 /// Prints the measured rows of one area.
 pub(crate) fn show(area: &str) -> Result<()> {
     let results = Results::read(Some(area))?;
     if area == "large" {
-        large::table::all(&results).for_each(|(name, table)| println!("{name}\n{table}"));
+        large::table::all(&results).for_each(|(name, table)| println!("{name}\n{}", table.unwrap_or_default()));
     } else {
         let measured = all_rows().chain(UNPUBLISHED).filter(|row| Figure::of(&results, row.1).is_some());
         println!("{}", markdown(&HEADER, measured.map(|row| cells(&results, row))));
@@ -27,20 +27,34 @@ pub(crate) fn show(area: &str) -> Result<()> {
     Ok(())
 }
 
+/// Writes the rows that have samples in `target/bench`. The other rows keep their figures and their commit.
 pub(crate) fn write() -> Result<()> {
     let results = Results::read(None)?;
-    let images = results.versions.get("image").map_or(0, |sums| sums.len());
-    ensure!(images == 1, "the samples in target/bench are of {images} images, not of one; run `make bench`");
-    replace(PAGE, "machine", &machine()?)?;
+    let is_measured = |series: &str| Figure::of(&results, series).is_some();
+    let machine = machine()?;
+    replace(PAGE, "machine", |_| machine)?;
     for (name, rows) in TABLES {
-        replace(PAGE, name, &markdown(&HEADER, rows.iter().map(|row| cells(&results, row))))?;
+        let rows = rows.iter().map(|row| (is_measured(row.1), cells(&results, row)));
+        replace(PAGE, name, |old| merge(old, &HEADER, rows))?;
     }
-    large::table::all(&results).try_for_each(|(name, table)| replace(PAGE, &name, &table))?;
+    for (name, table) in large::table::all(&results) {
+        replace(PAGE, &name, |old| table.unwrap_or_else(|| old.to_owned()))?;
+    }
     let headline = HEADLINE.iter().map(|(what, series)| {
-        let [what, _, count, median, worst, _] = cells(&results, &(what, series, &[]));
-        [what, median, worst, count]
+        let [what, _, count, median, worst, ..] = cells(&results, &(what, series, &[]));
+        (is_measured(series), [what, median, worst, count])
     });
-    replace("README.md", "headline", &markdown(&["what", "median", "worst", "samples"], headline))
+    replace("README.md", "headline", |old| merge(old, &["what", "median", "worst", "samples"], headline))
+}
+
+/// A table of `rows`, in which each row that was not measured is the row of `old` with the same description.
+fn merge<const N: usize>(old: &str, header: &[&str; N], rows: impl Iterator<Item = (bool, [String; N])>) -> String {
+    let old_rows = old.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
+    let old_rows = Vec::from_iter(old_rows.map(|line| Vec::from_iter(line.split(" | ").map(str::to_owned))));
+    let row = |(is_measured, new): (bool, [String; N])| {
+        old_rows.iter().find(|old| !is_measured && old[0] == new[0]).cloned().unwrap_or_else(|| new.into())
+    };
+    markdown(header, rows.map(row))
 }
 
 fn all_rows() -> impl Iterator<Item = &'static Row> {
@@ -52,20 +66,19 @@ fn machine() -> Result<String> {
     let model = processors.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1));
     let kernel = fs::read_to_string("/proc/sys/kernel/osrelease")?;
     Ok(format!(
-        "The figures are those of lbstack {} on {} cores ({}) with Linux {}.\n",
-        env!("CARGO_PKG_VERSION"),
+        "The latest figures are from {} cores ({}) with Linux {}.\n",
         std::thread::available_parallelism()?,
         model.unwrap_or(std::env::consts::ARCH),
         Vec::from_iter(kernel.split('.').take(2)).join("."),
     ))
 }
 
-fn replace(file: &str, name: &str, content: &str) -> Result<()> {
+fn replace(file: &str, name: &str, content: impl FnOnce(&str) -> String) -> Result<()> {
     let (path, marker) = (repository().join(file), format!("<!-- generated: {name} -->\n"));
     let text = fs::read_to_string(&path)?;
     let (before, rest) = text.split_once(&marker).with_context(|| format!("{file} lacks {marker}"))?;
     let end = rest.find("<!-- end -->").with_context(|| format!("the table {name} of {file} has no end"))?;
-    Ok(fs::write(&path, [before, &marker, content, &rest[end..]].concat())?)
+    Ok(fs::write(&path, [before, &marker, &content(&rest[..end]), &rest[end..]].concat())?)
 }
 
 #[cfg(test)]
@@ -80,6 +93,20 @@ mod tests {
         let large = large::table::all(&results).map(|(name, _)| name);
         for name in TABLES.iter().map(|(name, _)| (*name).to_owned()).chain(large) {
             assert!(page.contains(&format!("<!-- generated: {name} -->\n")), "{PAGE} has no table {name}");
+        }
+    }
+
+    #[test]
+    fn row_without_new_samples_keeps_its_figure_and_its_commit() {
+        let old = "| what | commit |\n|---|---|\n| a | old |\n| b | old |\n";
+        let rows = [(true, ["a", "new"]), (false, ["b", ""])].map(|(is_new, cells)| (is_new, cells.map(String::from)));
+        assert_eq!(merge(old, &["what", "commit"], rows.into_iter()), old.replacen("old", "new", 1));
+    }
+
+    #[test]
+    fn description_identifies_a_row_of_its_table() {
+        for (name, rows) in TABLES {
+            assert_eq!(std::collections::BTreeSet::from_iter(rows.iter().map(|row| row.0)).len(), rows.len(), "{name}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads the samples that the benchmarks have written, and computes their statistics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context, Result};
@@ -12,19 +12,18 @@ use crate::report;
 pub(crate) struct Series {
     /// The area and the part that measured it.
     pub(crate) benchmark: String,
+    pub(crate) commit: String,
     pub(crate) samples: Vec<f64>,
 }
 
 #[derive(Default)]
 pub(crate) struct Results {
     pub(crate) series: BTreeMap<String, Series>,
-    /// For each component, the versions that the benchmarks ran.
-    pub(crate) versions: BTreeMap<String, BTreeSet<String>>,
 }
 
 #[derive(Deserialize)]
 struct File {
-    versions: BTreeMap<String, String>,
+    commit: String,
     samples: BTreeMap<String, Vec<f64>>,
 }
 
@@ -39,11 +38,10 @@ impl Results {
                 continue;
             }
             let file: File = serde_json::from_slice(&fs::read(&path)?).with_context(|| path.display().to_string())?;
-            for (component, version) in file.versions {
-                results.versions.entry(component).or_default().insert(version);
-            }
             for (series, samples) in file.samples {
-                results.series.insert(series, Series { benchmark: name.replace('.', " "), samples });
+                results
+                    .series
+                    .insert(series, Series { benchmark: name.replace('.', " "), commit: file.commit.clone(), samples });
             }
         }
         Ok(results)

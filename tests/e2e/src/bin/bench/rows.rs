@@ -25,10 +25,10 @@ pub(crate) const HEADLINE: [(&str, &str); 4] = [
     ("layer 2: a client's outage after a node loses power", "power_cut_ms"),
     ("BGP: until the router drops that node's path, with BFD at 50 ms × 3", "bfd_failover_ms"),
     ("from a new Service to its address", "service_to_address_ms"),
-    ("a speaker's memory with 10,000 Services", "speaker_10k_mib"),
+    ("a speaker's memory (RSS) with 10,000 Services", "speaker_10k_mib"),
 ];
 
-/// `make bench` leaves these out, because one sample takes minutes of waiting for timers.
+/// `make bench-all` leaves these out, because one sample takes minutes of waiting for timers.
 pub(crate) const UNPUBLISHED: &[Row] =
     &[("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)])];
 
@@ -85,7 +85,7 @@ const FAST_FAILOVER: &[Row] = &[
     ("`pods` on: until the dead node's pod is not ready", "dead_pod_marked_ms", &[Median(1_000.0)]),
     ("`pods` off: the same", "off_dead_pod_marked_ms", &[]),
     ("`pods` on: failed connections", "dead_pod_failed", &[Median(70.0)]),
-    ("`pods` off: the same", "off_dead_pod_failed", &[]),
+    ("`pods` off: failed connections", "off_dead_pod_failed", &[]),
     ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
     ("`routes` off: the same", "off_no_bfd_failover_ms", &[]),
 ];
@@ -124,6 +124,7 @@ const RESOURCES: &[Row] = &[
     ("an operator's memory, 10,000 Services", "operator_10k_mib", &[Worst(120.0)]),
     ("a speaker's memory, 1,000 Services", "speaker_1k_mib", &[]),
     ("a speaker's memory, 10,000 Services, after three relists", "speaker_10k_mib", &[Worst(20.0)]),
+    ("the private part of that, without the program's file", "speaker_10k_private_mib", &[]),
     ("its peak", "speaker_10k_peak_mib", &[Worst(40.0)]),
     ("an idle speaker's share of a core, one Service", "speaker_idle_percent", &[Worst(1.0)]),
     ("the same with 10,000, over 330 s that refresh every address", "speaker_10k_idle_percent", &[Worst(1.0)]),

@@ -84,8 +84,8 @@ pub(crate) fn value(series: &str, value: f64) -> String {
     text + if series.contains('/') { " ×" } else { unit }
 }
 
-/// The cells of a row: the description, the targets, the count, the median, the worst case and the benchmark.
-pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 6] {
+/// The cells of a row: the description, the targets, the count, the median, the worst case, the benchmark and the commit.
+pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 7] {
     let figure = Figure::of(results, series);
     let source = series.split('/').next().and_then(|name| results.series.get(name));
     [
@@ -95,6 +95,7 @@ pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String;
         figure.map_or_else(|| "not measured".to_owned(), |figure| value(series, figure.median)),
         figure.map(|figure| value(series, figure.worst)).unwrap_or_default(),
         source.map(|source| format!("`{}`", source.benchmark)).unwrap_or_default(),
+        source.map(|source| source.commit.clone()).unwrap_or_default(),
     ]
 }
 
@@ -117,9 +118,12 @@ mod tests {
             ("other_ms", [200.0; 3]),
             ("throughput_percent", [90.0, 70.0, 85.0]),
         ] {
-            results.series.insert(name.to_owned(), Series { benchmark: "a b".to_owned(), samples: samples.into() });
+            results.series.insert(
+                name.to_owned(),
+                Series { benchmark: "a b".to_owned(), commit: "abc".to_owned(), samples: samples.into() },
+            );
         }
-        cells(&results, &("", series, targets))[1..].join(" | ")
+        cells(&results, &("", series, targets))[1..6].join(" | ")
     }
 
     #[test]

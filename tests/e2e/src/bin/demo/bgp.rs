@@ -30,7 +30,7 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
     let (lab, configuration) = (platform.lab, example_with_bfd("routers/frr.conf")?);
     narrator.title("The node is back. A second commit adds two FRR routers and a pool that they route");
     let mut routers = [Router::<Frr>::start(lab, 2, &configuration)?, Router::start(lab, 4, &configuration)?];
-    lab.recover()?;
+    lab.repair()?;
     platform.change_stack("Peer with two routers", &format!("{}{ADDITION}", crate::stack()))?;
     narrator.run("git show --format='%h %s' HEAD")?;
     let mut service = workload::service(SHOP, "web");

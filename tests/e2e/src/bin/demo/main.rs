@@ -87,7 +87,7 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
     let delivery = Delivery { wait: false, ..Delivery::new("shop", "./apps/shop") };
     platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?;
     narrator.run("kubectl get nodes")?;
-    platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=300s"])?;
+    platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=60s"])?;
     narrator.expect(&format!("kubectl get svc -n {SHOP}"), &["<pending>"])
 }
 

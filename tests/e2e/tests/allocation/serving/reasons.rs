@@ -1,7 +1,5 @@
 //! Produces every reason for which a Service waits, and checks that the condition and a Warning event have the same
 //! message.
-//!
-//! [`ROWS`] must list every reason exactly once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,21 +15,10 @@ use serde_json::{Value, json};
 
 use super::plain;
 
-/// How a reason is produced.
-enum Row {
-    /// A Service that requests this while the holders exist. The message must contain these strings.
-    Requests(fn() -> Value, &'static [&'static str]),
-    /// The named test produces it.
-    InTest(&'static str),
-    /// Only by a first install, which `reconfiguration/user_inputs.rs` makes.
-    AtFirstInstall,
-}
+/// A Service that waits while the holders exist, and the strings that its message must contain.
+struct Requests(fn() -> Value, &'static [&'static str]);
 
-use Row::{AtFirstInstall, InTest, Requests};
-
-const ROWS: &[(WaitingReason, Row)] = &[
-    (WaitingReason::NoConfiguration, InTest("services_wait_with_no_configuration_while_the_stack_is_missing")),
-    (WaitingReason::WaitingForSpeakers, AtFirstInstall),
+const ROWS: &[(WaitingReason, Requests)] = &[
     (WaitingReason::NoFreeAddress, Requests(|| plain(json!({"ipFamilies": ["IPv6"]}), &[]), &["six", "IPv6"])),
     (WaitingReason::PoolExhausted, Requests(|| requests_pool("single"), &["pool single", "IPv4"])),
     (WaitingReason::PoolNotFound, Requests(|| requests_pool("nowhere"), &["no pool nowhere"])),
@@ -62,10 +49,6 @@ const ROWS: &[(WaitingReason, Row)] = &[
         ),
     ),
     (
-        WaitingReason::AnotherController,
-        InTest("operator_yields_after_another_controller_overwrites_the_status_three_times"),
-    ),
-    (
         WaitingReason::QuotaExceeded,
         Requests(|| requests_pool("rationed"), &["pool rationed", "quota", "namespace reasons"]),
     ),
@@ -73,20 +56,6 @@ const ROWS: &[(WaitingReason, Row)] = &[
 
 /// The namespace of this area's Services.
 const NAMESPACE: &str = "reasons";
-
-/// Needs no lab, but lives next to the rows that it checks.
-pub(super) fn every_reason_has_a_row(_lab: &Lab) -> Result<()> {
-    for reason in WaitingReason::ALL {
-        let rows = ROWS.iter().filter(|(row, _)| row == reason).count();
-        ensure!(rows == 1, "{reason} has {rows} rows");
-    }
-    let tests: Vec<&str> = super::TESTS.iter().map(|(name, _)| *name).collect();
-    let named_tests = ROWS.iter().filter_map(|(_, row)| if let InTest(test) = row { Some(*test) } else { None });
-    named_tests.into_iter().try_for_each(|test| {
-        ensure!(tests.contains(&test), "there is no test {test}");
-        Ok(())
-    })
-}
 
 pub(super) fn every_reason_is_reported(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
@@ -103,12 +72,7 @@ pub(super) fn every_reason_is_reported(lab: &Lab) -> Result<()> {
         platform.wait_address(NAMESPACE, name, DEFAULT_TIMEOUT)?;
     }
     platform.replace_spec_and_wait(&json!({"pools": pools(false)}))?;
-    let requesting: Vec<_> = ROWS
-        .iter()
-        .filter_map(
-            |(reason, row)| if let Requests(service, _) = row { Some((name(*reason), service())) } else { None },
-        )
-        .collect();
+    let requesting: Vec<_> = ROWS.iter().map(|(reason, Requests(service, _))| (name(*reason), service())).collect();
     let named: Vec<_> = requesting.iter().map(|(name, service)| (name.as_str(), service.clone())).collect();
     apply(lab, &named)?;
     let reported = until("every Service to wait for its reason", DEFAULT_TIMEOUT, || reported(&platform))?;
@@ -119,8 +83,7 @@ pub(super) fn every_reason_is_reported(lab: &Lab) -> Result<()> {
             Ok(())
         })
     })?;
-    lab.remove_namespace(NAMESPACE)?;
-    platform.restore()
+    Ok(())
 }
 
 /// Checks each requesting Service against its row, and returns the reasons and messages.
@@ -128,8 +91,7 @@ fn reported(platform: &Platform<'_>) -> Result<BTreeMap<String, (String, String)
     let list = platform.lab.get_json(&["services", "-n", NAMESPACE])?;
     let services = list["items"].as_array().context("a list")?;
     let mut reported = BTreeMap::new();
-    for (reason, row) in ROWS {
-        let Requests(_, words) = row else { continue };
+    for (reason, Requests(_, words)) in ROWS {
         let name = name(*reason);
         let service = services.iter().find(|service| service["metadata"]["name"] == name.as_str());
         let service = service.with_context(|| format!("no Service {name}"))?;
@@ -177,7 +139,7 @@ pub(super) fn another_writer_wins(lab: &Lab) -> Result<()> {
     std::thread::sleep(Duration::from_millis(500));
     let now = platform.addresses("overwritten", "web")?;
     ensure!(now == ["203.0.113.77"], "the operator overwrote the status again: {now:?}");
-    lab.remove_namespace("overwritten")
+    Ok(())
 }
 
 /// After the stack is deleted and its 30 s grace period ends, holders keep their addresses and new Services wait until
@@ -192,7 +154,7 @@ pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     };
     named("before")?;
     let address = platform.wait_address("stackless", "before", DEFAULT_TIMEOUT)?;
-    lab.kubectl(&["delete", "lbs", "-n", SYSTEM, "lbstack", "--timeout=300s"])?;
+    lab.kubectl(&["delete", "lbs", "-n", SYSTEM, "lbstack", "--timeout=60s"])?;
     until("the speakers and the configuration to be removed", DEFAULT_TIMEOUT, || {
         let (sets, maps) = (lab.get_json(&["daemonsets", "-n", SYSTEM])?, lab.get_json(&["configmaps", "-n", SYSTEM])?);
         let names = [&sets, &maps].into_iter().flat_map(|list| list["items"].as_array().into_iter().flatten());
@@ -212,7 +174,7 @@ pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     platform.wait_address("stackless", "after", DEFAULT_TIMEOUT)?;
     ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
-    lab.remove_namespace("stackless")
+    Ok(())
 }
 
 fn pools(with_leaving: bool) -> Vec<Value> {

@@ -37,6 +37,5 @@ pub(super) fn drains_and_is_released(lab: &Lab) -> Result<()> {
         Ok(held[0].clone())
     })?;
     until("a page from there", DEFAULT_TIMEOUT, || page(&next))?;
-    platform.restore()?;
-    platform.lab.remove_namespace(NAMESPACE)
+    Ok(())
 }

@@ -51,12 +51,11 @@ pub(super) fn both_addresses_answer(lab: &Lab) -> Result<()> {
     ]))?;
     let address = platform.wait_address(NAMESPACE, "web", DEFAULT_TIMEOUT)?;
     ensure!(address == old, "expected the address of the pool with a priority, got {address}");
-    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
     page(lab, old)?;
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{NAMESPACE}/web")));
     renumber_with_restart(&platform)?;
-    platform.change_stack("Use the usual pool again", STACK)?;
-    platform.lab.remove_namespace(NAMESPACE)
+    Ok(())
 }
 
 fn renumber_with_restart(platform: &Platform<'_>) -> Result<()> {

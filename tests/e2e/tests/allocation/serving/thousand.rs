@@ -63,7 +63,7 @@ fn restarts(lab: &Lab) -> Result<()> {
     nothing_written(lab, mark, "the operator's restart")?;
     let mark = lab.observers().audit().mark()?;
     lab.kubectl(&["rollout", "restart", "-n", SYSTEM, "daemonset/lbstack-speaker"])?;
-    lab.kubectl(&["rollout", "status", "-n", SYSTEM, "daemonset/lbstack-speaker", "--timeout=300s"])?;
+    lab.kubectl(&["rollout", "status", "-n", SYSTEM, "daemonset/lbstack-speaker", "--timeout=60s"])?;
     platform.wait_idle(QUIET_PERIOD_AFTER_RESTART)?;
     nothing_written(lab, mark, "the speakers' restart")?;
     ensure!(all_held(lab, SERVICES)? == before, "addresses have moved");

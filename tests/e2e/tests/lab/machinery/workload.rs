@@ -18,7 +18,7 @@ pub(crate) struct Workload<'lab> {
 impl<'lab> Workload<'lab> {
     pub(crate) fn deploy(lab: &'lab Lab) -> Result<Self> {
         lab.apply(MANIFESTS)?;
-        lab.kubectl(&["rollout", "status", "deployment", NAME, "--timeout=300s"])?;
+        lab.kubectl(&["rollout", "status", "deployment", NAME, "--timeout=60s"])?;
         let ingress: Vec<_> = ADDRESSES.iter().map(|address| serde_json::json!({"ip": address})).collect();
         let status = serde_json::json!({"status": {"loadBalancer": {"ingress": ingress}}}).to_string();
         lab.kubectl(&["patch", "service", NAME, "--subresource=status", "--type=merge", "--patch", &status])?;
@@ -65,13 +65,6 @@ impl<'lab> Workload<'lab> {
             ensure!(nodes.iter().all(|node| seen.contains(*node)), "so far from {seen:?}");
             Ok(())
         })
-    }
-
-    pub(crate) fn remove(self) -> Result<()> {
-        for address in ADDRESSES {
-            self.lab.client().run("ip", &["neigh", "del", address, "dev", "eth0"])?;
-        }
-        self.lab.kubectl(&["delete", "service,deployment", NAME, "--timeout=300s"]).map(drop)
     }
 }
 

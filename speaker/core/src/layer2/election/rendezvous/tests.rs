@@ -56,6 +56,7 @@ fn among_equal_weights_the_score_decides() {
 /// By Pearson's statistic, the sum over the nodes of (share - fair)² / fair. For a perfect hash its mean is the number of nodes less
 /// one, its variance twice that.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn a_thousand_sets_of_addresses_are_spread_no_less_evenly_than_by_a_perfect_hash() {
     const SETS: u32 = 1_000;
     const SIZE: u32 = 256;

@@ -64,6 +64,7 @@ fn node_that_starts_early_with_a_new_key_is_never_dead() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn only_the_node_that_never_gets_the_new_key_is_lost() {
     let mut network = joined(4);
     let whole = |network: &Network| {

@@ -113,6 +113,7 @@ fn rollout_and_graceful_leave_cost_no_step() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn both_sides_of_a_partition_take_the_same_step_and_none_when_it_heals() {
     for (nodes, minority) in [(2, 1), (3, 1), (4, 2), (5, 2)] {
         let mut network = joined(nodes);
@@ -183,6 +184,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
     fn live_nodes_agree_after_any_order_of_changes_and_outbid_the_next_death(
         changes in prop::collection::vec((any_change(), 0..2_000_u64), 1..10),
     ) {

@@ -47,15 +47,15 @@ pub(super) fn series(protocol: Protocol, nodes: usize, name: &str) -> String {
     format!("{}_{nodes}_{name}", protocol.as_str())
 }
 
-/// The name and the text of each table.
-pub(crate) fn all(results: &Results) -> impl Iterator<Item = (String, String)> {
+/// The name and the text of each table. A table without samples has no text.
+pub(crate) fn all(results: &Results) -> impl Iterator<Item = (String, Option<String>)> {
     [Protocol::Layer2, Protocol::Bgp].into_iter().map(|it| (format!("large-{}", it.as_str()), table(results, it)))
 }
 
-fn table(results: &Results, protocol: Protocol) -> String {
+fn table(results: &Results, protocol: Protocol) -> Option<String> {
     let size = |series: &String| series.strip_prefix(protocol.as_str())?.split('_').nth(1)?.parse().ok();
     let sizes: BTreeSet<usize> = results.series.keys().filter_map(size).collect();
-    let Some(largest) = sizes.last() else { return "Not measured.\n".to_owned() };
+    let largest = sizes.last()?;
     let row = |(what, name, goal): &(&str, &str, Goal)| {
         let figures = Vec::from_iter(sizes.iter().map(|nodes| Figure::of(results, &series(protocol, *nodes, name))));
         let (first, last) = (figures[0], figures[figures.len() - 1]);
@@ -75,5 +75,7 @@ fn table(results: &Results, protocol: Protocol) -> String {
     };
     let mut header = vec!["what".to_owned(), format!("target at {largest} nodes"), "samples".to_owned()];
     header.extend(sizes.iter().map(|nodes| format!("{nodes} nodes")).chain(["growth".to_owned()]));
-    markdown(&Vec::from_iter(header.iter().map(String::as_str)), ROWS.iter().map(row))
+    let table = markdown(&Vec::from_iter(header.iter().map(String::as_str)), ROWS.iter().map(row));
+    let commits = BTreeSet::from_iter(results.series.iter().filter(|it| size(it.0).is_some()).map(|it| &*it.1.commit));
+    Some(format!("{table}\nCommit: {}.\n", Vec::from_iter(commits).join(", ")))
 }

@@ -5,7 +5,7 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::node::NodeOptions;
-use e2e::platform::{NAMESPACE as SYSTEM, Platform, resident_mebibytes, workload};
+use e2e::platform::{NAMESPACE as SYSTEM, Platform, memory_kibibytes, resident_mebibytes, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -39,6 +39,9 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _rounds: usize, report: &mut
         .without_solicitations(|| idle::speakers(platform, "speaker_10k_idle_percent", idle::REFRESH_WINDOW, report))?;
     for (series, metric) in [("speaker_10k_mib", RESIDENT), ("speaker_10k_peak_mib", PEAK)] {
         all(platform, metric)?.into_iter().for_each(|bytes| report.sample(series, bytes / f64::from(1 << 20)));
+    }
+    for size in memory_kibibytes("speaker", "RssAnon:")? {
+        report.sample("speaker_10k_private_mib", size as f64 / 1_024.0);
     }
     Ok(())
 }

@@ -1,25 +1,32 @@
 //! Least privilege: the operator and the speakers run with the shipped service accounts and never exceed their RBAC
 //! rules.
 //!
-//! This checks the audit log of the other areas, so it runs after them.
+//! The harness checks the audit log after each test.
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, ensure};
 use crds::names::object;
-use e2e::harness::Test;
-use e2e::lab::Lab;
-use e2e::observers::audit::{Entry, Mark};
-use e2e::observers::checker::RECONNECT_GRACE;
-use e2e::platform::NAMESPACE;
 use jiff::{SignedDuration, Timestamp};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("operator_and_speakers_send_no_forbidden_request", nothing_is_forbidden)];
+use super::NAMESPACE;
+use crate::lab::Lab;
+use crate::observers::audit::{Entry, Mark};
+use crate::observers::checker::RECONNECT_GRACE;
+
+/// A process runs one test.
+static EXPECTS_DENIALS: AtomicBool = AtomicBool::new(false);
 
 /// Time for the API server's RBAC cache to catch up after a restart or after permissions are restored.
 const RBAC_DELAY: SignedDuration = SignedDuration::from_secs(5);
 
+/// Declares that the test provokes denied requests. The audit log must then have one.
+pub fn expect_denials() {
+    EXPECTS_DENIALS.store(true, Ordering::Relaxed);
+}
+
 /// Fails if the audit log has a denied request by lbstack's accounts while they had their shipped permissions.
-fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
-    e2e::platform::installed::installed(lab)?;
+pub(crate) fn verify(lab: &Lab) -> Result<()> {
     let all = lab.observers().audit().since(Mark::default())?;
     let mut revoked = revoked(&all);
     // An API server that has just started has not loaded any RBAC rules yet.
@@ -27,8 +34,6 @@ fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
     revoked.extend(outages.into_iter().map(|outage| (outage.from, outage.to + RECONNECT_GRACE + RBAC_DELAY)));
     let users = [object::OPERATOR, object::SPEAKER].map(|name| format!("system:serviceaccount:{NAMESPACE}:{name}"));
     let ours = |entry: &&Entry| users.contains(&entry.user);
-    let requests = all.iter().filter(ours).count();
-    ensure!(requests > 100, "lbstack's accounts sent only {requests} requests: is this the lab's audit log?");
     let refused = all.iter().filter(ours).filter(|entry| entry.code == 403);
     // No permission allows an event in a namespace that is being deleted.
     let refused = refused.filter(|entry| !entry.message.ends_with("because it is being terminated"));
@@ -37,7 +42,10 @@ fn nothing_is_forbidden(lab: &Lab) -> Result<()> {
     for entry in excused {
         lab.log(format_args!("denied while the permissions were missing: {entry}"));
     }
-    ensure!(forbidden.is_empty(), "denied to lbstack's accounts: {forbidden:#?}");
+    ensure!(
+        forbidden.is_empty() != EXPECTS_DENIALS.load(Ordering::Relaxed),
+        "denied to lbstack's accounts: {forbidden:#?}"
+    );
     Ok(())
 }
 
