@@ -102,9 +102,12 @@ from_go() {
   if [ ! -x "$out/$name" ]; then
     log "from its Go module: $name"
     mkdir -p "$out"
-    # Inlining and debug information cost compile time, and the lab needs neither.
+    # Inlining and debug information cost compile time, and the lab needs neither. Flux is large and mostly idle, so it is not
+    # optimized either.
+    local flags='-l -dwarf=false' unoptimized=
+    case $module in flux) unoptimized=-N ;; esac
     CGO_ENABLED=0 GOTOOLCHAIN=local go -C "$tools/$module" build -buildvcs=false -mod=readonly -trimpath \
-      -gcflags='all=-l -dwarf=false' -ldflags "-s -w ${4:-}" -o "$out/.$name" "$package" >&2
+      -gcflags="all=$flags $unoptimized" -gcflags="std=$flags" -ldflags "-s -w ${4:-}" -o "$out/.$name" "$package" >&2
     mv "$out/.$name" "$out/$name"
     log "$name built in $((SECONDS - started)) s"
   fi

@@ -3,6 +3,7 @@
 //!
 //! The harness checks the audit log after each test.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, ensure};
@@ -52,21 +53,16 @@ pub(crate) fn verify(lab: &Lab) -> Result<()> {
 /// Returns the time spans in which lbstack's permissions were missing: from the deletion of a role or binding until all
 /// deleted ones were applied again, plus [`RBAC_DELAY`].
 fn revoked(all: &[Entry]) -> Vec<(Timestamp, Timestamp)> {
-    let mut spans = Vec::new();
-    let mut deleted: Vec<&Entry> = Vec::new();
+    let (mut spans, mut since, mut deleted) = (Vec::new(), None, BTreeSet::new());
     for entry in all.iter().filter(|entry| affects_permissions(entry) && entry.is_write() && entry.code < 300) {
-        let same = |gone: &&Entry| gone.resource == entry.resource && gone.object == entry.object;
         if entry.verb == "delete" {
-            deleted.push(entry);
-            continue;
-        }
-        let Some(first) = deleted.iter().map(|gone| gone.at).min() else { continue };
-        deleted.retain(|gone| !same(gone));
-        if deleted.is_empty() {
-            spans.push((first, entry.at + RBAC_DELAY));
+            deleted.insert((&entry.resource, &entry.object));
+            since.get_or_insert(entry.at);
+        } else if deleted.remove(&(&entry.resource, &entry.object)) && deleted.is_empty() {
+            spans.extend(since.take().map(|since| (since, entry.at + RBAC_DELAY)));
         }
     }
-    spans.extend(deleted.iter().map(|gone| gone.at).min().map(|first| (first, Timestamp::MAX)));
+    spans.extend(since.map(|since| (since, Timestamp::MAX)));
     spans
 }
 

@@ -18,6 +18,7 @@ from_commit() {
     sed -i -E 's/^(name|default-run) = "lbstack"$/\1 = "lbstack-released"/' "$out/cli/Cargo.toml"
     target=$(realpath -m "$repository/target")
     cargo build --manifest-path "$out/Cargo.toml" --target-dir "$target" --workspace --example cases --bin lbstack-released \
+      --config=profile.dev.{debug=false,'split-debuginfo="off"'} \
       --config=profile.dev.package.{operator-core,speaker-core,chacha20,chacha20poly1305,poly1305}.opt-level=0 >&2
     "$tools/debug-image" "$out/image.tar" "docker.io/library/lbstack:$commit" "$target/debug/lbstack-released" >&2
   fi

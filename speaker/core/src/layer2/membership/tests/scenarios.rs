@@ -29,6 +29,7 @@ fn members_meet_and_know_each_other_s_facts() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn idle_members_wake_only_for_heartbeats() {
     let mut network = joined(3);
     network.run_for(Duration::from_secs(120));
@@ -68,6 +69,7 @@ fn node_restarted_without_its_incarnation_returns_and_delays_no_member() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn restarted_node_holds_down_only_if_it_was_declared_dead() {
     for (away, held) in [
         (Duration::from_secs(2), true),
@@ -103,6 +105,7 @@ fn lossy(seed: u64) -> impl Fn(usize, usize) -> bool {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn dead_node_that_restarts_under_packet_loss_finds_members_and_holds_down() {
     let (mut isolated, mut free) = (0, 0);
     for seed in 0..30 {
@@ -144,6 +147,7 @@ fn node_that_starts_after_a_death_learns_of_it_before_it_answers() {
 
 /// The API server is unreachable and last reported the dead node ready, so only other members can contradict it.
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn death_is_known_even_to_later_nodes_while_the_dead_node_is_listed() {
     let mut network = joined(4);
     network.kill(3);
@@ -166,6 +170,7 @@ fn death_is_known_even_to_later_nodes_while_the_dead_node_is_listed() {
 }
 
 #[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
 fn node_that_starts_after_a_rack_failure_learns_of_all_deaths() {
     let (mut network, dead) = (joined(16), 4..16);
     dead.clone().for_each(|node| network.kill(node));
