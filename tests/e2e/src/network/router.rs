@@ -50,7 +50,7 @@ pub struct Router<'lab, D> {
     chassis: Chassis,
 }
 
-/// The namespaces of a router. They are removed on drop, so that the next test can use the same number.
+/// The namespaces of a router. They are removed on drop, so that another router can use the same number.
 struct Chassis {
     host: Host,
     netns: Netns,

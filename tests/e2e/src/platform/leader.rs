@@ -1,7 +1,7 @@
 //! Finds the operator's leader, and stops it gracefully or abruptly.
 //!
 //! A stopped leader's pod is deleted too. Otherwise the kubelet would restart its container with a growing backoff, and
-//! later tests would have only one operator for minutes.
+//! the cluster would have only one operator for minutes.
 
 use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;

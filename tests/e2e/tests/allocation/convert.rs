@@ -8,7 +8,6 @@ use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::plain::{OTHER_CLASS, plain};
-use e2e::platform::served;
 use e2e::platform::spec::usual_pool;
 use e2e::platform::{DEFAULT_TIMEOUT, definitions, workload};
 use e2e::system::command;
@@ -70,9 +69,6 @@ fn converted(lab: &Lab, case: &Path) -> Result<Value> {
 
 fn takeover_keeps_addresses(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // Earlier tests leave the shared Service, whose address is in none of MetalLB's pools: `convert` would refuse that.
-    lab.observers().declare(|declared| _ = declared.changes.insert(format!("{}/web", served::NAMESPACE)));
-    lab.kubectl(&["delete", "service", "-n", served::NAMESPACE, "--all"])?;
     // With another class, lbstack ignores these Services, as if it were not installed yet.
     platform.replace_spec_and_wait(&json!({"loadBalancerClass": OTHER_CLASS, "pools": [usual_pool()]}))?;
     create_metallb_leftovers(lab)?;
@@ -114,8 +110,6 @@ fn create_metallb_leftovers(lab: &Lab) -> Result<()> {
         let metadata = json!({"name": name, "namespace": NAMESPACE});
         json!({"apiVersion": "metallb.io/v1beta1", "kind": kind, "metadata": metadata, "spec": spec})
     };
-    // No other test uses these ranges. An address that is retained for an earlier Service would not be handed out
-    // first.
     lab.apply(&workload::manifest(&[
         object("IPAddressPool", "lan", json!({"addresses": ["192.168.33.170-192.168.33.179"]})),
         object("IPAddressPool", "named", json!({"addresses": ["192.168.33.184/30"], "autoAssign": false})),

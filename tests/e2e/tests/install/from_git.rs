@@ -25,7 +25,7 @@ pub(crate) const TESTS: &[(&str, Test)] =
 
 /// The `--path` of `flux bootstrap`.
 const CLUSTER: &str = "clusters/home";
-/// The namespace of the user's application. That of the other tests may still be terminating, and Flux would fail on it.
+/// The namespace of the user's application.
 const APPS: &str = "home";
 const ADDRESS: &str = "192.168.33.240";
 

@@ -188,13 +188,9 @@ fn leader_dies(lab: &Lab) -> Result<()> {
     let [dead, standby, third] = shop.roles()?;
     // Once its node is NotReady, kube-proxy refuses connections to `single` with ICMP errors. The kernel's rate limit
     // would hide them from the status comparison, because each connection first causes a redirect.
-    let limit_icmp = |milliseconds: u32| {
-        let setting = format!("net.ipv4.icmp_ratelimit={milliseconds}");
-        [&standby, &third]
-            .into_iter()
-            .try_for_each(|node| lab.node(node)?.netns()?.run("sysctl", &["-w", &setting]).map(drop))
-    };
-    limit_icmp(0)?;
+    for node in [&standby, &third] {
+        lab.node(node)?.netns()?.run("sysctl", &["-w", "net.ipv4.icmp_ratelimit=0"])?;
+    }
     let mut objects = vec![annotated_service("included", "true"), workload::service(SHOP, "unowned")];
     objects.extend(["included", "unowned"].into_iter().flat_map(|app| [bare_pod(app, &dead), bare_pod(app, &standby)]));
     objects.extend([daemon_set("exempt"), annotated_service("exempt", "false")]);
@@ -220,7 +216,6 @@ fn leader_dies(lab: &Lab) -> Result<()> {
     shop.wait_endpoints("web", 3)?;
     sleep(Duration::from_secs(1));
     ensure!(shop.platform.operator_metric(FALSE_ALARMS)? <= before, "a reboot counted as a false alarm");
-    limit_icmp(1_000)?;
     Ok(())
 }
 
@@ -340,15 +335,12 @@ fn two_nodes(lab: &Lab) -> Result<()> {
     let removed = lab.node(&third)?;
     lab.kubectl(&["delete", "node", &third])?;
     removed.power_off()?;
-    let outcome = (|| {
-        shop.platform.wait_condition((UNAVAILABLE, "True", "TooFewSpeakers"), DEFAULT_TIMEOUT)?;
-        lab.node(&standby)?.power_off()?;
-        shop.platform.wait_pod_ready(SHOP, &shop.pod("web", &standby)?, false)?;
-        shop.has_marked(&[])
-    })();
+    shop.platform.wait_condition((UNAVAILABLE, "True", "TooFewSpeakers"), DEFAULT_TIMEOUT)?;
+    lab.node(&standby)?.power_off()?;
+    shop.platform.wait_pod_ready(SHOP, &shop.pod("web", &standby)?, false)?;
+    shop.has_marked(&[])?;
     lab.register_node(&NodeOptions::worker(&third))?;
     removed.power_on()?;
-    outcome?;
     shop.repair()?;
     Ok(())
 }

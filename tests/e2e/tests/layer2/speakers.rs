@@ -155,7 +155,6 @@ fn owner_restarts_without_endpoints(lab: &Lab) -> Result<()> {
     let replaced = wait_metric(&platform, &elected, "lbstack_speaker_withheld{reason=\"NoEndpoints\"}", 1.0)
         .and_then(|()| platform.delete_speakers(&[platform.speaker_pod(&owner)?]))
         .and_then(|()| platform.end_hold_downs());
-    // Restore the Service after a failure too, because other tests need it.
     select(Value::Null)?;
     let answered = replaced.and_then(|()| served.wait_owner_is(&elected, SOON * 4));
     platform.restore()?;
@@ -198,10 +197,8 @@ fn drain_on(lab: &Lab) -> Result<()> {
     for [make, undo] in triggers {
         let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
         lab.kubectl(make)?;
-        let moved = served.wait_other_owner(&owner);
-        // Restore the node after a failure too, because other tests need it.
+        let moved = served.wait_other_owner(&owner)?;
         lab.kubectl(undo)?;
-        let moved = moved?;
         served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
         let report = probe.stop()?;
         lab.log(format_args!("{make:?} moved the address from {owner} to {moved} and back: {report}"));

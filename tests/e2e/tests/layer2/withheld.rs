@@ -166,13 +166,11 @@ fn node_reasons(lab: &Lab) -> Result<()> {
         };
         speaker.forget();
         lab.kubectl(change.make)?;
-        let reported = until(&format!("b to report {reason}"), DEFAULT_TIMEOUT, || match everywhere {
+        until(&format!("b to report {reason}"), DEFAULT_TIMEOUT, || match everywhere {
             true => withheld(&platform, "b", &address, reason),
             false => speaker.has_counted(reason),
-        });
-        // Undo after a failure too: a node that stays excluded would fail later tests.
+        })?;
         undo(&platform, change, reason)?;
-        reported?;
         platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     }
     Ok(())

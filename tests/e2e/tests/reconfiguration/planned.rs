@@ -167,7 +167,6 @@ fn services_in(plan: &Value) -> impl Iterator<Item = &Value> {
     items(&plan["services"]).filter(|change| is_of_test(&change["service"]))
 }
 
-/// Other tests may have left Services in the cluster.
 fn is_of_test(key: &Value) -> bool {
     key.as_str().and_then(|key| key.split('/').next()) == Some(NAMESPACE)
 }

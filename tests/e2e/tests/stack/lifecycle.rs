@@ -33,7 +33,6 @@ const QUIET_PERIOD: Duration = Duration::from_secs(12);
 fn forced_reconciles_change_nothing(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let flux = platform.gitops.flux();
-    // The first reconcile may revert manual edits from earlier tests.
     flux.reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let before = settled_versions(&platform)?;
@@ -79,7 +78,7 @@ fn without_version(mut metadata: Value) -> Value {
     metadata
 }
 
-/// Waits until the versions stop changing, for example after an earlier test's rollout, and returns them.
+/// Waits until the versions stop changing, and returns them.
 fn settled_versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
     platform.wait_operators()?;
     platform.wait_speakers()?;

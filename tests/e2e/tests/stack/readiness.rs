@@ -23,7 +23,6 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 
 fn idle_stack(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    // Addresses that earlier tests released take a moment to leave the counts.
     until("the stack to report a healthy status", DEFAULT_TIMEOUT, || reports_healthy_status(&platform))
 }
 
@@ -66,7 +65,7 @@ fn reports_healthy_status(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
-/// The target is 15 s. The test allows over ten times that and prints the measured time.
+/// The target is 15 s. The test allows for a busy machine and prints the measured time.
 fn crashing_speaker(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let pods = ["-l", "lbstack.dev/component=speaker", "--field-selector=spec.nodeName=c", "-o", "name"];

@@ -1,8 +1,5 @@
 //! The operator without a stack, as a process outside the cluster with the administrator's kubeconfig. It allocates
 //! from directly created pools and releases its Lease quickly on SIGTERM.
-//!
-//! These tests run before lbstack is installed and remove the CRD afterwards. An operator in another namespace would
-//! mark the installed stack as `WrongNamespace`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -57,11 +54,10 @@ fn direct_pools(lab: &Lab) -> Result<()> {
     let crd = repository().join(CRD);
     lab.kubectl(&["apply", "--server-side", "-f", crd.to_str().context("the path of the CRD")?])?;
     lab.apply(&workload::namespace(OPERATOR_NAMESPACE).to_string())?;
-    let outcome = serves_its_class(lab);
-    // Deleting this CRD removes everything that the operator created, so the next test starts with an empty cluster.
+    serves_its_class(lab)?;
+    // Deleting this CRD removes everything that the operator created.
     definitions::delete(lab, "loadbalancerstacks.lbstack.dev")?;
     lab.remove_namespace(OPERATOR_NAMESPACE)?;
-    outcome?;
     definitions::wait_ours_gone(lab)?;
     nothing_is_installed(lab)
 }
@@ -107,7 +103,6 @@ fn serves_its_class(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "service", "-n", OPERATOR_NAMESPACE, "ours", "classless", "next"]).map(drop)
 }
 
-/// Avoids `Platform`, which starts Flux. Flux would cache kinds that the next test needs to be unknown.
 fn addresses(lab: &Lab, service: &str) -> Result<Vec<String>> {
     let service = lab.get_json(&["service", "-n", OPERATOR_NAMESPACE, service])?;
     let ingress = service["status"]["loadBalancer"]["ingress"].as_array().cloned().unwrap_or_default();

@@ -30,16 +30,7 @@ const QUIET_PERIOD: Duration = Duration::from_secs(4);
 /// The same after a restart, when an address may appear unannounced. That is debounced for 10 s.
 const QUIET_PERIOD_AFTER_RESTART: Duration = Duration::from_secs(11);
 
-/// Removes the Services after a failure too, because they would slow down every later test.
 pub(super) fn restarts_write_nothing(lab: &Lab) -> Result<()> {
-    let outcome = restarts(lab);
-    lab.observers().declare(|declared| declared.changes_everywhere |= outcome.is_err());
-    lab.remove_namespace(NAMESPACE)?;
-    crate::installed(lab)?.restore()?;
-    outcome
-}
-
-fn restarts(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::shared(&platform)?;
     let many = json!({"name": "many", "addresses": ["172.30.0.0/16"], "autoAssign": false});
