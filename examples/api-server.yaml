@@ -8,6 +8,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       addresses: [192.168.33.200-192.168.33.239]

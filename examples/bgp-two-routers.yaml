@@ -6,6 +6,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: routed
       addresses: [192.168.32.0/24]

@@ -10,6 +10,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       addresses: [10.252.252.100/30]

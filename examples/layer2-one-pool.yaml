@@ -8,6 +8,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       addresses: [192.0.2.240/28]

@@ -7,6 +7,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   # When a pool shrinks or is removed, each affected Service gets a new address and keeps the old one for an hour. A
   # Service that requests its address by name keeps it.
   onRemoval: Renumber

@@ -8,7 +8,7 @@ metadata:
   namespace: lbstack-system
 spec:
   # Keep one field: if the stack had pools before, Flux's server-side apply turns `spec: {}` into null.
-  onRemoval: Drain
+  rollout: Guarded
 ---
 apiVersion: lbstack.dev/v1alpha1
 kind: IPAddressPool

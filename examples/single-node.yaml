@@ -8,6 +8,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: node
       addresses: [203.0.113.10]

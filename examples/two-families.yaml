@@ -6,6 +6,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: ipv4
       addresses: [192.0.2.240/28]

@@ -7,6 +7,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       autoAssign: true

@@ -87,6 +87,9 @@ fn propose(survey: &Survey, args: &Args) -> anyhow::Result<Proposal> {
     });
     proposal.line(&format!("  namespace: {:?}", namespace.unwrap_or(DEFAULT_NAMESPACE)));
     proposal.line("spec:");
+    proposal
+        .line("  # The operator holds back a change that would leave an address without a node, interface or peer.");
+    proposal.line("  rollout: Guarded");
     add_class(survey, &mut proposal);
     add_pools(survey, args, &mut proposal)?;
     if survey.excludes_all_nodes() {

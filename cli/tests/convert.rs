@@ -90,6 +90,7 @@ fn check_case(case: &Path) {
     }
 
     let spec = serde_yaml::from_str::<Value>(&stdout).unwrap()["spec"].take();
+    assert_eq!(spec["rollout"], "Guarded");
     check_pools(&spec, &expect);
     assert_same(
         &list(&spec["bgpPeers"]).iter().map(|peer| peer_view(peer, &spec)).collect::<Vec<_>>(),
@@ -228,7 +229,7 @@ fn holder(name: &str, address: &str, edit: impl FnOnce(&mut Value)) -> String {
 fn output_is_a_short_manifest_with_names_first() {
     let run = convert(POOL);
     let expected = "apiVersion: lbstack.dev/v1alpha1\nkind: LoadBalancerStack\nmetadata:\n  name: lbstack\n  \
-                    namespace: lbstack-system\nspec:\n  pools:\n    - name: lan\n      addresses:\n        \
+                    namespace: lbstack-system\nspec:\n  rollout: Guarded\n  pools:\n    - name: lan\n      addresses:\n        \
                     - 192.0.2.16/28\n  l2Advertisements:\n    - name: lan\n";
     assert_eq!((run.code, run.stdout.as_str(), run.stderr.as_str()), (0, expected, ""));
 }

@@ -172,6 +172,8 @@ reasons! {
         "the announcing interface has no default route, so replies to routed clients leave through another one",
         "if those clients cannot connect, set spec.nodeRules, and name the interface's router in the L2Advertisement's \
          gateways";
+    AwaitingTurn = "AwaitingTurn", Info, "the session keeps its old settings until the new ones work on other nodes",
+        "if this stays, the stack's condition PeersEstablished names the node on which they fail";
 }
 
 impl AnnouncementReason {

@@ -13,10 +13,10 @@ use crate::bgp_peer::BGPPeerSpec;
 use crate::community::CommunityAlias;
 use crate::ip_address_pool::IPAddressPoolSpec;
 use crate::l2_advertisement::L2AdvertisementSpec;
-use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval, SpeakerPorts, SpeakersSpec};
+use crate::stack::{DrainOn, FastFailover, OnDeletion, OnRemoval, Rollout, SpeakerPorts, SpeakersSpec};
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, Toleration};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -90,6 +90,42 @@ pub struct Content {
     /// The switch `nodeRules`. A speaker has rules only if the install allows that too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub node_rules: bool,
+    /// How this configuration reaches the speakers.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub rollout: Rollout,
+    /// Increases whenever a peer's password changes, so that a new password is a new configuration. The Secret has the
+    /// same number under [`crate::names::object::PASSWORD_REVISION_KEY`], unless it is 0.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub password_revision: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The sessions whose turn it is to reset for a configuration. The ConfigMap has them as JSON under
+/// [`crate::names::object::TURNS_KEY`] while a staged rollout lasts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Turns {
+    /// The number of that configuration.
+    pub configuration: u64,
+    /// The nodes that may reset their session, by the name of the peer.
+    pub nodes: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Turns {
+    /// Reads the ConfigMap's value. A missing or malformed one gives no node a turn.
+    #[must_use]
+    pub fn read(text: Option<&str>) -> Self {
+        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
+    /// Whether `node` may reset its session with `peer` for the configuration with this number.
+    #[must_use]
+    pub fn allows(&self, configuration: u64, peer: &str, node: &str) -> bool {
+        self.configuration == configuration && self.nodes.get(peer).is_some_and(|nodes| nodes.contains(node))
+    }
 }
 
 impl Content {

@@ -15,6 +15,10 @@ pub mod object {
     pub const CONFIGURATION: &str = "lbstack-configuration";
     /// The key of the JSON document in [`CONFIGURATION`].
     pub const CONFIGURATION_KEY: &str = "configuration.json";
+    /// The key of that ConfigMap that holds the turns of a staged rollout.
+    pub const TURNS_KEY: &str = "turns.json";
+    /// The key of [`BGP_PASSWORDS`] that holds the revision of the passwords. No peer can have this name.
+    pub const PASSWORD_REVISION_KEY: &str = "_revision";
     /// The ConfigMap that records the last holder of each released address.
     pub const LEDGER: &str = "lbstack-ledger";
     /// The Secret with the membership key. It is created once and never logged.

@@ -97,8 +97,8 @@ pub struct LoadBalancerStackSpec {
     /// Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_approval: Option<bool>,
-    /// The ID of the one change that `requireApproval` lets through. `lbstack plan` prints it, and so does the
-    /// condition `Stalled`.
+    /// The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled`
+    /// gives it, and for `requireApproval` so does `lbstack plan`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<String>,
     /// Gives the Kubernetes API a highly available address. Without `nodeRules`, kubelets, the service proxy and the
@@ -110,6 +110,24 @@ pub struct LoadBalancerStackSpec {
     /// the capability `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_rules: Option<bool>,
+    /// How a change reaches the speakers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<Rollout>,
+}
+
+/// How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others
+/// follow once it works there. `Guarded`: the operator also holds back a change that leaves an announced address without
+/// a node, interface or peer. `Immediate`: all nodes change at once. Default: `Staged`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum Rollout {
+    /// An edit that resets BGP sessions goes to one node first.
+    #[default]
+    Staged,
+    /// Like `Staged`, and a change that leaves an announced address without a node, interface or peer is held back.
+    Guarded,
+    /// All nodes change at once.
+    Immediate,
 }
 
 /// The address of the Kubernetes API. The nodes whose API server is ready announce it.

@@ -5,6 +5,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   # With Renumber or Release, the Service that holds 192.0.2.240 moves, and the plan is disruptive.
   onRemoval: Drain
   pools:

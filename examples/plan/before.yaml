@@ -6,6 +6,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       addresses: [192.0.2.240-192.0.2.242]

@@ -1,4 +1,5 @@
 stack:
+  rollout: Guarded
   pools:
     - name: production
       addresses: [192.0.2.240/28] # In your nodes' subnet, unused, and outside the DHCP range.

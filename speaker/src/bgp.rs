@@ -20,9 +20,9 @@ use std::io;
 use std::net::IpAddr;
 
 use anyhow::Context;
-use crds::speaker::SessionStatus;
 use kube::Client;
 pub(crate) use metrics::Metrics;
+use report::SessionReport;
 use runtime::health::Part;
 use speaker_core::view::{MedState, NodeName};
 use supervisor::Supervisor;
@@ -116,7 +116,7 @@ impl Bgp {
 #[derive(Debug)]
 pub(crate) struct Driver {
     /// One status for each desired peer, sorted by name. The list is empty until the handover has been tried.
-    sessions: watch::Receiver<Vec<SessionStatus>>,
+    sessions: watch::Receiver<Vec<SessionReport>>,
     stop: watch::Sender<Option<Stop>>,
 }
 

@@ -129,6 +129,7 @@ pub(crate) fn snapshot(nodes: &[&str]) -> Snapshot {
     Snapshot {
         configuration: Some(Arc::new(observe::configuration(&document(1)).unwrap())),
         configuration_error: None,
+        turns: Arc::default(),
         services: Arc::new([]),
         nodes: Arc::new(nodes.iter().map(|name| (NodeName::from(*name), Arc::new(facts.clone()))).collect()),
         speakers: Arc::new(

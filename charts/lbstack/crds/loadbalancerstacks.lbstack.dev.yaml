@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "6"
+    lbstack.dev/crd-number: "7"
   name: loadbalancerstacks.lbstack.dev
 spec:
   group: lbstack.dev
@@ -88,9 +88,7 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
               approved:
-                description: >-
-                  The ID of the one change that `requireApproval` lets through. `lbstack plan`
-                  prints it, and so does the condition `Stalled`.
+                description: "The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled` gives it, and for `requireApproval` so does `lbstack plan`."
                 type: string
               bfdProfiles:
                 description: The BFD profiles, with the fields of a BFDProfile.
@@ -1362,6 +1360,13 @@ spec:
               requireApproval:
                 description: "Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running. Default: false."
                 type: boolean
+              rollout:
+                description: "How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others follow once it works there. `Guarded`: the operator also holds back a change that leaves an announced address without a node, interface or peer. `Immediate`: all nodes change at once. Default: `Staged`."
+                enum:
+                - Staged
+                - Guarded
+                - Immediate
+                type: string
               speakers:
                 description: The settings of the speakers and their DaemonSet.
                 properties:

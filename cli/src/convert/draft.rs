@@ -188,6 +188,7 @@ impl Draft {
         if self.pools.is_empty() && self.spec["apiServer"].is_null() {
             self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }
+        self.spec["rollout"] = json!(crds::stack::Rollout::Guarded);
         json!({
             "apiVersion": format!("{GROUP}/{VERSION}"),
             "kind": "LoadBalancerStack",

@@ -5,11 +5,12 @@ use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 
 /// These keys come first in a map, in this order. The others follow alphabetically.
-const KEY_ORDER: [&str; 17] = [
+const KEY_ORDER: [&str; 18] = [
     "apiVersion",
     "kind",
     "metadata",
     "name",
+    "rollout",
     "loadBalancerClass",
     "pools",
     "l2Advertisements",

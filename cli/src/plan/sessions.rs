@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crds::stack::Rollout;
 use operator_core::reach::{Peer, Reach};
 use operator_core::simulation::Decision;
 use resolved::ConfiguredPeer;
@@ -62,7 +63,14 @@ pub(super) fn compare(before: State<'_>, after: State<'_>) -> Vec<SessionChange>
             add(Action::Close, None, "nodeSelectors changed; the nodes that no longer match close their session");
         }
         if let Some(reason) = reset_reason((before.0, old), (after.0, new)) {
-            add(Action::Reset, both.map(|(from, to)| &from & &to), &reason);
+            let nodes = both.map(|(from, to)| &from & &to);
+            let is_staged =
+                content_of(after.0).rollout != Rollout::Immediate && nodes.as_ref().is_none_or(|it| it.len() > 1);
+            add(
+                Action::Reset,
+                nodes,
+                &(reason + if is_staged { "; the reset is staged, so one node goes first" } else { "" }),
+            );
         }
     }
     changes.sort_by_key(|change| change.action);

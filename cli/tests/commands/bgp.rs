@@ -35,3 +35,18 @@ fn password_that_ends_in_a_line_break_gets_a_warning_that_hides_it() {
     let clean = Checkout::with(&[("all.yaml", &routed("peerASN: 64501, password: hunter2"))]);
     clean.run("validate all.yaml").expect(0, &[]).hides("line break");
 }
+
+#[test]
+fn reset_is_disruptive_and_staged_unless_the_rollout_is_immediate() {
+    let with = |asn: u32, rollout: &str| {
+        stack(&format!("{rollout}bgpPeers: [{{name: tor, myASN: 1, peerASN: {asn}, peerAddress: 192.0.2.254}}]"))
+    };
+    let clone = Checkout::with(&[("stack.yaml", &with(2, ""))]);
+    clone.write("stack.yaml", &with(2, "rollout: Guarded, ")).run("plan").expect(0, &["Safe"]);
+    clone.write("stack.yaml", &with(3, "")).run("plan").expect(3, &["peerASN changed; the reset is staged"]);
+    clone
+        .write("stack.yaml", &with(3, "rollout: Immediate, "))
+        .run("plan")
+        .expect(3, &["peerASN changed"])
+        .hides("staged");
+}

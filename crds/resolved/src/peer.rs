@@ -3,6 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::{BfdProfile, Family, Password, Selector};
 
 mod reset;
@@ -18,8 +20,8 @@ pub struct ConfiguredPeer {
     pub needs_password: bool,
 }
 
-/// The settings of one session.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The settings of one session. Other releases read them in a handover: add fields only with a default.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerConfig {
     /// Name of the `BGPPeer`; unique among the peers of a node.
     pub name: String,
@@ -42,6 +44,7 @@ pub struct PeerConfig {
     /// Time between attempts to connect; `None` is exponential back-off.
     pub connect_time: Option<Duration>,
     /// TCP MD5 password (RFC 2385).
+    #[serde(skip)]
     pub password: Option<Password>,
     /// BFD timers; `None` disables BFD.
     pub bfd: Option<BfdProfile>,
@@ -132,7 +135,7 @@ impl PeerConfig {
 }
 
 /// The AS number that a peer must have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerAsn {
     /// This one.
     Exactly(u32),
@@ -143,7 +146,7 @@ pub enum PeerAsn {
 }
 
 /// Where a peer is.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
     /// At this address.
     Address(IpAddr),

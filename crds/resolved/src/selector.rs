@@ -4,6 +4,7 @@
 //! matches nothing here.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::Arc;
 
 /// The labels of an object. A clone is cheap.
@@ -16,6 +17,11 @@ impl Labels {
     pub fn get(&self, key: &str) -> Option<&str> {
         let found = self.0.binary_search_by(|(candidate, _)| candidate.as_ref().cmp(key)).ok()?;
         self.0.get(found).map(|(_, value)| value.as_ref())
+    }
+
+    /// The keys and their values, sorted by key.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(key, value)| (&**key, &**value))
     }
 
     /// Whether a label is set to any value.
@@ -84,13 +90,29 @@ impl Selector {
 }
 
 impl Requirement {
-    fn holds(&self, labels: &Labels) -> bool {
+    /// Whether these labels meet the condition.
+    #[must_use]
+    pub fn holds(&self, labels: &Labels) -> bool {
         let value = labels.get(&self.key);
         match &self.operator {
             Operator::In(values) => value.is_some_and(|value| values.contains(value)),
             Operator::NotIn(values) => value.is_none_or(|value| !values.contains(value)),
             Operator::Exists => value.is_some(),
             Operator::DoesNotExist => value.is_none(),
+        }
+    }
+}
+
+impl fmt::Display for Requirement {
+    /// Writes the syntax of `kubectl --selector`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (key, list) = (&self.key, |values: &BTreeSet<String>| Vec::from_iter(values.iter().cloned()).join(","));
+        match &self.operator {
+            Operator::In(values) if values.len() == 1 => write!(f, "{key}={}", list(values)),
+            Operator::In(values) => write!(f, "{key} in ({})", list(values)),
+            Operator::NotIn(values) => write!(f, "{key} notin ({})", list(values)),
+            Operator::Exists => f.write_str(key),
+            Operator::DoesNotExist => write!(f, "!{key}"),
         }
     }
 }

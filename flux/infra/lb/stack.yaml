@@ -4,6 +4,7 @@ metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  rollout: Guarded
   pools:
     - name: production
       # Addresses of your nodes' segment that nothing else uses and that DHCP does not hand out.

@@ -208,6 +208,26 @@ impl<'r, 'a> Path<'r, 'a> {
     }
 }
 
+impl fmt::Display for Advertisement<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.medium {
+            Medium::Layer2 { .. } => write!(f, "L2Advertisement {}", self.name),
+            Medium::Bgp { .. } => write!(f, "BGPAdvertisement {}", self.name),
+        }
+    }
+}
+
+impl Way<'_> {
+    /// Its protocol.
+    #[must_use]
+    pub const fn protocol(self) -> Protocol {
+        match self {
+            Self::Layer2 => Protocol::Layer2,
+            Self::Peer(_) => Protocol::Bgp,
+        }
+    }
+}
+
 impl fmt::Display for Way<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

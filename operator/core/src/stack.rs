@@ -12,4 +12,5 @@ pub mod configuration;
 pub mod error;
 pub mod input;
 pub mod object;
+pub mod rollout;
 pub mod status;

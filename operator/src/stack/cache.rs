@@ -8,6 +8,7 @@ use crds::condition::ConditionType;
 use crds::names::object::BGP_PASSWORDS;
 use operator_core::json::{condition, text};
 use operator_core::stack::object::{Kind, ObjectId};
+use operator_core::stack::rollout;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -190,6 +191,10 @@ fn reduced_speaker(object: &Value) -> Value {
     if let Some(sessions) = object["status"]["bgp"]["sessions"].as_array() {
         let sessions: Vec<_> = sessions.iter().map(|session| pick(session, &["peer", "state", "lastError"])).collect();
         status["bgp"] = json!({"sessions": sessions});
+        status["progress"] = json!(rollout::progress(object));
+    }
+    if let Some(member) = object["status"].get("member") {
+        status["member"] = pick(member, &["interfaces"]);
     }
     let partial = ConditionType::MembershipPartial.as_str();
     if !condition(object, partial).is_null() {

@@ -27,6 +27,7 @@ use operator_core::stack::configuration::{StackPresence, empty_configuration};
 use operator_core::stack::input::election::{StackRole, elect};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, Owner, Ownership, is_leaving, is_ours};
+use operator_core::stack::rollout::Stager;
 use operator_core::stack::status::kstatus::Cause;
 use operator_core::stack::status::observed::{ApplyResults, Run};
 use operator_core::stack::status::report::Now;
@@ -53,6 +54,7 @@ pub(crate) struct Controller {
     definitions: Definitions,
     settled: Settled,
     reporter: Reporter,
+    stager: Stager,
     own: Option<OwnPod>,
     node_rules: Permission,
     active: Option<Configuration>,
@@ -79,6 +81,7 @@ impl Controller {
             cache: Cache::default(),
             definitions: Definitions::default(),
             settled: Settled::default(),
+            stager: Stager::default(),
             own: None,
             node_rules: Permission::default(),
             active: None,
@@ -166,12 +169,13 @@ impl Controller {
             fast_failover: self.links.fast_failover.borrow().clone().unwrap_or(ConditionUpdate::Unchanged),
         };
         let now = Now { instant: Instant::now().into_std(), wall };
-        wake.at(self.reporter.objects(&mut self.cache, &outcome, now).await.0);
         if let Some(stack) = &stack {
             wake.at(self.reporter.stack(&mut self.cache, stack, &outcome, now).await.0);
         } else {
             self.context.metrics.stack.set_conditions(&[]);
         }
+        let is_proved = stack.is_none() || self.reporter.has_proved(outcome.active);
+        wake.at(self.reporter.objects(&mut self.cache, &outcome, is_proved, now).await.0);
         wake
     }
 

@@ -3,12 +3,18 @@
 use crate::stack::cache::{Cache, Watched};
 use crds::condition::ConditionType;
 use crds::names::object;
+use crds::stack::SpeakersSpec;
+use operator_core::address::Holdings;
 use operator_core::json::{self, condition};
+use operator_core::reach;
 use operator_core::stack::children::api_server::ApiServers;
+use operator_core::stack::children::daemonset::{self, OwnPod};
 use operator_core::stack::children::diff::Observed;
 use operator_core::stack::input::manifests::Manifests;
 use operator_core::stack::object::{Kind, ObjectId};
-use operator_core::stack::status::sessions;
+use operator_core::stack::rollout::Participant;
+use operator_core::stack::status::{fleet, sessions};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,6 +80,45 @@ pub(crate) fn sessions(cache: &Cache) -> sessions::Reported {
         Some((speaker["metadata"]["name"].as_str()?.to_owned(), sessions.collect()))
     };
     cache.all(Watched::Speakers).filter_map(read).collect()
+}
+
+/// The Nodes. One whose speaker was declared dead counts as NotReady.
+pub(crate) fn nodes(cache: &Cache, holdings: Option<&Holdings>) -> Vec<fleet::Node> {
+    let dead = holdings.map(|holdings| holdings.dead_speakers.clone()).unwrap_or_default();
+    cache.all(Watched::Nodes).map(|node| fleet::Node::read(node).or_dead(&dead)).collect()
+}
+
+/// The nodes whose speakers have reported.
+pub(crate) fn participants(cache: &Cache, namespace: &str, nodes: &[fleet::Node]) -> Vec<Participant> {
+    let ready = fleet::ready_nodes(cache.all(Watched::Slices));
+    let read = |node: &fleet::Node| {
+        let status = &cache.get(Watched::Speakers, namespace, &node.name)?["status"];
+        Some(Participant {
+            node: node.name.clone(),
+            is_live: node.is_ready && ready.contains(&node.name),
+            is_counted: node.is_counted(),
+            configuration: status["configuration"].as_u64()?,
+            sessions: BTreeMap::deserialize(&status["progress"]).unwrap_or_default(),
+        })
+    };
+    nodes.iter().filter_map(read).collect()
+}
+
+/// The nodes that have a speaker, with the interfaces that it has reported, and those that `spec` would give one.
+///
+/// A node that is down keeps its interfaces, so that a reboot lets no change through that the guard holds back.
+pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: Option<&SpeakersSpec>) -> Vec<reach::Node> {
+    let Some(set) = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER) else { return Vec::new() };
+    let (present, wanted) =
+        (&set["spec"]["template"]["spec"], daemonset::pod(&spec.cloned().unwrap_or_default(), &OwnPod::default()));
+    let read = |node: fleet::Node| {
+        let speaker =
+            cache.get(Watched::Speakers, namespace, &node.name).filter(|_| fleet::is_selected(&node, present));
+        let interfaces = speaker.and_then(|it| Vec::deserialize(&it["status"]["member"]["interfaces"]).ok());
+        let is_new = node.is_ready && !fleet::takes_speaker(&node, present) && fleet::takes_speaker(&node, &wanted);
+        (interfaces.is_some() || is_new).then_some(reach::Node { name: node.name, labels: node.labels, interfaces })
+    };
+    cache.all(Watched::Nodes).map(fleet::Node::read).filter_map(read).collect()
 }
 
 /// The nodes whose speakers cannot reach all other speakers.

@@ -21,6 +21,7 @@ use crds::{Configuration, LoadBalancerStackStatus, support};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
+use operator_core::json;
 use operator_core::stack::children::daemonset::{GOSSIP_PORT, gossip_port};
 use operator_core::stack::children::inventory::Inventory;
 use operator_core::stack::children::node_rules;
@@ -96,6 +97,8 @@ struct ActiveStack {
     uid: String,
     debounce: Debouncer,
     is_working: bool,
+    /// The number of the latest configuration that was Ready.
+    proved: Option<u64>,
     source_due: Option<Instant>,
     source: Option<Source>,
 }
@@ -141,8 +144,7 @@ impl Reporter {
             return wake;
         }
         let daemonset = cache.get(Watched::Objects(Kind::DaemonSet), &self.context.namespace, SPEAKER);
-        let dead = outcome.holdings.as_ref().map(|holdings| holdings.dead_speakers.clone()).unwrap_or_default();
-        let nodes: Vec<_> = cache.all(Watched::Nodes).map(|node| Node::read(node).or_dead(&dead)).collect();
+        let nodes = observe::nodes(cache, outcome.holdings.as_deref());
         let mut fleet = fleet(cache, &nodes, daemonset, stack, now);
         fleet.awaits_operator = outcome.is_superseded;
         match daemonset.filter(|_| !fleet.missing.is_empty() || !fleet.is_rolled_out) {
@@ -151,6 +153,7 @@ impl Reporter {
         }
         let sessions = outcome.active.map_or_else(Sessions::default, |configuration| {
             Sessions::count(&configuration.content, &nodes, &fleet, &observe::sessions(cache))
+                .with_rollout(&observe::participants(cache, &self.context.namespace, &nodes))
         });
         wake.at(fleet.look_again.map(|left| Instant::now() + left.unsigned_abs()));
         let source = self.source(stack, &mut wake).await;
@@ -167,6 +170,7 @@ impl Reporter {
             holdings: outcome.holdings.as_deref(),
             policy: policy(stack, outcome),
             is_working: self.active.is_working,
+            is_unproved: !self.has_proved(outcome.active) && stack.status.observed_generation > Some(0),
             awaits_new: self.active.is_working
                 && self.progress_since.is_none_or(|since| since + ANNOUNCE_GRACE > Instant::now()),
         };
@@ -178,7 +182,7 @@ impl Reporter {
         self.context.metrics.stack.set_conditions(&wanted.conditions);
         self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
         wake.at(look_again.map(Instant::from_std));
-        if let Some(until) = self.hold_back(&report.stack_state) {
+        if let Some(until) = self.hold_back(&report) {
             wake.at(until);
             return wake;
         }
@@ -189,23 +193,34 @@ impl Reporter {
 
     /// Determines whether a change is in progress, including one that the previous leader started.
     fn begin(&mut self, stack: &Stack, outcome: &Outcome<'_>) {
+        let shown = stack.status.configuration.as_ref().map(|shown| shown.number);
         if self.active.uid != stack.uid {
-            self.active = ActiveStack { uid: stack.uid.clone(), ..ActiveStack::default() };
+            let proved =
+                shown.filter(|_| report::ready(&stack.status) == Ready::True && !report::is_reconciling(&stack.status));
+            self.active = ActiveStack { uid: stack.uid.clone(), proved, ..ActiveStack::default() };
         }
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let is_undecided = report::ready(&stack.status) == Ready::Unknown;
-        let is_changing = outcome.has_written || outcome.is_superseded;
+        let is_changing =
+            outcome.has_written || outcome.is_superseded || outcome.active.is_some_and(|it| Some(it.number) != shown);
         self.active.is_working |= is_changing || is_new || is_undecided || report::is_reconciling(&stack.status);
     }
 
+    /// Whether the stack has been Ready with this configuration.
+    pub(crate) fn has_proved(&self, configuration: Option<&Configuration>) -> bool {
+        self.active.proved == configuration.map(|configuration| configuration.number)
+    }
+
     /// Returns the time until which a change in progress stays unreported.
-    fn hold_back(&mut self, stack_state: &StackState) -> Option<Instant> {
-        if let StackState::Progressing(..) = stack_state {
+    fn hold_back(&mut self, report: &Report<'_>) -> Option<Instant> {
+        if let StackState::Progressing(..) | StackState::Unproved(..) = report.stack_state {
             let since = *self.progress_since.get_or_insert_with(Instant::now);
             return Some(since + PROGRESS_DELAY).filter(|until| *until > Instant::now());
         }
         self.progress_since = None;
-        self.active.is_working &= !matches!(stack_state, StackState::Good(_));
+        if let StackState::Good(_) = report.stack_state {
+            (self.active.is_working, self.active.proved) = (false, report.configuration.map(|it| it.number));
+        }
         None
     }
 
@@ -254,8 +269,14 @@ impl Reporter {
         }
     }
 
-    /// Reports on each configuration object whether it is active.
-    pub(crate) async fn objects(&mut self, cache: &mut Cache, outcome: &Outcome<'_>, now: Now) -> Wake {
+    /// Reports on each configuration object whether it is active. `is_proved` says that the configuration has been Ready.
+    pub(crate) async fn objects(
+        &mut self,
+        cache: &mut Cache,
+        outcome: &Outcome<'_>,
+        is_proved: bool,
+        now: Now,
+    ) -> Wake {
         let mut wake = Wake::default();
         let results = outcome.evaluation.as_ref().map(|evaluation| evaluation.direct.as_slice());
         self.track_errors(results.unwrap_or_default(), now.instant);
@@ -266,6 +287,7 @@ impl Reporter {
         for (id, object) in configuration_objects(cache, Watched::Objects) {
             let is_ours = is_ours(&object);
             let result = results.into_iter().flatten().find(|v| v.kind == id.kind.as_str() && v.name == id.name);
+            let is_active = is_active && (is_proved || !is_edited_path(&id, &object));
             let result = result.filter(|v| is_active || v.error.is_some() || is_reported_active(&object));
             // An object that was just deleted may still be in the cache.
             let is_removed = is_ours && outcome.planned.as_ref().is_some_and(|planned| !planned.contains(&id));
@@ -438,6 +460,13 @@ fn fleet(cache: &Cache, nodes: &[Node], daemonset: Option<&Value>, stack: &Stack
     let ready = fleet::ready_nodes(cache.all(Watched::Slices));
     let spared = (report::ready(&stack.status) == Ready::True).then_some(now.wall);
     fleet::evaluate(nodes, daemonset, &ready, spared)
+}
+
+/// Whether the object is a peer or an advertisement that was active before an edit. Flux may apply it without checking
+/// the stack, so its new generation is reported only once the stack has been Ready with it.
+fn is_edited_path(id: &ObjectId, object: &Value) -> bool {
+    [Kind::BGPPeer, Kind::BGPAdvertisement, Kind::L2Advertisement].contains(&id.kind)
+        && json::condition(object, ConditionType::Ready.as_str())["status"] == "True"
 }
 
 fn is_reported_active(object: &Value) -> bool {

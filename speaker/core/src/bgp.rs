@@ -23,5 +23,5 @@ pub use error::{ConnectFailure, Error, Limitation};
 pub use message::Notification;
 pub use next_hop::{InterfaceAddress, LocalAddresses};
 pub use resolved::{Family, Password, PeerAsn, PeerConfig, Target};
-pub use session::{Output, Peer, Session, Shutdown, State};
+pub use session::{Output, Peer, Session, Shutdown, Stage, State};
 pub use table::{Attributes, RouteTable};

@@ -7,18 +7,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crds::speaker::SessionStatus;
+use crds::configuration::Turns;
+use crds::stack::Rollout;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
-use speaker_core::bgp::Peer;
 use speaker_core::bgp::routes::{Drain, Forwarding, Input, Phase, Startup, routes};
+use speaker_core::bgp::{Peer, Stage};
 use speaker_core::eligibility::{Arrivals, Withheld};
 use speaker_core::view::{KubeProxy, MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
+use super::report::SessionReport;
 use crate::cluster::observe;
-use crate::cluster::snapshot::Snapshot;
+use crate::cluster::snapshot::{Accepted, Snapshot};
 use crate::host::links::Links;
 
 mod passwords;
@@ -27,6 +29,7 @@ mod shutdown;
 mod speakers;
 mod warnings;
 
+use passwords::Admitted;
 pub(crate) use passwords::PasswordGate;
 pub(crate) use report::{Report, Reports};
 pub(crate) use shutdown::Shutdown;
@@ -47,7 +50,7 @@ pub(crate) struct Inputs {
     /// Whether kube-proxy passed its latest check; `None` before the first.
     pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
     /// The state of the driver's sessions, sorted by peer.
-    pub(crate) sessions: watch::Receiver<Vec<SessionStatus>>,
+    pub(crate) sessions: watch::Receiver<Vec<SessionReport>>,
     /// True once this pod ends without a successor.
     pub(crate) ending: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
@@ -70,6 +73,8 @@ pub(crate) struct Advertiser {
     inputs: Inputs,
     outputs: Outputs,
     passwords: PasswordGate,
+    /// The number of the latest configuration whose passwords have arrived too; 0 before the first.
+    configuration: u64,
     startup: Startup,
     drain: Drain,
     arrivals: Arrivals,
@@ -78,7 +83,17 @@ pub(crate) struct Advertiser {
 impl Advertiser {
     pub(crate) fn new(node: NodeName, pod: String, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
         let arrivals = Arrivals::with_overlap(node.clone(), ROUTE_OVERLAP);
-        Self { node, pod, inputs, outputs, passwords, startup: Startup::default(), drain: Drain::default(), arrivals }
+        Self {
+            node,
+            pod,
+            inputs,
+            outputs,
+            passwords,
+            configuration: 0,
+            startup: Startup::default(),
+            drain: Drain::default(),
+            arrivals,
+        }
     }
 
     /// Runs until the watches end.
@@ -126,8 +141,9 @@ impl Advertiser {
         let (nodes, serving) = (observe::nodes(&snapshot), speakers::serving(&snapshot));
         let (established, arriving) = (speakers::sessions(&snapshot), self.arrivals.nodes());
         let api_servers_not_ready = self.inputs.api_servers_not_ready.borrow_and_update().clone();
+        let node = self.node.clone();
         let routes = routes(&Input {
-            node: &self.node,
+            node: &node,
             configuration: &accepted.facts,
             peers: &accepted.peers,
             services: &services,
@@ -142,15 +158,32 @@ impl Advertiser {
         });
         let sessions = self.inputs.sessions.borrow_and_update().clone();
         let previous = self.outputs.desired.borrow().clone();
-        let Some(admitted) = self.passwords.admit(routes.peers, previous.as_deref(), &sessions) else { return };
-        // The driver lags behind a changed list of peers, and reports nothing while it takes over from an older pod.
-        if sessions.iter().map(|session| &session.peer).eq(admitted.peers.iter().map(|peer| &peer.config.name)) {
-            let report = Report::new(routes.addresses, &node_addresses, sessions, admitted.problems);
+        let Some(mut admitted) = self.passwords.admit(routes.peers, previous.as_deref(), &sessions) else { return };
+        self.stage(&mut admitted, accepted, &snapshot.turns);
+        // The driver lags behind a new configuration, and reports nothing while it takes over from an older pod.
+        let wanted = admitted.peers.iter().map(|peer| (&peer.config.name, self.configuration));
+        if sessions.iter().map(|session| (&session.status.peer, session.configuration)).eq(wanted) {
+            let report =
+                Report::new(self.configuration, routes.addresses, &node_addresses, sessions, admitted.problems);
             let report = report.check_subnets(&accepted.facts, &services, &self.inputs.links.borrow());
             publish(&self.outputs.reports, Arc::new(report));
         }
         publish(&self.outputs.desired, admitted.peers.into());
         self.outputs.ready.set();
+    }
+
+    /// The ConfigMap and the Secret arrive separately. A configuration counts, and its turns apply, only with its own
+    /// passwords.
+    fn stage(&mut self, admitted: &mut Admitted, accepted: &Accepted, turns: &Turns) {
+        let is_complete = admitted.problems.is_empty() && self.passwords.has_revision(accepted.password_revision);
+        if is_complete {
+            self.configuration = accepted.facts.number;
+        }
+        for peer in &mut admitted.peers {
+            let has_turn = is_complete && turns.allows(self.configuration, &peer.config.name, self.node.as_str());
+            let must_wait = accepted.rollout != Rollout::Immediate && !has_turn;
+            peer.stage = Stage { configuration: self.configuration, must_wait };
+        }
     }
 
     fn forwarding(&mut self, snapshot: &Snapshot, now: Instant) -> Forwarding {

@@ -21,8 +21,10 @@ use crate::bfd;
 type Definition<T> = (&'static str, MetricType, &'static str, fn(&T) -> u64);
 
 const BGP: [Definition<Report>; 12] = [
-    ("bgp_session_up", Gauge, "1 while established", |it| (it.status.state == SessionState::Established).into()),
-    ("bgp_announced_prefixes_total", Gauge, "Prefixes sent", |it| it.status.prefixes_sent.unsigned_abs()),
+    ("bgp_session_up", Gauge, "1 while established", |it| {
+        (it.session.status.state == SessionState::Established).into()
+    }),
+    ("bgp_announced_prefixes_total", Gauge, "Prefixes sent", |it| it.session.status.prefixes_sent.unsigned_abs()),
     ("bgp_pending_prefixes_total", Gauge, "Prefixes that the peer should have", |it| it.prefixes_wanted as u64),
     ("bgp_updates", Counter, "UPDATE messages sent", |it| it.counters.updates_sent),
     ("bgp_updates_total_received", Unknown, "UPDATE messages received", |it| it.counters.updates_received),
@@ -68,7 +70,7 @@ type Labels = [(&'static str, String); 3];
 
 fn labels(report: &Report) -> Labels {
     let peer = report.address.map(|address| address.to_string()).unwrap_or_default();
-    [("peer", peer), ("vrf", report.vrf.clone().unwrap_or_default()), ("name", report.status.peer.clone())]
+    [("peer", peer), ("vrf", report.vrf.clone().unwrap_or_default()), ("name", report.session.status.peer.clone())]
 }
 
 fn encode<T>(encoder: &mut DescriptorEncoder, definitions: &[Definition<T>], series: &[(Labels, T)]) -> fmt::Result {

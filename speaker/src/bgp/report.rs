@@ -13,9 +13,18 @@ use crate::bfd;
 /// The reports of all sessions, by peer name.
 pub(super) type Reports = watch::Sender<BTreeMap<String, Report>>;
 
+/// A session's status, with the configuration that it was computed from.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct SessionReport {
+    pub(super) status: SessionStatus,
+    pub(super) configuration: u64,
+    /// The session keeps its old settings until this node's turn.
+    pub(super) awaits_turn: bool,
+}
+
 #[derive(Debug, Clone)]
 pub(super) struct Report {
-    pub(super) status: SessionStatus,
+    pub(super) session: SessionReport,
     pub(super) address: Option<SocketAddr>,
     pub(super) vrf: Option<String>,
     pub(super) prefixes_wanted: usize,

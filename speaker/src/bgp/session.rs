@@ -21,7 +21,7 @@ use tokio::time;
 use super::claims::{Claim, Claims};
 use super::other_speaker;
 use super::path::{self, Path};
-use super::report::{self, Report, Reports};
+use super::report::{self, Report, Reports, SessionReport};
 use super::transport::{self, Event, Transport};
 use crate::bfd;
 
@@ -138,10 +138,11 @@ impl Task {
 
     fn take_peer(&mut self) {
         let peer = self.peer.borrow_and_update().clone();
-        if peer.config.target != self.session.config().target {
+        let target = self.session.config().target.clone();
+        self.session.handle_peer(peer, Instant::now());
+        if self.session.config().target != target {
             self.path = None;
         }
-        self.session.handle_peer(peer, Instant::now());
     }
 
     fn handle_transport(&mut self, event: Event, buffer: &[u8]) {
@@ -248,7 +249,11 @@ impl Task {
         self.status = status.clone();
         let config = self.session.config();
         let report = Report {
-            status,
+            session: SessionReport {
+                status,
+                configuration: self.session.configuration(),
+                awaits_turn: self.session.awaits_turn(),
+            },
             address: self.peer_address().map(|address| SocketAddr::new(address, config.port)),
             vrf: config.vrf.clone(),
             prefixes_wanted: self.session.prefixes_wanted(),

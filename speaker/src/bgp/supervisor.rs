@@ -6,7 +6,6 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crds::speaker::SessionStatus;
 use futures::future::OptionFuture;
 use runtime::deadline::sleep_until;
 use speaker_core::bgp::{Peer, Shutdown};
@@ -15,6 +14,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{self, Instant};
 
+use super::report::SessionReport;
 use super::session::{End, Frozen, Shared, Task};
 use crate::bfd;
 use crate::handover::socket;
@@ -50,7 +50,7 @@ struct Running {
 pub(super) struct Supervisor {
     desired: watch::Receiver<Desired>,
     stop: watch::Receiver<Option<Stop>>,
-    statuses: watch::Sender<Vec<SessionStatus>>,
+    statuses: watch::Sender<Vec<SessionReport>>,
     socket_name: String,
     shared: Shared,
     running: BTreeMap<String, Running>,
@@ -63,7 +63,7 @@ impl Supervisor {
         shared: Shared,
         desired: watch::Receiver<Desired>,
         stop: watch::Receiver<Option<Stop>>,
-        statuses: watch::Sender<Vec<SessionStatus>>,
+        statuses: watch::Sender<Vec<SessionReport>>,
     ) -> Self {
         let socket_name = format!("lbstack-bgp/{namespace}");
         Self { desired, stop, statuses, socket_name, shared, running: BTreeMap::new(), tasks: JoinSet::new() }
@@ -160,7 +160,7 @@ impl Supervisor {
     /// Publishes the statuses once every session has reported, so that readers never see a partial list.
     fn publish(&self) {
         let reports = self.shared.reports.borrow();
-        let all: Option<Vec<_>> = self.running.keys().map(|name| Some(reports.get(name)?.status.clone())).collect();
+        let all: Option<Vec<_>> = self.running.keys().map(|name| Some(reports.get(name)?.session.clone())).collect();
         if let Some(all) = all.filter(|all| *all != *self.statuses.borrow()) {
             self.statuses.send_replace(all);
         }

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crds::speaker::{BFDState, SessionState};
+use crds::speaker::{BFDState, SessionState, SessionStatus};
 use ipnet::IpNet;
 use prometheus_client::registry::Registry;
 use rtnetlink::{LinkUnspec, RouteMessageBuilder};
@@ -51,7 +51,7 @@ fn config() -> PeerConfig {
 
 fn peers(config: PeerConfig, hosts: &[u8]) -> Desired {
     let route = |host: &u8| (IpNet::from(IpAddr::from([198, 51, 100, *host])), Arc::default());
-    Some([Peer { config, routes: hosts.iter().map(route).collect() }].into())
+    Some([Peer { stage: Default::default(), config, routes: hosts.iter().map(route).collect() }].into())
 }
 
 struct Speaker {
@@ -69,7 +69,10 @@ impl Speaker {
     }
 
     async fn status(&self, condition: impl Fn(&SessionStatus) -> bool) -> SessionStatus {
-        self.driver.sessions.clone().wait_for(|all| all.first().is_some_and(&condition)).await.unwrap()[0].clone()
+        self.driver.sessions.clone().wait_for(|all| all.first().is_some_and(|it| condition(&it.status))).await.unwrap()
+            [0]
+        .status
+        .clone()
     }
 
     async fn error(&self) -> String {

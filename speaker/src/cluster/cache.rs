@@ -336,6 +336,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
     Snapshot {
         configuration: configuration.map(Arc::new),
         configuration_error: None,
+        turns: Arc::default(),
         services: services.collect(),
         nodes: Arc::new(nodes.collect()),
         speakers: Arc::new(speakers.collect()),

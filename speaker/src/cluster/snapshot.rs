@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use crds::configuration::Turns;
 use crds::speaker::NodeAddress;
-use crds::stack::DrainOn;
+use crds::stack::{DrainOn, Rollout};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use speaker_core::bgp::routes::{ConfiguredPeer, Established};
 use speaker_core::view::{self, MemberRecord, NodeName, Service};
@@ -25,6 +26,8 @@ pub(crate) struct Snapshot {
     pub(crate) configuration: Option<Arc<Accepted>>,
     /// Why the latest configuration could not be parsed.
     pub(crate) configuration_error: Option<Arc<str>>,
+    /// The BGP sessions that may reset for new settings.
+    pub(crate) turns: Arc<Turns>,
     /// Services of type LoadBalancer that hold addresses, by name.
     pub(crate) services: Arc<[HeldService]>,
     pub(crate) nodes: Arc<BTreeMap<NodeName, Arc<NodeFacts>>>,
@@ -49,6 +52,9 @@ pub(crate) struct Accepted {
     pub(crate) facts: Arc<view::Configuration>,
     /// The BGP peers of all nodes, sorted by name.
     pub(crate) peers: Vec<ConfiguredPeer>,
+    pub(crate) rollout: Rollout,
+    /// The revision of the passwords that belong to these peers.
+    pub(crate) password_revision: u64,
     /// The class that is served in addition to lbstack's own. If empty, Services without a class are served.
     pub(crate) load_balancer_class: String,
     /// The taints and cordon that drain a node, in addition to the annotation or label.

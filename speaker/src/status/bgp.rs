@@ -9,15 +9,19 @@ use crate::bgp::advertiser::Report;
 use crate::cluster::rank::Rank;
 
 /// Adds sessions and BGP addresses to a status. Without a report it keeps what the API server has (`present`), so that
-/// a rollout does not show sessions as down.
+/// a rollout does not show sessions as down. The status gets the lower configuration number of its two parts.
 pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, rank: Rank, present: &SpeakerStatus) {
     let Some(report) = report else {
         (status.sessions, status.bgp) = (present.sessions.clone(), present.bgp.clone());
         let groups = present.address_groups.iter().filter(|group| group.protocol == Protocol::Bgp);
         status.address_groups.extend(groups.cloned());
+        if present.bgp.is_some() {
+            status.configuration = status.configuration.min(present.configuration);
+        }
         status.warnings.extend(warnings::kept(present, &Report::WARNINGS));
         return;
     };
+    status.configuration = status.configuration.min(Some(report.configuration));
     if !report.sessions.is_empty() {
         let announcing_count = i64::try_from(report.announced().count()).unwrap_or(i64::MAX);
         status.sessions = Some(format!("{}/{}", report.established(), report.sessions.len()));
@@ -50,6 +54,17 @@ mod tests {
     use speaker_core::eligibility::Withheld;
 
     use super::*;
+
+    #[test]
+    fn status_has_the_lowest_configuration_of_its_parts() {
+        let present = SpeakerStatus { configuration: Some(5), bgp: Some(BGPStatus::default()), ..Default::default() };
+        for (of_bgp, expected) in [(Some(6), 6), (Some(8), 7), (None, 5)] {
+            let mut status = SpeakerStatus { configuration: Some(7), ..SpeakerStatus::default() };
+            let report = of_bgp.map(|configuration| Report { configuration, ..Report::default() });
+            add(&mut status, report.as_ref(), Rank::default(), &present);
+            assert_eq!(status.configuration, Some(expected));
+        }
+    }
 
     #[test]
     fn sessions_and_bgp_addresses_are_published_and_kept_while_unknown() {

@@ -15,6 +15,7 @@ mod last_route;
 mod outbid;
 mod passwords;
 mod readiness;
+mod rollout;
 mod sessions;
 mod shell;
 mod shutdown_and_boot;
@@ -29,6 +30,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("bfd", bfd::TESTS),
         ("passwords", passwords::TESTS),
         ("readiness", readiness::TESTS),
+        ("rollout", rollout::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),
         ("last_route", last_route::TESTS),

@@ -11,6 +11,7 @@ mod helm_release;
 mod manifests_to_chart;
 mod manual;
 mod metallb;
+mod mistake;
 mod monitoring;
 mod quick_start;
 mod release;
@@ -22,6 +23,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("quick_start", quick_start::TESTS),
         ("release", release::TESTS),
         ("helm_release", helm_release::TESTS),
+        ("mistake", mistake::TESTS),
         ("terraform", terraform::TESTS),
         ("flux", flux::TESTS),
         ("helm", helm::TESTS),

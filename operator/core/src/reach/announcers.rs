@@ -19,6 +19,8 @@ use crate::stack::children::api_server::service_key;
 use crate::stack::children::daemonset::{self, OS_LABEL, OwnPod};
 use crate::stack::status::fleet;
 
+mod obstacles;
+
 /// A Node, with what its speaker reports.
 #[derive(Clone, Debug)]
 pub struct Node {
@@ -54,6 +56,8 @@ pub struct Announcers<'r, 'a> {
     api_server: Option<ServiceKey>,
     /// The positions in `speakers` that each path selects, by advertisement and way. Many addresses share a path.
     selected: BTreeMap<(&'a str, Origin, Way<'a>), Vec<usize>>,
+    /// Why each path selects no node, if it selects none. The search for the nearest label is too slow to repeat.
+    unmatched: BTreeMap<(&'a str, Origin, Way<'a>), Option<String>>,
 }
 
 #[derive(Debug)]
@@ -90,6 +94,7 @@ impl<'r, 'a> Announcers<'r, 'a> {
             speakers: nodes.map(|nodes| nodes.iter().map(speaker).collect()),
             api_server: reach.content.api_server.as_ref().map(|settings| service_key(&settings.namespace)),
             selected: BTreeMap::new(),
+            unmatched: BTreeMap::new(),
         }
     }
 
@@ -99,8 +104,7 @@ impl<'r, 'a> Announcers<'r, 'a> {
         let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(|it| it.1.clone())));
         let paths = advertisements.into_iter().flat_map(|it| reach.paths(it, Family::of(address)));
         let Some(speakers) = &self.speakers else { return paths.map(Path::way).collect() };
-        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
-        let ignores_label = holders.iter().all(|(key, _)| self.api_server.as_ref() == Some(*key));
+        let ignores_label = self.ignores_exclude_label(holders);
         // The interfaces that each layer-2 path names, by the position of the speaker.
         let (mut ways, mut layer2) = (BTreeSet::new(), BTreeMap::<usize, Vec<_>>::new());
         for path in paths {
@@ -115,6 +119,11 @@ impl<'r, 'a> Announcers<'r, 'a> {
         }
         ways.extend(layer2.iter().any(|(at, named)| speakers[*at].can_answer(address, named)).then_some(Way::Layer2));
         ways
+    }
+
+    /// Control-plane nodes have the exclude label, so it does not apply to the API server's address.
+    fn ignores_exclude_label(&self, holders: &[(&ServiceKey, Labels)]) -> bool {
+        holders.iter().all(|(key, _)| self.api_server.as_ref() == Some(*key))
     }
 }
 

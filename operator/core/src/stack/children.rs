@@ -11,6 +11,7 @@ pub mod passwords;
 pub mod plan;
 
 use crate::stack::object::{Child, Kind, Ownership};
+use crds::configuration::Turns;
 use crds::names::{label, object};
 use crds::stack::SpeakersSpec;
 use crds::{CommunitySpec, Configuration, LoadBalancerStackSpec};
@@ -41,11 +42,14 @@ pub(super) fn materialised(ownership: &Ownership, spec: &LoadBalancerStackSpec) 
 }
 
 /// The ConfigMap that activates `configuration`. It has no stack label, so that it survives renaming the stack.
-pub(super) fn config_map(ownership: &Ownership, configuration: &Configuration) -> Child {
+pub(super) fn config_map(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Child {
     // This cannot fail, because the type has only string keys and no floating-point numbers.
     let text = serde_json::to_string(configuration).unwrap_or_default();
     let ownership = Ownership { stack: None, ..ownership.clone() };
-    let data = json!({object::CONFIGURATION_KEY: text});
+    let mut data = json!({object::CONFIGURATION_KEY: text});
+    if !turns.nodes.is_empty() {
+        data[object::TURNS_KEY] = json!(turns).to_string().into();
+    }
     ownership.child(Kind::ConfigMap, object::CONFIGURATION, Map::from_iter([("data".to_owned(), data)]))
 }
 

@@ -3,6 +3,7 @@
 pub mod accept;
 pub mod active;
 pub mod approval;
+pub mod guard;
 
 use self::accept::{AcceptInput, DirectResult, StackPart, accept};
 use self::approval::Approval;

@@ -11,14 +11,15 @@ use crate::stack::cache::Watched;
 use crate::stack::observe;
 use crate::stack::own_pod;
 use crate::wake::Wake;
-use crds::configuration::Configuration;
-use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, MEMBERSHIP_SECRET};
+use crds::configuration::{Configuration, Turns};
+use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, MEMBERSHIP_SECRET, TURNS_KEY};
+use crds::stack::Rollout;
 use operator_core::address::Holdings;
 use operator_core::stack::children::diff::prune;
 use operator_core::stack::children::plan::{Plan, PlanInput, StepName, plan};
 use operator_core::stack::configuration::accept::{digest_of_offered, takes_from_holders};
 use operator_core::stack::configuration::active::{Stored, next};
-use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate};
+use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::input::password;
 use operator_core::stack::object::{Kind, ObjectId, Ownership};
@@ -97,7 +98,35 @@ impl Controller {
     fn evaluate(&self, presence: StackPresence<'_>, holdings: Option<&Holdings>) -> Evaluation {
         let Context { load_balancer_class, pod_name, .. } = &self.context;
         let settings = Settings { load_balancer_class, needs_image: pod_name.is_none(), assumes_approval: false };
-        evaluate(&self.cache, settings, presence, self.active.as_ref(), holdings)
+        let mut evaluation = evaluate(&self.cache, settings, presence, self.active.as_ref(), holdings);
+        let active = self.active.as_ref().map(|active| &active.content);
+        if let Some(content) = &mut evaluation.content {
+            let revision = active.map_or(0, |active| active.password_revision);
+            content.password_revision =
+                password::revision(&self.collected_passwords(), revision, &evaluation.passwords);
+        }
+        if let (StackPresence::Here(stack), Some(active), Some(holdings)) = (presence, active, holdings) {
+            let speakers = evaluation.spec.as_ref().and_then(|spec| spec.speakers.as_ref());
+            let nodes = observe::announcers(&self.cache, &self.context.namespace, speakers);
+            guard::apply(&mut evaluation, stack, active, holdings, &nodes);
+        }
+        evaluation
+    }
+
+    fn collected_passwords(&self) -> password::Passwords {
+        password::of_collected(self.cache.get(Watched::Passwords, &self.context.namespace, BGP_PASSWORDS))
+    }
+
+    /// The turns to store beside the `wanted` configuration.
+    fn turns(&mut self, wanted: Option<&Configuration>, holdings: Option<&Holdings>, wake: &mut Wake) -> Turns {
+        let namespace = &self.context.namespace;
+        let config_map = self.cache.get(Watched::Objects(Kind::ConfigMap), namespace, CONFIGURATION);
+        let stored = Turns::read(config_map.and_then(|it| it["data"][TURNS_KEY].as_str()));
+        let Some((wanted, holdings)) = wanted.zip(holdings) else { return stored };
+        let participants = observe::participants(&self.cache, namespace, &observe::nodes(&self.cache, Some(holdings)));
+        let turns = self.stager.turns(stored, wanted.number, (&participants, holdings), Instant::now().into_std());
+        wake.at(self.stager.poll_timeout().map(Instant::from_std));
+        turns
     }
 
     /// The number that the next configuration must exceed. The stack's status and the speakers remember it even if the
@@ -134,12 +163,12 @@ impl Controller {
             ownership,
             spec: good.as_ref().map(|(_, spec)| spec),
             configuration: wanted.as_ref(),
+            turns: &self.turns(wanted.as_ref(), holdings, wake),
             own: &own,
         });
         if let Some(wanted) = &wanted {
             // A peer that stays at its last good version keeps the password that it has.
-            let collected = self.cache.get(Watched::Passwords, &ownership.namespace, BGP_PASSWORDS);
-            let mut passwords = password::of_collected(collected);
+            let mut passwords = self.collected_passwords();
             passwords.extend(evaluation.passwords.clone());
             plan = plan.with_passwords(ownership, &wanted.content, &passwords);
             plan = plan.with_api_server(ownership, &wanted.content, &observe::api_servers(&self.cache));
@@ -176,7 +205,8 @@ impl Controller {
         let change = self.active.as_ref().zip(wanted).filter(|(present, wanted)| wanted.digest != present.digest);
         let Some((present, wanted)) = change else {
             self.removals.remove(&pass);
-            return false;
+            // The guard also covers the speakers' placement, which is not part of the digest.
+            return holdings.is_none() && self.active.as_ref().is_some_and(|it| it.content.rollout == Rollout::Guarded);
         };
         let Some(holdings) = holdings else { return true };
         let offered = digest_of_offered(&wanted.content);

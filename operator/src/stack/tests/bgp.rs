@@ -40,19 +40,24 @@ async fn passwords_reach_only_the_collected_secret_and_follow_their_source() {
     // Everything but the passwords themselves is independent of them, digests included.
     let public = |api: &Api| {
         let mut all = api.contents();
-        all.retain(|path, _| path != SOURCE && !path.contains("/leases/") && !path.contains("/events/"));
+        all.retain(|path, _| {
+            path != SOURCE && path != SECRET && !path.contains("/leases/") && !path.contains("/events/")
+        });
         all.insert(PASSWORDS.to_owned(), api.get(PASSWORDS).unwrap()["metadata"]["annotations"].clone());
         all.insert(STACK.to_owned(), api.get(STACK).unwrap()["status"]["configuration"].clone());
         all
     };
-    let before = public(&api);
-    api.edit(SOURCE, |secret| secret["data"]["password"] = encoded("third-word"));
-    settle(&api).await;
-    assert_eq!(api.get(PASSWORDS).unwrap()["data"]["named"], encoded("third-word"));
-    api.edit(STACK, |stack| stack["spec"]["bgpPeers"][0]["password"] = json!("fourth-word"));
-    settle(&api).await;
-    assert_eq!(api.get(PASSWORDS).unwrap()["data"]["inline"], encoded("fourth-word"));
-    assert_eq!(public(&api), before);
+    let (other, _operator) = with_passwords().await;
+    for (api, named, inline) in [(&api, "third-word", "fourth-word"), (&other, "fifth-word", "sixth-word")] {
+        api.edit(SOURCE, |secret| secret["data"]["password"] = encoded(named));
+        settle(api).await;
+        assert_eq!(api.get(PASSWORDS).unwrap()["data"]["named"], encoded(named));
+        api.edit(STACK, |stack| stack["spec"]["bgpPeers"][0]["password"] = json!(inline));
+        settle(api).await;
+        assert_eq!(api.get(PASSWORDS).unwrap()["data"]["inline"], encoded(inline));
+    }
+    assert_eq!(public(&api), public(&other));
+    assert_eq!(configuration(&api.get(CONFIG).unwrap())["number"], 3, "each new password is a new configuration");
     let mut all = api.contents();
     all.get_mut(STACK).unwrap()["spec"] = Value::Null;
     assert!(!json!(all).to_string().contains("-word"));

@@ -17,7 +17,7 @@ fuzz_target!(|input: &[u8]| {
     let target = Target::Address([192, 0, 2, 1].into());
     let config = PeerConfig { dual_stack: true, ..PeerConfig::new("router", 64512, PeerAsn::External, target) };
     let routes = [(IpAddr::from([198, 51, 100, 7]).into(), Arc::default())].into_iter().collect();
-    let mut session = Session::new(Peer { config, routes }, 1, now);
+    let mut session = Session::new(Peer { stage: Default::default(), config, routes }, 1, now);
     session.handle_timeout(now);
     session.handle_connected(LocalAddresses { connection: NODE.into(), ipv4: None, ipv6: None }, NODE, now);
     let mut rest = input;

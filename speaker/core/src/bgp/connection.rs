@@ -63,6 +63,9 @@ impl Counters {
 pub struct Snapshot {
     #[serde(flatten)]
     pub(super) fingerprint: Fingerprint,
+    /// The settings in use, without the password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) settings: Option<PeerConfig>,
     offer: Offer,
     local: LocalAddresses,
     router: RouterOpen,
@@ -131,10 +134,11 @@ impl Connection {
         Self { phase, offer, local, inbox, outbox, last_received: now, last_keepalive: now, last_progress: now }
     }
 
-    pub(super) fn snapshot(&self, config: &PeerConfig) -> Option<Snapshot> {
+    pub(super) fn snapshot(&self, config: &PeerConfig, fingerprint: Fingerprint) -> Option<Snapshot> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         Some(Snapshot {
-            fingerprint: Fingerprint::of(config),
+            fingerprint,
+            settings: Some(PeerConfig { password: None, ..config.clone() }),
             offer: self.offer,
             local: self.local,
             router: router.clone(),

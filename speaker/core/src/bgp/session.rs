@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
+use super::fingerprint::Fingerprint;
 use super::message::{self, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::Offer;
@@ -52,6 +53,17 @@ pub struct Peer {
     pub config: PeerConfig,
     /// Routes of both families. The session sends those of the families that it has negotiated.
     pub routes: RouteTable,
+    /// Where the settings and routes come from, and when they apply.
+    pub stage: Stage,
+}
+
+/// The place of a peer's settings in a rollout.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Stage {
+    /// The number of the configuration that they were computed from.
+    pub configuration: u64,
+    /// It is not this node's turn, so an established session keeps its old settings if the new ones would end it.
+    pub must_wait: bool,
 }
 
 /// An action for the socket's owner. Bytes to send come from [`Session::pending`].
@@ -86,6 +98,12 @@ enum Link {
 #[derive(Debug)]
 pub struct Session {
     config: PeerConfig,
+    /// The settings that wait for this node's turn, or for the end of the established connection.
+    deferred: Option<PeerConfig>,
+    /// Identifies `config` while that is the previous speaker's, which comes without its password.
+    inherited: Option<Fingerprint>,
+    /// See [`Stage::configuration`].
+    configuration: u64,
     routes: RouteTable,
     link: Link,
     /// Attempts that have failed in a row.
@@ -106,6 +124,9 @@ impl Session {
     pub fn new(peer: Peer, seed: u64, now: Instant) -> Self {
         Self {
             config: peer.config,
+            deferred: None,
+            inherited: None,
+            configuration: peer.stage.configuration,
             routes: peer.routes,
             link: Link::Idle { retry_at: now },
             failures: 0,
@@ -119,32 +140,46 @@ impl Session {
         }
     }
 
-    /// Continues the established connection of another process. If the settings have changed, it resets that connection.
-    pub fn resume(peer: Peer, snapshot: Snapshot, seed: u64, now: Instant) -> Self {
-        let mut session = Self::new(peer, seed, now);
-        let unchanged = snapshot.fingerprint.matches(&session.config);
+    /// Continues the established connection of another process. Changed settings apply as in [`Session::handle_peer`].
+    pub fn resume(peer: Peer, mut snapshot: Snapshot, seed: u64, now: Instant) -> Self {
+        // Releases before 0.5.0 pass no settings on, so their connection cannot wait with other ones.
+        let must_wait = peer.stage.must_wait && snapshot.settings.is_some();
+        let config = snapshot.settings.take().unwrap_or_else(|| peer.config.clone());
+        let mut session = Self::new(Peer { config, ..peer }, seed, now);
+        session.inherited = Some(snapshot.fingerprint.clone());
         let mut context = Context { config: &session.config, counters: &mut session.counters, now };
         session.link = Link::Open { connection: Box::new(Connection::resume(snapshot, &mut context)), since: now };
         session.was_established = true;
-        if !unchanged {
-            session.reset_for_new_settings(now);
-        }
+        session.configure(peer.config, must_wait, now);
         session
     }
 
     /// The state that [`Session::resume`] needs; `None` unless the session is established.
     pub fn snapshot(&self) -> Option<Snapshot> {
-        self.connection()?.snapshot(&self.config)
+        let fingerprint = self.inherited.clone().unwrap_or_else(|| Fingerprint::of(&self.config));
+        self.connection()?.snapshot(&self.config, fingerprint)
     }
 
-    /// Takes new settings and routes. Only settings that are fixed for a connection reset it.
+    /// Takes new settings and routes. Only settings that are fixed for a connection reset it, and only in this node's turn.
     pub fn handle_peer(&mut self, peer: Peer, now: Instant) {
-        let must_reset = !self.config.resetting_changes(&peer.config).is_empty();
-        (self.config, self.routes) = (peer.config, peer.routes);
+        (self.routes, self.configuration) = (peer.routes, peer.stage.configuration);
+        self.configure(peer.config, peer.stage.must_wait, now);
+        self.drive(now, |_, _| Ok(()));
+    }
+
+    fn configure(&mut self, config: PeerConfig, must_wait: bool, now: Instant) {
+        let must_reset = match &self.inherited {
+            Some(fingerprint) => !fingerprint.matches(&config),
+            None => !self.config.resetting_changes(&config).is_empty(),
+        };
+        if must_wait && self.state() == State::Established && (must_reset || self.config.may_stop_bfd(&config)) {
+            self.deferred = Some(config);
+            return;
+        }
+        (self.config, self.deferred, self.inherited) = (config, None, None);
         if must_reset && !matches!(self.link, Link::Stopped) {
             self.reset_for_new_settings(now);
         }
-        self.drive(now, |_, _| Ok(()));
     }
 
     /// The TCP connection is open. `default_id` applies unless the settings have a router ID.
@@ -268,6 +303,16 @@ impl Session {
     /// The settings in use.
     pub fn config(&self) -> &PeerConfig {
         &self.config
+    }
+
+    /// The number of the configuration that the session has last been given.
+    pub fn configuration(&self) -> u64 {
+        self.configuration
+    }
+
+    /// Whether the session keeps older settings than those of that configuration.
+    pub fn awaits_turn(&self) -> bool {
+        self.deferred.is_some()
     }
 
     /// The present state.
@@ -401,6 +446,10 @@ impl Session {
 
     fn close(&mut self, notification: Option<Notification>, next: Link) {
         self.bfd_start = None;
+        // The router may have ended the session because it already has the new settings.
+        if let Some(config) = self.deferred.take() {
+            (self.config, self.inherited) = (config, None);
+        }
         match std::mem::replace(&mut self.link, next) {
             Link::Open { connection, .. } => {
                 let mut last = connection.into_pending();

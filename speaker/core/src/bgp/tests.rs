@@ -17,6 +17,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::testing::epoch;
 
+mod staged;
+
 const NODE_ID: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 10);
 const IPV4: &[u8] = &[1, 4, 0, 1, 0, 1];
 const IPV6: &[u8] = &[1, 4, 0, 2, 0, 1];
@@ -106,7 +108,7 @@ struct Rig {
 impl Rig {
     fn new(config: PeerConfig, routes: RouteTable) -> Self {
         let now = epoch();
-        Self { session: Session::new(Peer { config, routes }, 1, now), now }
+        Self { session: Session::new(Peer { stage: Default::default(), config, routes }, 1, now), now }
     }
 
     /// An established IPv4 session that has sent its routes.
@@ -160,7 +162,8 @@ impl Rig {
     }
 
     fn set_routes(&mut self, routes: RouteTable) {
-        self.session.handle_peer(Peer { config: self.session.config().clone(), routes }, self.now);
+        self.session
+            .handle_peer(Peer { stage: Default::default(), config: self.session.config().clone(), routes }, self.now);
     }
 
     /// The code and subcode of the NOTIFICATION with which the connection was closed.
@@ -452,12 +455,12 @@ fn only_settings_of_the_connection_reset_it() {
     let timers = Some(Duration::from_secs(2));
     let harmless =
         PeerConfig { bfd: Some(Default::default()), connect_time: timers, keepalive_time: timers, ..config() };
-    rig.session.handle_peer(Peer { config: harmless, routes: plain(&[]) }, rig.now);
+    rig.session.handle_peer(Peer { stage: Default::default(), config: harmless, routes: plain(&[]) }, rig.now);
     let (output, bfd_start, keepalive) = (rig.session.poll_output(), rig.wait(), rig.wait());
     assert_eq!((output, bfd_start + keepalive), (None, Duration::from_secs(2)));
     let config = PeerConfig { password: Some(Password::new("secret")), ..config() };
     assert!(!format!("{config:?}").contains("secret"));
-    rig.session.handle_peer(Peer { config, routes: plain(&[]) }, rig.now);
+    rig.session.handle_peer(Peer { stage: Default::default(), config, routes: plain(&[]) }, rig.now);
     assert_eq!((rig.closed_with(), rig.attempt()), (Some((6, 6)), Duration::ZERO));
 }
 
@@ -474,7 +477,7 @@ fn snapshot_json(config: PeerConfig) -> serde_json::Value {
 
 fn state_after_handover(snapshot: &serde_json::Value, config: PeerConfig) -> State {
     let snapshot = serde_json::from_str(&snapshot.to_string()).unwrap();
-    Session::resume(Peer { config, routes: plain(&[]) }, snapshot, 1, epoch()).state()
+    Session::resume(Peer { stage: Default::default(), config, routes: plain(&[]) }, snapshot, 1, epoch()).state()
 }
 
 #[test]
@@ -503,7 +506,10 @@ fn handover_from_release_0_2_keeps_a_session_with_the_same_password() {
 #[test]
 fn new_digest_of_the_same_password_keeps_the_session() {
     let mut rig = Rig::established(with_password("secret", 1), plain(&[]));
-    rig.session.handle_peer(Peer { config: with_password("secret", 2), routes: plain(&[]) }, rig.now);
+    rig.session.handle_peer(
+        Peer { stage: Default::default(), config: with_password("secret", 2), routes: plain(&[]) },
+        rig.now,
+    );
     assert_eq!(rig.session.state(), State::Established);
 }
 
@@ -732,7 +738,7 @@ fn resumed_session_finishes_partial_messages_and_withdraws_only_what_is_gone() {
     old.session.handle_sent(7, old.now);
     old.write(&keepalive()[..10]);
 
-    let peer = Peer { config: config(), routes: table(&hosts(1..4), Attributes::default()) };
+    let peer = Peer { stage: Default::default(), config: config(), routes: table(&hosts(1..4), Attributes::default()) };
     let mut new = Rig { session: Session::resume(peer, old.session.snapshot().unwrap(), 2, old.now), now: old.now };
     assert_eq!(new.session.prefixes_sent(), 3);
     new.write(&keepalive()[10..]);
@@ -743,7 +749,8 @@ fn resumed_session_finishes_partial_messages_and_withdraws_only_what_is_gone() {
 #[test]
 fn resumed_session_with_other_settings_is_reset() {
     let old = Rig::established(config(), plain(&[]));
-    let peer = Peer { config: PeerConfig { local_asn: 64513, ..config() }, routes: plain(&[]) };
+    let peer =
+        Peer { stage: Default::default(), config: PeerConfig { local_asn: 64513, ..config() }, routes: plain(&[]) };
     let mut new = Rig { session: Session::resume(peer, old.session.snapshot().unwrap(), 2, old.now), now: old.now };
     assert_eq!(new.closed_with(), Some((6, 6)));
 }

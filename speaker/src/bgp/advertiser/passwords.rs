@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::time::Duration;
 
-use crds::names::object::BGP_PASSWORDS;
-use crds::speaker::{SessionState, SessionStatus};
+use crds::names::object::{BGP_PASSWORDS, PASSWORD_REVISION_KEY};
+use crds::speaker::SessionState;
 use futures::StreamExt;
 use runtime::deadline::sleep_until;
 use speaker_core::bgp::routes::ConfiguredPeer;
 use speaker_core::bgp::{Peer, PeerConfig, RouteTable};
 use tokio::time::Instant;
 
+use crate::bgp::report::SessionReport;
 use crate::cluster::watch::passwords::{Passwords, Updates};
 
 /// How long a starting speaker waits for the Secret before it goes on with the peers that need no password.
@@ -64,7 +65,7 @@ impl PasswordGate {
         &mut self,
         wanted: Vec<(&ConfiguredPeer, RouteTable)>,
         previous: Option<&[Peer]>,
-        sessions: &[SessionStatus],
+        sessions: &[SessionReport],
     ) -> Option<Admitted> {
         self.set_needed(wanted.iter().any(|(peer, _)| peer.needs_password));
         if previous.is_none() && self.watch.as_ref().is_some_and(|watch| watch.first_read_by.is_some()) {
@@ -78,9 +79,17 @@ impl PasswordGate {
                 admitted.problems.insert(name.clone(), self.problem(name, kept.is_some()));
                 kept
             });
-            admitted.peers.extend(config.map(|config| Peer { config, routes }));
+            admitted.peers.extend(config.map(|config| Peer { stage: Default::default(), config, routes }));
         }
         Some(admitted)
+    }
+
+    /// Whether the Secret has the passwords of this revision, or no peer of this node needs it.
+    pub(super) fn has_revision(&self, revision: u64) -> bool {
+        self.watch.as_ref().is_none_or(|watch| {
+            let stored = watch.passwords.as_ref().and_then(|secret| secret.get(PASSWORD_REVISION_KEY));
+            stored.map_or(&b"0"[..], |stored| stored.expose()) == revision.to_string().as_bytes()
+        })
     }
 
     fn set_needed(&mut self, is_needed: bool) {
@@ -114,8 +123,8 @@ impl PasswordGate {
 
 /// The previous settings of a peer whose password is missing. Settings without a password last only as long as their
 /// session is established.
-fn kept(name: &str, previous: &[Peer], sessions: &[SessionStatus]) -> Option<PeerConfig> {
+fn kept(name: &str, previous: &[Peer], sessions: &[SessionReport]) -> Option<PeerConfig> {
     let config = &previous.iter().find(|peer| peer.config.name == name)?.config;
-    let is_up = sessions.iter().any(|session| session.peer == name && session.state == SessionState::Established);
+    let is_up = sessions.iter().any(|it| it.status.peer == name && it.status.state == SessionState::Established);
     (config.password.is_some() || is_up).then(|| config.clone())
 }

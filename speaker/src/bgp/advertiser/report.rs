@@ -12,6 +12,7 @@ use speaker_core::view::{Configuration, NodeAddresses, Service};
 use tokio::sync::watch;
 
 use super::warnings;
+use crate::bgp::report::SessionReport;
 use crate::host::links::Link;
 
 /// The latest report; `None` while the sessions' state is unknown.
@@ -20,6 +21,8 @@ pub(crate) type Reports = watch::Receiver<Option<Arc<Report>>>;
 /// The sessions and the addresses that they carry.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Report {
+    /// The number of the configuration that the sessions and the addresses were computed from.
+    pub(crate) configuration: u64,
     /// One for each peer that selects this node, sorted by peer.
     pub(crate) sessions: Vec<SessionStatus>,
     /// Every address of BGP, ascending. An address has `Ok` peers only if one of their sessions sends its family.
@@ -31,7 +34,8 @@ pub(crate) struct Report {
 
 impl Report {
     /// The reasons that [`Report::warnings`] can have.
-    pub(crate) const WARNINGS: [AnnouncementReason; 4] = [
+    pub(crate) const WARNINGS: [AnnouncementReason; 5] = [
+        AnnouncementReason::AwaitingTurn,
         AnnouncementReason::FamilyNotSent,
         AnnouncementReason::BfdDown,
         AnnouncementReason::SessionLimited,
@@ -40,11 +44,14 @@ impl Report {
 
     /// `problems` are those with passwords, by peer; the driver does not know all of these peers.
     pub(super) fn new(
+        configuration: u64,
         mut addresses: Vec<Decision>,
         node_addresses: &NodeAddresses,
-        mut sessions: Vec<SessionStatus>,
+        reports: Vec<SessionReport>,
         problems: BTreeMap<String, String>,
     ) -> Self {
+        let mut warnings = Vec::from_iter(reports.iter().filter_map(warnings::awaiting_turn));
+        let mut sessions = Vec::from_iter(reports.into_iter().map(|report| report.status));
         for (peer, problem) in problems {
             let index = sessions.binary_search_by(|session| session.peer.cmp(&peer)).unwrap_or_else(|index| {
                 sessions.insert(index, SessionStatus { peer, ..SessionStatus::default() });
@@ -52,7 +59,7 @@ impl Report {
             });
             sessions[index].last_error = Some(problem);
         }
-        let warnings = sessions.iter().filter_map(|session| warnings::of_session(session, &addresses)).collect();
+        warnings.extend(sessions.iter().filter_map(|session| warnings::of_session(session, &addresses)));
         let mut explanations = BTreeMap::new();
         for decision in &mut addresses {
             if let Some(reason) = why_not_sent(decision, &sessions) {
@@ -62,7 +69,7 @@ impl Report {
                 explanations.insert(decision.address, explain_node_address(found));
             }
         }
-        Self { sessions, addresses, explanations, warnings }
+        Self { configuration, sessions, addresses, explanations, warnings }
     }
 
     /// Adds a warning for the announced addresses that clients in this node's subnets cannot reach.

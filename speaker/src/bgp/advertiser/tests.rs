@@ -1,6 +1,6 @@
 use std::sync::Mutex;
 
-use crds::speaker::{AddressFamily, SessionState};
+use crds::speaker::{AddressFamily, SessionState, SessionStatus};
 use futures::StreamExt;
 use futures::channel::mpsc::{UnboundedSender, unbounded};
 use runtime::health::Readiness;
@@ -24,7 +24,7 @@ type Watches = Arc<Mutex<Vec<UnboundedSender<Result<Passwords, String>>>>>;
 /// The advertiser and the shutdown of pod `a-1`, with channels in place of the watches and the driver.
 struct World {
     snapshots: watch::Sender<Option<Arc<Snapshot>>>,
-    sessions: watch::Sender<Vec<SessionStatus>>,
+    sessions: watch::Sender<Vec<SessionReport>>,
     leaving: watch::Sender<bool>,
     med: watch::Sender<MedState>,
     desired: watch::Receiver<Option<Arc<[Peer]>>>,
@@ -90,7 +90,9 @@ impl World {
             families: vec![AddressFamily::IPv4],
             ..Default::default()
         };
-        self.sessions.send_replace(state.map(session).into_iter().collect());
+        let configuration = self.peer().map_or(0, |peer| peer.stage.configuration);
+        let report = |status| SessionReport { status, configuration, awaits_turn: false };
+        self.sessions.send_replace(state.map(session).map(report).into_iter().collect());
         settle().await;
     }
 
@@ -259,4 +261,26 @@ async fn successor_in_a_rollout_has_its_routes_at_once() {
     let endpoints = [endpoint("a", "a-0", true), endpoint("a", "a-1", false), endpoint("b", "b-1", true)].into();
     let world = World::start(Snapshot { endpoints, ..with_kube_proxy() }).await;
     assert_eq!(world.signals(), [false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn configuration_is_reported_only_with_its_own_passwords_and_sessions() {
+    let world = World::start(cluster(true)).await;
+    world.secret(Some("old")).await;
+    world.session(Some(SessionState::Established)).await;
+    let (old, mut next) = (world.report().configuration, cluster(true));
+    let mut document: serde_json::Value = serde_json::from_str(&next.configuration.unwrap().document).unwrap();
+    (document["number"], document["passwordRevision"]) = (json!(old + 1), json!(1));
+    next.configuration = Some(Arc::new(observe::configuration(&document.to_string()).unwrap()));
+    next.turns = Arc::new(Turns::read(Some(&json!({"configuration": old + 1, "nodes": {"tor": ["a"]}}).to_string())));
+    world.see(next).await;
+    assert_eq!(world.peer().unwrap().stage, Stage { configuration: old, must_wait: true });
+
+    let secret = [("tor", "new"), ("_revision", "1")].map(|(key, text)| (key.to_owned(), Password::new(text)));
+    world.watches.lock().unwrap()[0].unbounded_send(Ok(secret.into())).unwrap();
+    settle().await;
+    assert_eq!(world.peer().unwrap().stage, Stage { configuration: old + 1, must_wait: false });
+    assert_eq!(world.report().configuration, old, "the session has not seen the new password");
+    world.session(Some(SessionState::Connect)).await;
+    assert_eq!((world.report().configuration, world.report().established()), (old + 1, 0));
 }

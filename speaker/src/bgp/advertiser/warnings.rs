@@ -9,7 +9,14 @@ use speaker_core::bgp::routes::Decision;
 use speaker_core::eligibility::without_layer2;
 use speaker_core::view::{Configuration, Service};
 
+use crate::bgp::report::SessionReport;
 use crate::host::links::Link;
+
+/// Asks the operator for a turn. This is a warning and no field, so that it also fits the CRD of an earlier release.
+pub(super) fn awaiting_turn(session: &SessionReport) -> Option<Warning> {
+    let reason = AnnouncementReason::AwaitingTurn;
+    session.awaits_turn.then(|| Warning::new(reason, reason.meaning()).for_peer(&session.status.peer))
+}
 
 /// The error of an established session, which therefore does less than its peer asks for. `wanted` are the decisions
 /// before any session is considered.

@@ -8,7 +8,7 @@ impl Metrics {
     pub(crate) fn add_session_with_bfd(&self) {
         let bfd = bfd::Status { state: Default::default(), counters: Default::default(), problem: None, not_up: None };
         let report = Report {
-            status: Default::default(),
+            session: Default::default(),
             address: None,
             vrf: None,
             prefixes_wanted: 0,

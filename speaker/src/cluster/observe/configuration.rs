@@ -61,6 +61,8 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
         label_keys: label_keys(&facts),
         facts: Arc::new(facts),
         peers: resolve::peers(&content)?,
+        rollout: content.rollout,
+        password_revision: content.password_revision,
         load_balancer_class: content.load_balancer_class,
         drain_on: content.speakers.drain_on.unwrap_or_default(),
         api_server_addresses: content.api_server.map(|it| it.addresses).unwrap_or_default(),

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crds::configuration::Turns;
 use crds::names::object;
 use speaker_core::view::NodeName;
 use tokio::time::Instant;
@@ -33,6 +34,7 @@ pub(super) struct Cluster {
     pub(super) label_keys: Vec<String>,
     configuration: Option<Arc<Accepted>>,
     configuration_error: Option<Arc<str>>,
+    turns: Arc<Turns>,
     /// A configuration that waits for a relist of Services.
     pending: Option<Arc<Accepted>>,
     relist_services: bool,
@@ -63,6 +65,7 @@ impl Cluster {
             label_keys: Vec::new(),
             configuration: None,
             configuration_error: None,
+            turns: Arc::default(),
             pending: None,
             relist_services: false,
             published: Published::default(),
@@ -135,6 +138,13 @@ impl Cluster {
         }
     }
 
+    pub(super) fn handle_turns(&mut self, turns: Turns, now: Instant) {
+        if *self.turns != turns {
+            self.turns = Arc::new(turns);
+            self.changed(now);
+        }
+    }
+
     fn accept(&mut self, accepted: Arc<Accepted>, now: Instant) {
         let missing: Vec<_> =
             accepted.label_keys.iter().filter(|key| self.label_keys.binary_search(key).is_err()).cloned().collect();
@@ -181,6 +191,7 @@ impl Cluster {
         Snapshot {
             configuration: self.configuration.clone(),
             configuration_error: self.configuration_error.clone(),
+            turns: Arc::clone(&self.turns),
             services: Arc::clone(published.services.get_or_insert_with(|| self.services.snapshot())),
             nodes: Arc::clone(published.nodes.get_or_insert_with(|| collect(self.nodes.iter()))),
             speakers: Arc::clone(published.speakers.get_or_insert_with(|| {

@@ -113,8 +113,10 @@ mod tests {
             let continues = |password: Password| {
                 let config = PeerConfig { password: Some(password), ..accepted.peers[0].config.clone() };
                 let snapshot = fixture(release, "handover-bgp.json")["bgpSessions"][0]["connection"].take();
-                let (peer, snapshot) =
-                    (Peer { config, routes: RouteTable::default() }, serde_json::from_value(snapshot).unwrap());
+                let (peer, snapshot) = (
+                    Peer { stage: Default::default(), config, routes: RouteTable::default() },
+                    serde_json::from_value(snapshot).unwrap(),
+                );
                 Session::resume(peer, snapshot, 1, std::time::Instant::now()).snapshot().is_some()
             };
             let secret: SecretObject = serde_json::from_value(fixture(release, "passwords.json")).unwrap();

@@ -93,7 +93,8 @@ impl<'lab> Cluster<'lab> {
     }
 }
 
-fn web() -> Value {
+/// The spec of a Service for the pods of `web`.
+pub(crate) fn web() -> Value {
     json!({"selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 9898}]})
 }
 

@@ -42,7 +42,7 @@ fn rotation(lab: &Lab) -> Result<()> {
     for (secret, router, other) in [("first", &first, &second), ("second", &second, &first)] {
         let (since, before) = (Timestamp::now(), resets(&other.daemon)?);
         write_secret(secret, "new")?;
-        router.wait_route(&address, &[])?;
+        router.wait_route(&address, &NODES[1..])?;
         router.daemon.configure("router bgp 64501\nneighbor nodes password new")?;
         router.wait_route(&address, NODES)?;
         let changes = other.route_changes(&address, since)?;

@@ -17,7 +17,7 @@ use crate::install::release::{self, shipped};
 use crate::install::{flux, monitoring};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("one_commit_routes_podinfo_and_later_commits_grow_break_and_heal_the_stack", home_lab)];
+    &[("long::one_commit_routes_podinfo_and_later_commits_grow_break_and_heal_the_stack", home_lab)];
 
 /// The keys with nothing or only a comment under them are null. The second ASN does not fit into an `int32`.
 const VALUES: &str = "image:
@@ -154,7 +154,8 @@ fn commit_bad_pool(platform: &Platform<'_>, addresses: &str, message: &str) -> R
 }
 
 fn revert(platform: &Platform<'_>, commit: &str) -> Result<()> {
-    platform.gitops.wait_for(&platform.gitops.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    // Flux may still see the stalled stack, and then checks again after its `retryInterval` of a minute.
+    platform.gitops.wait_for(&platform.gitops.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT * 2)?;
     ensure!(platform.condition("Ready")?.0 == "True", "the revert did not heal the stack");
     Ok(())
 }

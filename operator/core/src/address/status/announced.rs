@@ -27,6 +27,8 @@ pub struct Announcements {
     /// A speaker of an older release truncated its lists and does not report the remaining addresses.
     is_incomplete: bool,
     live_speakers: usize,
+    /// The configuration number of each report.
+    configurations: BTreeMap<String, u64>,
     liveness: Liveness,
     /// What the dead speakers reported last.
     void: Vec<Group>,
@@ -134,6 +136,7 @@ impl Announcements {
         let mut all = Self { warnings: warnings::collect(speakers.iter().copied()), ..Self::default() };
         for (node, status) in speakers {
             all.live_speakers += 1;
+            all.configurations.extend(status.configuration.map(|number| (node.to_owned(), number)));
             all.is_incomplete |= is_incomplete(status);
             all.groups.extend(groups(node, status));
         }
@@ -218,6 +221,9 @@ impl Announcements {
         }
         unannounced.sort_by(|a, b| (&a.service, a.address).cmp(&(&b.service, b.address)));
         holdings.announced = announced;
+        holdings.configurations.clone_from(&self.configurations);
+        let routed = self.configurations.keys().map(|node| (node.clone(), self.announced_by(node, Protocol::Bgp)));
+        holdings.routed = routed.collect();
         holdings.unannounced = unannounced;
         holdings.warnings.extend_from_slice(&self.warnings);
         holdings.dead_speakers.clone_from(self.liveness.dead());

@@ -4,9 +4,10 @@
 //! published only after all claims have been adopted, so it is always complete.
 
 use super::warnings::Warning;
-use crate::address::{Blocker, ServiceKey};
+use crate::address::{AddressRange, Blocker, ServiceKey};
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::configuration::ApiServerSettings;
+use resolved::Labels;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -31,6 +32,12 @@ pub struct Holdings {
     pub dead_speakers: BTreeSet<String>,
     /// The addresses that nodes and their gateways use.
     pub hosts: BTreeMap<IpAddr, Blocker>,
+    /// The labels of the holders that have any, for the advertisements' Service selectors.
+    pub labels: BTreeMap<ServiceKey, Labels>,
+    /// The configuration number of each speaker's report from which `unannounced` was computed.
+    pub configurations: BTreeMap<String, u64>,
+    /// The addresses that each live speaker announces with BGP, ascending.
+    pub routed: BTreeMap<String, Vec<AddressRange>>,
 }
 
 impl Holdings {

@@ -111,7 +111,7 @@ pub fn gossip_port(daemonset: &Value) -> u16 {
 }
 
 /// The spec of a speaker's pod.
-pub(crate) fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
+pub fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
     let mut pod = json!({
         "serviceAccountName": object::SPEAKER,
         "hostNetwork": true,

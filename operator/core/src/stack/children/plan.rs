@@ -8,7 +8,7 @@ use crate::stack::children::daemonset::{OwnPod, settings, speakers};
 use crate::stack::children::{config_map, headless_service, materialised, membership_secret, node_rules, passwords};
 use crate::stack::input::password::Passwords;
 use crate::stack::object::{Child, Kind, ObjectId, Ownership};
-use crds::configuration::Content;
+use crds::configuration::{Content, Turns};
 use crds::{Configuration, LoadBalancerStackSpec};
 use std::collections::BTreeSet;
 
@@ -47,6 +47,8 @@ pub struct PlanInput<'a> {
     pub spec: Option<&'a LoadBalancerStackSpec>,
     /// The configuration to activate, if any.
     pub configuration: Option<&'a Configuration>,
+    /// The turns of a staged rollout.
+    pub turns: &'a Turns,
     /// The operator's own pod.
     pub own: &'a OwnPod,
 }
@@ -101,14 +103,14 @@ impl Plan {
 /// Computes the plan.
 #[must_use]
 pub fn plan(input: PlanInput<'_>) -> Plan {
-    let PlanInput { ownership, spec, configuration, own } = input;
+    let PlanInput { ownership, spec, configuration, turns, own } = input;
     let mut steps = Vec::new();
     if let Some(spec) = spec {
         steps.push((StepName::Membership, vec![membership_secret(ownership)]));
         steps.push((StepName::Objects, materialised(ownership, spec)));
     }
     if let Some(configuration) = configuration {
-        steps.push((StepName::Configuration, vec![config_map(ownership, configuration)]));
+        steps.push((StepName::Configuration, vec![config_map(ownership, configuration, turns)]));
     }
     if let Some(spec) = spec {
         let settings = settings(spec);

@@ -168,7 +168,8 @@ pub fn digest_of_offered(content: &Content) -> String {
 }
 
 fn without_draining(content: &Content) -> Content {
-    let mut offered = content.clone();
+    // The revision of the passwords does not follow from the manifests either.
+    let mut offered = Content { password_revision: 0, ..content.clone() };
     offered.pools.retain(|pool| !pool.spec.addresses.is_empty());
     offered.pools.iter_mut().for_each(AcceptedPool::clear_draining);
     offered

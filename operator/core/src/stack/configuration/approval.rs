@@ -68,9 +68,10 @@ impl Approval {
 ///
 /// The IDs of 0.3.0 do not cover the speakers' placement. It is therefore part of the ID only if nothing else is lost, in
 /// which case 0.3.0 printed no ID. The speakers' ports are never part of it.
-fn id(mut change: [Content; 2], losses: &[Loss]) -> String {
+pub(super) fn id(mut change: [Content; 2], losses: &[Loss]) -> String {
     change.iter_mut().for_each(|content| content.speakers.ports = None);
-    if losses != [Loss::Placement] {
+    // 0.4.0 did not count `NodeRules`.
+    if !losses.iter().filter(|loss| **loss != Loss::NodeRules).eq([&Loss::Placement]) {
         change.iter_mut().for_each(|content| content.speaker_placement = None);
     }
     format!("change-{}", &digest_of(&json!(change))[..ID_DIGITS])

@@ -1,7 +1,7 @@
 //! TCP MD5 passwords of BGP peers.
 
 use crds::bgp_peer::SecretReference;
-use crds::names::object::BGP_PASSWORDS;
+use crds::names::object::{BGP_PASSWORDS, PASSWORD_REVISION_KEY};
 use k8s_openapi::ByteString;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -74,6 +74,15 @@ pub fn of_secrets<'a>(secrets: impl IntoIterator<Item = &'a Value>) -> Passwords
 pub fn of_collected(secret: Option<&Value>) -> Passwords {
     let entries = secret.and_then(|secret| secret["data"].as_object()).into_iter().flatten();
     entries.filter_map(|(peer, data)| Some((peer.clone(), Password::decode(data)?))).collect()
+}
+
+/// The revision of the `wanted` passwords, given the content of that Secret and the revision of the active
+/// configuration. The Secret is written first, so it is ahead if the previous operator stopped in between.
+#[must_use]
+pub fn revision(collected: &Passwords, active: u64, wanted: &Passwords) -> u64 {
+    let stored = collected.get(PASSWORD_REVISION_KEY).and_then(|it| str::from_utf8(&it.0).ok()?.parse::<u32>().ok());
+    let is_changed = wanted.iter().any(|(peer, new)| collected.get(peer).is_some_and(|old| old != new));
+    active.max(stored.unwrap_or_default().into()) + u64::from(is_changed)
 }
 
 /// A reference to that Secret.

@@ -1,8 +1,8 @@
 //! Derives the stack's steps, conditions and overall state from the apply results and the observed cluster state.
 //!
 //! `Ready=True` means that the CRDs are served, the configuration is accepted, the speaker of every counted Node is ready
-//! and uses that configuration, every required BGP session is established, and every address that can be announced is
-//! announced. Other problems make the stack `Degraded`.
+//! and uses that configuration, every required BGP session is established with its settings, and every address that can be
+//! announced is announced. Other problems make the stack `Degraded`.
 
 use crate::address::{Holdings, PoolCounters};
 use crate::stack::children::plan::StepName;
@@ -13,7 +13,7 @@ use crate::stack::status::observed::{ApplyResults, ObservedState};
 use crate::stack::status::sessions::Sessions;
 use crate::stack::status::update::{ConditionUpdate, StepOutcome, StepState};
 use crate::stack::status::{degraded, draining};
-use crate::text::{listed, listed_with};
+use crate::text::{listed, listed_with, named};
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::condition::{ConditionType, Reason};
 use crds::configuration::{ApiServerSettings, Content};
@@ -49,6 +49,7 @@ fn step(name: StepName, applied: &ApplyResults, observed: &ObservedState<'_>) ->
             waiting(format!("waiting until the API server serves {}", listed(&applied.unestablished)))
         }
         StepName::Convergence => match peers_problem(observed.sessions)
+            .or_else(|| staging(observed.sessions))
             .or_else(|| unconverged(observed, observed.awaits_new))
         {
             Some(cause) => waiting(cause.message),
@@ -108,14 +109,33 @@ fn explained(mut message: String, fleet: &Fleet) -> String {
     message
 }
 
+/// The nodes whose reports were computed from another configuration. Sessions and announcements reach the stack by
+/// separate watches, so each comes with its own numbers.
+fn behind(observed: &ObservedState<'_>) -> Vec<String> {
+    let number = observed.configuration.map_or(0, |c| c.number);
+    let of_sessions = observed.fleet.wanted.iter().filter(|node| observed.acting.get(*node) != Some(&number));
+    let reported = observed.holdings.into_iter().flat_map(|holdings| &holdings.configurations);
+    let of_announcements = reported.filter(|(_, reported)| **reported != number).map(|(node, _)| node);
+    BTreeSet::from_iter(of_sessions.chain(of_announcements)).into_iter().cloned().collect()
+}
+
+/// The sessions that a staged rollout has not reached yet. They work, so they are no failure.
+fn staging(sessions: &Sessions) -> Option<Cause> {
+    Some(Cause::new(Reason::Progressing, format!("{} until their turn", sessions.waiting(false)?)))
+}
+
+/// Whether the speakers report that the active configuration does not work, or not yet. A late report shows nothing.
+fn is_in_doubt(observed: &ObservedState<'_>) -> bool {
+    peers_problem(observed.sessions).or_else(|| staging(observed.sessions)).is_some()
+        || (behind(observed).is_empty() && unconverged(observed, false).is_some())
+}
+
 /// Why the announcements have not converged, if they have not.
 ///
 /// `with_new` includes newly allocated addresses. A change is complete only when those are announced, but a cluster
 /// that creates Services continuously always has one that is not announced yet.
 fn unconverged(observed: &ObservedState<'_>, with_new: bool) -> Option<Cause> {
-    let number = observed.configuration.map_or(0, |c| c.number);
-    let behind: Vec<_> =
-        observed.fleet.wanted.iter().filter(|node| observed.acting.get(*node) != Some(&number)).cloned().collect();
+    let (number, behind) = (observed.configuration.map_or(0, |c| c.number), behind(observed));
     if !behind.is_empty() {
         let message = format!("waiting until the speakers on {} use configuration {number}", listed(&behind));
         return Some(Cause::new(Reason::NotAnnounced, message));
@@ -202,7 +222,12 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
     let broken = broken(observed);
     if observed.is_working {
         let message = format!("Applying step {} ({}): {}", next.name.position(), next.name, next.message);
-        return StackState::Progressing(message, broken);
+        let is_unproved = observed.is_unproved && observed.fleet.is_ready() && is_in_doubt(observed);
+        return if is_unproved {
+            StackState::Unproved(message, broken)
+        } else {
+            StackState::Progressing(message, broken)
+        };
     }
     StackState::Broken(
         broken.unwrap_or_else(|| Cause::new(Reason::Progressing, format!("{}: {}", next.name, next.message))),
@@ -299,7 +324,16 @@ fn configuration_valid(applied: &ApplyResults, observed: &ObservedState<'_>) -> 
 
 fn peers_problem(sessions: &Sessions) -> Option<Cause> {
     let (ratio, down) = (sessions.summary()?, sessions.down(false));
-    let message = format!("{ratio} BGP sessions are established; {}", listed_with(&down, "; "));
+    if sessions.select_no_node() {
+        let message = format!(
+            "the nodeSelectors of {} match no Node; correct them, or label a node",
+            named("peer", &sessions.unused())
+        );
+        return Some(Cause::new(Reason::PeersNotEstablished, message));
+    }
+    let waiting =
+        sessions.waiting(false).map(|waiting| format!("; {waiting} until the new ones work")).unwrap_or_default();
+    let message = format!("{ratio} BGP sessions are established; {}{waiting}", listed_with(&down, "; "));
     (!down.is_empty()).then(|| Cause::new(Reason::PeersNotEstablished, message))
 }
 
@@ -313,6 +347,7 @@ fn peers_established(sessions: &Sessions) -> ConditionUpdate {
         if !optional.is_empty() {
             parts.push(format!("optional and down: {}", listed_with(&optional, "; ")));
         }
+        parts.extend([false, true].into_iter().filter_map(|optional| sessions.waiting(optional)));
         if !unused.is_empty() {
             parts.push(format!("peers whose nodeSelectors match no ready Node: {}", listed(&unused)));
         }

@@ -73,7 +73,9 @@ impl Node {
         Self { is_ready: self.is_ready && !dead.contains(&self.name), ..self }
     }
 
-    fn is_counted(&self) -> bool {
+    /// Whether the stack's readiness depends on this Node.
+    #[must_use]
+    pub fn is_counted(&self) -> bool {
         self.is_ready && !self.is_cordoned && !self.is_leaving
     }
 
@@ -180,7 +182,9 @@ pub fn takes_speaker(node: &Node, pod: &Value) -> bool {
     is_selected(node, pod) && untolerated(node, pod).is_none()
 }
 
-fn is_selected(node: &Node, pod: &Value) -> bool {
+/// Whether the node fits the pod's `nodeSelector` and required affinity.
+#[must_use]
+pub fn is_selected(node: &Node, pod: &Value) -> bool {
     let selector = pod["nodeSelector"].as_object().into_iter().flatten();
     let selected = selector.into_iter().all(|(key, value)| node.labels.get(key).map(String::as_str) == value.as_str());
     selected && fits_affinity(node, pod)

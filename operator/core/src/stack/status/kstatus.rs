@@ -2,7 +2,8 @@
 //!
 //! An error within one object makes the stack `Stalled` at once. An error between objects is `Reconciling` for 2 s
 //! first, because Flux applies a commit one object at a time. A failure of the load balancer must last 5 s before
-//! `Ready` becomes False. `Reconciling` and `Stalled` are never set together.
+//! `Ready` becomes False, and only a configuration that has been Ready stays so meanwhile.
+//! `Reconciling` and `Stalled` are never set together.
 
 use crate::stack::error::{Scope, ValidationError};
 use crds::condition::Reason;
@@ -43,6 +44,9 @@ pub enum StackState {
     Failed(Cause),
     /// A change is in progress. The cause describes what is broken meanwhile, if anything.
     Progressing(String, Option<Cause>),
+    /// Like `Progressing`, but the speakers report that a new configuration does not work yet. `Ready` of the previous
+    /// configuration ends at once.
+    Unproved(String, Option<Cause>),
     /// All objects match the plan, but the load balancer does not work.
     Broken(Cause),
     /// All steps succeeded.
@@ -131,6 +135,13 @@ impl Debouncer {
                     Some(_) | None => update,
                 }
             }
+            StackState::Unproved(message, broken) => {
+                let update = working(Ready::Unknown, Cause::new(Reason::Progressing, message.clone()), None);
+                match broken {
+                    Some(cause) => self.debounce_failure(update, cause, now),
+                    None => update,
+                }
+            }
             StackState::Broken(cause) => match before {
                 // Without any Ready, kstatus would call the stack healthy.
                 Ready::Unknown => working(before, Cause::new(Reason::Progressing, cause.message.clone()), None),
@@ -140,8 +151,13 @@ impl Debouncer {
     }
 
     fn remember(&mut self, stack_state: &StackState, now: Instant) {
-        let is_failing =
-            matches!(stack_state, StackState::Failed(_) | StackState::Broken(_) | StackState::Progressing(_, Some(_)));
+        let is_failing = matches!(
+            stack_state,
+            StackState::Failed(_)
+                | StackState::Broken(_)
+                | StackState::Progressing(_, Some(_))
+                | StackState::Unproved(_, Some(_))
+        );
         let is_conflicting = matches!(stack_state, StackState::Invalid(_, Scope::BetweenObjects));
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
         self.conflicting_since = is_conflicting.then(|| self.conflicting_since.unwrap_or(now));

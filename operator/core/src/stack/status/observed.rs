@@ -63,6 +63,8 @@ pub struct ObservedState<'a> {
     pub policy: ReadyPolicy,
     /// A change that an earlier reconciliation started is still in progress.
     pub is_working: bool,
+    /// The active configuration has never been Ready, and is not that of a first install.
+    pub is_unproved: bool,
     /// That change is so recent that newly allocated addresses count as part of it.
     pub awaits_new: bool,
 }

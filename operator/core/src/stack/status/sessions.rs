@@ -4,13 +4,14 @@
 //! from the configuration, so a speaker that reports nothing cannot make the stack look healthy.
 
 use crate::reach::Reach;
+use crate::stack::rollout::{Participant, Progress};
 use crate::stack::status::fleet::{Fleet, Node};
 use crate::text::named;
 use crds::configuration::Content;
 use crds::speaker::{SessionState, SessionStatus};
 use crds::stack_status::PeerStatus;
 use resolved::Labels;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The sessions that each speaker reports, by node name.
 pub type Reported = BTreeMap<String, Vec<SessionStatus>>;
@@ -26,6 +27,10 @@ struct Peer {
     established: usize,
     /// The node and the cause of each session that is wanted and not established.
     down: Vec<(String, Cause)>,
+    /// The nodes whose session is established with older settings.
+    waiting: Vec<String>,
+    /// It selects some Node, counted or not.
+    has_nodes: bool,
 }
 
 /// Why a session is down, the most informative first.
@@ -52,12 +57,14 @@ impl Sessions {
     /// Compares the sessions that `content` wants with those that the speakers report.
     #[must_use]
     pub fn count(content: &Content, nodes: &[Node], fleet: &Fleet, reported: &Reported) -> Self {
-        let counted = nodes.iter().filter(|node| fleet.wanted.contains(&node.name));
-        let counted: Vec<_> = counted.map(|node| (node, Labels::from_iter(node.labels.clone()))).collect();
+        let all: Vec<_> = nodes.iter().map(|node| (node, Labels::from_iter(node.labels.clone()))).collect();
+        let counted: Vec<_> = all.iter().filter(|(node, _)| fleet.wanted.contains(&node.name)).collect();
         let reach = Reach::new(content);
         let peers = reach.peers().iter().map(|peer| {
             let (name, is_optional) = (peer.name().to_owned(), peer.accepted.spec.optional == Some(true));
-            let mut sessions = Peer { name, is_optional, established: 0, down: Vec::new() };
+            let has_nodes = all.iter().any(|(_, labels)| peer.selects(labels));
+            let mut sessions =
+                Peer { name, is_optional, established: 0, down: Vec::new(), waiting: Vec::new(), has_nodes };
             for (node, _) in counted.iter().filter(|(_, labels)| peer.selects(labels)) {
                 match why_down(peer.name(), &node.name, fleet, reported) {
                     Some(cause) => sessions.down.push((node.name.clone(), cause)),
@@ -67,6 +74,32 @@ impl Sessions {
             sessions
         });
         Self(peers.collect())
+    }
+
+    /// Adds the sessions that wait for their turn in a staged rollout.
+    #[must_use]
+    pub fn with_rollout(mut self, participants: &[Participant]) -> Self {
+        for peer in &mut self.0 {
+            let waiting =
+                participants.iter().filter(|it| it.is_live && it.sessions.get(&peer.name) == Some(&Progress::Waiting));
+            peer.waiting = waiting.map(|participant| participant.node.clone()).collect();
+        }
+        self
+    }
+
+    /// Describes the sessions that keep their old settings, of the optional peers or of the required ones.
+    pub(crate) fn waiting(&self, optional: bool) -> Option<String> {
+        let peers = self.0.iter().filter(|peer| peer.is_optional == optional && !peer.waiting.is_empty());
+        let nodes = BTreeSet::from_iter(peers.clone().flat_map(|peer| peer.waiting.clone()));
+        let (nodes, peers) = (Vec::from_iter(nodes), Vec::from_iter(peers.map(|peer| peer.name.clone())));
+        let verb = if nodes.len() == 1 { "keeps" } else { "keep" };
+        (!nodes.is_empty())
+            .then(|| format!("{} {verb} the old settings of {}", named("node", &nodes), named("peer", &peers)))
+    }
+
+    /// Whether some peer is required, but no peer selects any Node. No router can then have a route.
+    pub(crate) fn select_no_node(&self) -> bool {
+        self.0.iter().any(|peer| !peer.is_optional) && self.0.iter().all(|peer| !peer.has_nodes)
     }
 
     /// `established/wanted` over all peers, or `None` if there are no peers.

@@ -29,7 +29,8 @@ fn report(addresses: &[&str], sessions: &[SessionStatus]) -> Report {
         has_other_node: false,
         is_leading: true,
     };
-    Report::new(addresses.iter().map(decision).collect(), &NodeAddresses::new(), sessions.to_vec(), BTreeMap::new())
+    let reports = sessions.iter().map(|status| SessionReport { status: status.clone(), ..SessionReport::default() });
+    Report::new(1, addresses.iter().map(decision).collect(), &NodeAddresses::new(), reports.collect(), BTreeMap::new())
 }
 
 fn withheld(report: &Report) -> Vec<Option<Reason>> {

@@ -1,8 +1,10 @@
-//! The BGP chapters: a commit adds two routers, a client behind them gets pages, and the routers drop a dead node.
+//! The BGP chapters: a commit adds two routers, a client behind them gets pages, a mistaken commit fails, and the
+//! routers drop a dead node.
 
 use anyhow::{Context, Result, ensure};
+use e2e::network::client::Client;
 use e2e::network::router::{Frr, Router, example_with_bfd};
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, condition, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::json;
@@ -54,7 +56,39 @@ pub(crate) fn chapters(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> 
     let (client, url) = (routers[0].add_client()?, format!("http://{address}/"));
     until("twenty pages in a row", DEFAULT_TIMEOUT, || (0..20).try_for_each(|_| client.curl(&url).map(drop)))?;
     narrator.pages(&client, &url)?;
+    mistake(platform, narrator, &routers, (&client, &address))?;
     power_cut(platform, narrator, &routers, &address)
+}
+
+fn mistake(
+    platform: &Platform<'_>,
+    narrator: &mut Narrator<'_>,
+    routers: &[Router<'_, Frr>],
+    (client, address): (&Client, &str),
+) -> Result<()> {
+    narrator.title("A commit has the wrong AS number: only one node tries it, and Flux does not accept it");
+    let (gitops, since) = (platform.gitops, Timestamp::now());
+    let wrong = crate::stack() + &ADDITION.replace("64501", "64511");
+    let commit = platform.commit_stack("Mistype the routers' AS number", &wrong)?;
+    narrator.run("git show --unified=0 --format='%h %s' HEAD")?;
+    platform.wait_condition(("Ready", "False", "PeersNotEstablished"), DEFAULT_TIMEOUT)?;
+    narrator.expect(&format!("kubectl get lbs -n {NAMESPACE}"), &["peerASN is 64511", "keep the old settings"])?;
+    narrator.run("kubectl get kustomization -n flux-system")?;
+    let ready = condition(&gitops.flux().get("Kustomization", KUSTOMIZATION)?.data, "Ready");
+    ensure!(ready.0 != "True", "expected Flux to wait for the stack, but it reports {ready:?}");
+
+    narrator.title("The client is still served, and a revert heals the stack");
+    show_routes(narrator, routers, address)?;
+    narrator.pages(client, &format!("http://{address}/"))?;
+    gitops.wait_for(&gitops.git().revert(&commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    narrator.run("git log --max-count=1 --format='%h %s'")?;
+    narrator.run("kubectl get kustomization -n flux-system")?;
+    routers.iter().try_for_each(|router| {
+        router.wait_route(address, NODES)?;
+        let changes = router.route_changes(address, since)?;
+        ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the router lost its route: {changes:?}");
+        Ok(())
+    })
 }
 
 fn show_routes(narrator: &Narrator<'_>, routers: &[Router<'_, Frr>], address: &str) -> Result<()> {

@@ -31,9 +31,9 @@ use steps::Steps;
 /// The namespace of the demonstration's workload.
 const SHOP: &str = "shop";
 
-/// The lab's usual stack, with both switches of `fastFailover` on.
+/// The lab's usual stack, guarded and with both switches of `fastFailover` on.
 fn stack() -> String {
-    STACK.replace("spec:\n", "spec:\n  fastFailover: {pods: true, routes: true}\n")
+    STACK.replace("spec:\n", "spec:\n  rollout: Guarded\n  fastFailover: {pods: true, routes: true}\n")
 }
 
 fn main() -> ExitCode {

@@ -30,7 +30,13 @@ fn spec() -> LoadBalancerStackSpec {
 
 fn whole() -> Plan {
     let configuration = Configuration { number: 7, digest: "d".to_owned(), content: Content::default() };
-    plan(PlanInput { ownership: &ownership(), spec: Some(&spec()), configuration: Some(&configuration), own: &own() })
+    plan(PlanInput {
+        turns: &Default::default(),
+        ownership: &ownership(),
+        spec: Some(&spec()),
+        configuration: Some(&configuration),
+        own: &own(),
+    })
 }
 
 fn objects(plan: &Plan, step: StepName) -> &[Child] {
@@ -114,11 +120,22 @@ fn the_membership_secret_is_planned_without_its_key() {
 
 #[test]
 fn without_a_stack_only_the_configuration_is_planned() {
-    let nothing = plan(PlanInput { ownership: &ownership(), spec: None, configuration: None, own: &own() });
+    let nothing = plan(PlanInput {
+        turns: &Default::default(),
+        ownership: &ownership(),
+        spec: None,
+        configuration: None,
+        own: &own(),
+    });
     assert_eq!(nothing.steps, []);
     let configuration = Configuration::default();
-    let direct =
-        plan(PlanInput { ownership: &ownership(), spec: None, configuration: Some(&configuration), own: &own() });
+    let direct = plan(PlanInput {
+        turns: &Default::default(),
+        ownership: &ownership(),
+        spec: None,
+        configuration: Some(&configuration),
+        own: &own(),
+    });
     let kinds: Vec<_> = direct.ids().into_iter().map(|id| id.kind).collect();
     assert_eq!(kinds, [Kind::ConfigMap]);
 }
@@ -128,7 +145,13 @@ fn the_headless_service_selects_speakers_names_their_metrics_and_has_no_address(
     let service = |ports: Value| {
         let speakers = serde_json::from_value(json!({"ports": ports})).unwrap();
         let spec = LoadBalancerStackSpec { speakers: Some(speakers), ..spec() };
-        let plan = plan(PlanInput { ownership: &ownership(), spec: Some(&spec), configuration: None, own: &own() });
+        let plan = plan(PlanInput {
+            turns: &Default::default(),
+            ownership: &ownership(),
+            spec: Some(&spec),
+            configuration: None,
+            own: &own(),
+        });
         objects(&plan, StepName::Speakers)[0].object["spec"].clone()
     };
     let port = |number: u16| json!([{"name": "metrics", "port": number}]);
@@ -145,8 +168,20 @@ fn the_headless_service_selects_speakers_names_their_metrics_and_has_no_address(
 fn renaming_a_stack_restarts_no_speaker() {
     let renamed = Ownership { stack: Some("other".to_owned()), ..ownership() };
     let spec = spec();
-    let one = plan(PlanInput { ownership: &ownership(), spec: Some(&spec), configuration: None, own: &own() });
-    let two = plan(PlanInput { ownership: &renamed, spec: Some(&spec), configuration: None, own: &own() });
+    let one = plan(PlanInput {
+        turns: &Default::default(),
+        ownership: &ownership(),
+        spec: Some(&spec),
+        configuration: None,
+        own: &own(),
+    });
+    let two = plan(PlanInput {
+        turns: &Default::default(),
+        ownership: &renamed,
+        spec: Some(&spec),
+        configuration: None,
+        own: &own(),
+    });
     let template = |plan: &Plan| objects(plan, StepName::Speakers)[1].object["spec"].clone();
     assert_eq!(template(&one), template(&two));
     assert_eq!(one.ids(), two.ids(), "everything is adopted");

@@ -173,6 +173,7 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
             drain_on: speakers.drain_on,
             ports: speakers.ports,
         },
+        rollout: spec.rollout.unwrap_or_default(),
         fast_failover: spec.fast_failover.unwrap_or_default().into(),
         require_approval,
         speaker_placement,

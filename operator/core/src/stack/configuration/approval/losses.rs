@@ -50,6 +50,8 @@ pub enum Loss {
     ApiServerAddress(IpAddr),
     /// The API server's address loses this extra port.
     ApiServerPort(u16),
+    /// `nodeRules` is turned off beside `apiServer`. The cluster may not start without the rules.
+    NodeRules,
     /// `requireApproval` is turned off.
     Guard,
 }
@@ -75,6 +77,7 @@ impl fmt::Display for Loss {
             Self::Family(peer, family) => write!(f, "stops sending {family} routes to peer {peer}"),
             Self::ApiServerAddress(address) => write!(f, "takes {address} from the API server"),
             Self::ApiServerPort(port) => write!(f, "closes port {port} of the API server's address"),
+            Self::NodeRules => f.write_str("turns nodeRules off, which the cluster may need to reach its API server"),
             Self::Guard => f.write_str("turns requireApproval off"),
         }
     }
@@ -96,6 +99,7 @@ pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
         (new.load_balancer_class != old.load_balancer_class, Loss::Class),
         (!keeps_interfaces_and_nodes(&old.speakers, &new.speakers), Loss::Speakers),
         (placements.is_some_and(|(old, new)| !keeps_speakers(old, new)), Loss::Placement),
+        (old.api_server.is_some() && old.node_rules && !new.node_rules, Loss::NodeRules),
         (!new.require_approval, Loss::Guard),
     ];
     losses.extend(settings.into_iter().filter_map(|(applies, loss)| applies.then_some(loss)));

@@ -268,3 +268,11 @@ fn id_that_0_3_0_printed_approves_the_same_change() {
         }
     }
 }
+
+#[test]
+fn turning_node_rules_off_needs_approval_only_beside_an_api_server_address() {
+    let with_address = |rules: bool| json!({"nodeRules": rules, "apiServer": {"addresses": ["192.0.2.99"]}});
+    assert_eq!(losses(&with_address(true), &with_address(false)), [Loss::NodeRules.to_string()]);
+    assert!(losses(&with_address(false), &with_address(true)).is_empty());
+    assert!(losses(&json!({"nodeRules": true}), &json!({})).is_empty());
+}

@@ -8,6 +8,8 @@ use crds::Configuration;
 use crds::configuration::{Accepted, AcceptedPool};
 use std::collections::BTreeMap;
 
+mod late_reports;
+
 /// A world in which everything works, to be broken in one place.
 struct World {
     applied: ApplyResults,
@@ -20,6 +22,7 @@ struct World {
     holdings: Option<Holdings>,
     policy: ReadyPolicy,
     is_working: bool,
+    is_unproved: bool,
     awaits_new: bool,
 }
 
@@ -38,6 +41,7 @@ impl World {
             holdings: Some(Holdings::default()),
             policy: ReadyPolicy::Lenient,
             is_working: false,
+            is_unproved: false,
             awaits_new: false,
         }
     }
@@ -55,6 +59,7 @@ impl World {
             holdings: self.holdings.as_ref(),
             policy: self.policy,
             is_working: self.is_working,
+            is_unproved: self.is_unproved,
             awaits_new: self.awaits_new,
         }
     }

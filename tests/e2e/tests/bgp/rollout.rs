@@ -1,0 +1,164 @@
+//! `spec.rollout`: a mistaken commit is never Ready, and takes nothing off the network.
+
+mod fixture;
+
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, condition};
+use e2e::wait::until;
+use serde_json::{Value, json};
+
+use self::fixture::{Fixture, Manifests};
+use crate::bgp::cluster::{NODES, merged, resets};
+
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("guarded_mistake_is_never_ready_and_clients_stay_served", guarded),
+    ("long::immediate_mistake_is_never_ready", immediate),
+    ("long::failed_rollout_survives_restarts_and_ends_with_a_fix_on_the_router", restarts),
+    ("long::mistake_in_values_or_in_a_separate_object_is_never_ready", beside_the_stack),
+];
+
+const OTHERS_WAIT: &str = "nodes b, c keep the old settings";
+
+/// The name of a mistake, the edit, and the words of the message under `Guarded`.
+type Mistake = (&'static str, fn(&mut Manifests), &'static [&'static str]);
+
+const WRONG_ASN: Mistake =
+    ("peerASN", |it| it.peer()["peerASN"] = json!(64511), &["on node a", "64501", "peerASN is 64511", OTHERS_WAIT]);
+
+const MISTAKES: &[Mistake] = &[
+    WRONG_ASN,
+    (
+        "password",
+        |it| *it.peer() = merged(it.peer().take(), json!({"password": "wrong", "passwordSecret": null})),
+        &["on node a", "TCP MD5 password", OTHERS_WAIT],
+    ),
+    ("password in the Secret", |it| it.password = "wrong", &["on node a", "TCP MD5 password", OTHERS_WAIT]),
+    ("peerAddress", |it| it.peer()["peerAddress"] = json!("192.168.33.9"), &["on node a", OTHERS_WAIT]),
+    (
+        "selector of the peer",
+        |it| it.peer()["nodeSelectors"] = mistyped(),
+        &["peer router (kubernetes.io/os=linxu)", "match is kubernetes.io/os=linux"],
+    ),
+    (
+        "selector of the advertisement",
+        |it| it.layer2()["nodeSelectors"] = mistyped(),
+        &["L2Advertisement lan", "match is kubernetes.io/os=linux"],
+    ),
+    ("interface", |it| it.layer2()["interfaces"] = json!(["eht0"]), &["interface eht0", "match is eth0"]),
+];
+
+fn mistyped() -> Value {
+    json!([{"matchLabels": {"kubernetes.io/os": "linxu"}}])
+}
+
+fn guarded(lab: &Lab) -> Result<()> {
+    let fixture = Fixture::start(lab, "Guarded")?;
+    fixture.stays_served(|| {
+        for (name, edit, words) in MISTAKES {
+            let began = Instant::now();
+            fixture.is_never_ready(|| fixture.commit(*edit), words)?;
+            lab.log(format_args!("a wrong {name} was named after {:.1?}", began.elapsed()));
+            fixture.revert()?;
+        }
+        let before = resets(&fixture.router.daemon)?;
+        let versions = fixture.record(|| {
+            fixture.commit(|it| it.peer()["holdTime"] = json!("30s"))?;
+            fixture.wait_working()
+        })?;
+        let count = resets(&fixture.router.daemon)? - before;
+        ensure!(count == NODES.len() as u64, "a new holdTime was Ready after {count} resets");
+        ensure!(versions.iter().all(|it| condition(it, "Ready").0 != "False"), "a correct commit made Ready False");
+        Ok(())
+    })?;
+    harmless_commit_stays_ready(&fixture)?;
+    label_ends_the_hold(&fixture)
+}
+
+fn harmless_commit_stays_ready(fixture: &Fixture<'_>) -> Result<()> {
+    let versions = fixture.record(|| {
+        fixture.commit(|it| (it.peer()["holdTime"], it.peer()["keepaliveTime"]) = (json!("30s"), json!("5s")))?;
+        fixture.wait_working()
+    })?;
+    let flap = versions.iter().map(|it| condition(it, "Ready")).find(|ready| ready.0 != "True");
+    ensure!(flap.is_none(), "a harmless commit made Ready {flap:?}");
+    Ok(())
+}
+
+fn label_ends_the_hold(fixture: &Fixture<'_>) -> Result<()> {
+    let edge = |it: &mut Manifests| it.layer2()["nodeSelectors"] = json!([{"matchLabels": {"role": "edge"}}]);
+    fixture.is_never_ready(|| fixture.commit(edge), &["role=edge"])?;
+    fixture.cluster.lab.kubectl(&["label", "node", "b", "role=edge"])?;
+    fixture.wait_working()
+}
+
+fn immediate(lab: &Lab) -> Result<()> {
+    let fixture = Fixture::start(lab, "Immediate")?;
+    MISTAKES.iter().try_for_each(|(name, edit, _)| {
+        lab.log(format_args!("a wrong {name}"));
+        fixture.is_never_ready(|| fixture.commit(*edit), &[])?;
+        fixture.revert()
+    })
+}
+
+/// The stack gets a new password before the router does.
+fn restarts(lab: &Lab) -> Result<()> {
+    let fixture = Fixture::start(lab, "Staged")?;
+    let platform = &fixture.cluster.platform;
+    fixture.stays_served(|| {
+        fixture.is_never_ready(|| fixture.commit(|it| it.password = "new"), &[OTHERS_WAIT])?;
+        let before = resets(&fixture.router.daemon)?;
+        let disturb = || {
+            platform.restart_operator()?;
+            platform.roll_out_speakers()?;
+            fixture.commit(|it| (it.password, it.spec["drainFor"]) = ("new", json!("1m")))
+        };
+        fixture.is_never_ready(disturb, &[OTHERS_WAIT])?;
+        crate::bgp::cluster::no_reset_since(&fixture.router.daemon, before)
+    })?;
+    fixture.router.daemon.configure("router bgp 64501\nneighbor nodes password new")?;
+    fixture.wait_working()
+}
+
+fn beside_the_stack(lab: &Lab) -> Result<()> {
+    let fixture = Fixture::start(lab, "Guarded")?;
+    let metadata = json!({"name": "router", "namespace": NAMESPACE});
+    let peer = |asn: u32| merged(Manifests::working("").peer().take(), json!({"peerASN": asn}));
+    let values = |asn| {
+        let data = json!({"values.yaml": json!({"bgpPeers": [peer(asn)]}).to_string()});
+        lab.apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}).to_string())
+    };
+    let object = |asn| {
+        let (metadata, spec) =
+            (merged(metadata.clone(), json!({"name": "own"})), merged(peer(asn), json!({"name": null})));
+        lab.apply(
+            &json!({"apiVersion": "lbstack.dev/v1alpha1", "kind": "BGPPeer", "metadata": metadata, "spec": spec})
+                .to_string(),
+        )
+    };
+    let is_current = || {
+        let peer = lab.get_json(&["bgppeer", "-n", NAMESPACE, "own"])?;
+        anyhow::Ok(peer["status"]["observedGeneration"] == peer["metadata"]["generation"])
+    };
+
+    values(64501)?;
+    let from_values = json!({"bgpPeers": null, "valuesFrom": [{"kind": "ConfigMap", "name": "router"}]});
+    fixture.commit(|it| it.spec = merged(it.spec.take(), from_values))?;
+    fixture.wait_working()?;
+    fixture.stays_served(|| fixture.is_never_ready(|| values(64511), WRONG_ASN.2))?;
+
+    fixture.commit(|it| it.spec["bgpPeers"] = json!([]))?;
+    fixture.router.wait_route(fixture::ROUTED, &[])?;
+    object(64501)?;
+    fixture.wait_working()?;
+    fixture.stays_served(|| fixture.is_never_ready(|| object(64511), WRONG_ASN.2))?;
+    ensure!(!is_current()?, "the mistaken generation of the BGPPeer is Ready");
+    object(64501)?;
+    until("the BGPPeer to be Ready", DEFAULT_TIMEOUT, || {
+        ensure!(is_current()?, "its status is of an older generation");
+        Ok(())
+    })
+}
