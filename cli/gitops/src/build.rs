@@ -75,6 +75,10 @@ impl Build {
     fn add_inputs(&mut self, files: &Files<'_>, directory: &Path, kustomization: &Document) {
         let mut pending = vec![(directory.to_owned(), kustomization.value.clone(), false)];
         while let Some((directory, mut fields, is_in_plugin)) = pending.pop() {
+            // A plugin from another directory loads its files from here, and a patch may have changed their names.
+            let lists = PLUGIN_FIELDS.iter().filter_map(|name| fields.get(name));
+            let plugins = lists.filter_map(|list| kustomize::plugins(files, &directory, kustomization, list).ok());
+            let loaded: Vec<_> = plugins.flatten().flat_map(|plugin| references::of(&plugin)).collect();
             for_each_string(&mut fields, "", &mut |field, text| {
                 let is_plugin = is_in_plugin || PLUGIN_FIELDS.iter().any(|name| field.starts_with(name));
                 let is_listed = is_plugin || RESOURCE_FIELDS.iter().any(|name| field.starts_with(name));
@@ -91,6 +95,8 @@ impl Build {
                     }
                 }
             });
+            let loaded = loaded.into_iter().map(|(_, name)| normalize(&directory.join(name)));
+            self.inputs.extend(loaded.filter(|path| files.tree.is_file(path)));
         }
     }
 

@@ -90,7 +90,12 @@ fn localize(files: &Files<'_>, directory: &Path, mut kustomization: Document) ->
 }
 
 /// The plugin configurations that `entries` list, in kustomize's order: the inline ones come first.
-fn plugins(files: &Files<'_>, directory: &Path, owner: &Document, entries: &Value) -> Result<Vec<Document>, Failure> {
+pub(super) fn plugins(
+    files: &Files<'_>,
+    directory: &Path,
+    owner: &Document,
+    entries: &Value,
+) -> Result<Vec<Document>, Failure> {
     let (mut plugins, mut paths) = (Vec::new(), Vec::new());
     for entry in texts(entries) {
         match yaml::parse("", entry).ok().filter(|all| all.iter().all(|it| it.value.is_object())) {
