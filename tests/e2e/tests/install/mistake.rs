@@ -72,9 +72,12 @@ fn fails_and_heals(
     flux.reconcile_source(&wrong, DEFAULT_TIMEOUT)?;
     until("Flux to fail", DEFAULT_TIMEOUT, || {
         let ready = condition(&lab.get_json(applier)?, "Ready");
-        ensure!(ready.0 == "False" && ready.2.contains("LoadBalancerStack/lbstack-system/lbstack"), "{ready:?}");
+        // Helm's message names the stack only if its timeout ends between two of its requests.
+        ensure!(ready.0 == "False" && ["HealthCheckFailed", "UpgradeFailed"].contains(&&*ready.1), "{ready:?}");
         Ok(())
     })?;
+    let (ready, _, message) = platform.condition("Ready")?;
+    ensure!(ready == "False" && message.contains("64511"), "the stack is Ready={ready}: {message}");
     flux.wait_message("apps", "DependencyNotReady", DEFAULT_TIMEOUT)?;
     for name in [KUSTOMIZATION, "apps"] {
         let status = flux.get("Kustomization", name)?.data["status"].take();
