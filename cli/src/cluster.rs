@@ -1,23 +1,20 @@
 //! Reads objects from a cluster, found as kubectl finds it. Nothing here writes.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::api::{GetParams, ListParams};
-use kube::client::ClientBuilder;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::Request;
 use kube::{Client, Config};
+use runtime::client::{self, Timeouts};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 
 const PAGE_SIZE: u32 = 500;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// The kubeconfigs of distributions that write none to `~/.kube/config`, below the root directory.
 const DISTRIBUTION_KUBECONFIGS: [&str; 2] = ["etc/rancher/k3s/k3s.yaml", "etc/rancher/rke2/rke2.yaml"];
 
@@ -47,13 +44,10 @@ impl ClusterArgs {
         // This fails only if a provider is installed already.
         _ = rustls::crypto::ring::default_provider().install_default();
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let Some(mut config) = runtime.block_on(self.config()).map_err(kubeconfig_error)? else { return Ok(None) };
-        config.connect_timeout = Some(CONNECT_TIMEOUT);
-        config.read_timeout = Some(READ_TIMEOUT);
+        let config = runtime.block_on(self.config()).map_err(|error| anyhow!(client::redact(&error)))?;
+        let Some(config) = config else { return Ok(None) };
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
-        let client = runtime.block_on(async {
-            ClientBuilder::try_from(config).map(|builder| builder.with_layer(&::runtime::utf8::layer()).build())
-        });
+        let client = runtime.block_on(async { client::new(config, Timeouts::REMOTE) });
         let client = client.with_context(|| format!("cannot connect to {server}"))?;
         Ok(Some(Cluster { client, server, runtime }))
     }
@@ -81,15 +75,6 @@ fn no_cluster(root: &Path) -> String {
         None => "set KUBECONFIG or pass --kubeconfig".to_owned(),
     };
     format!("no cluster is configured; {fix}")
-}
-
-fn kubeconfig_error(error: KubeconfigError) -> anyhow::Error {
-    // The parser quotes the file, which holds tokens.
-    if matches!(error, KubeconfigError::Parse(_)) {
-        anyhow!("the kubeconfig cannot be parsed; `kubectl config view` shows where")
-    } else {
-        anyhow!("cannot use the kubeconfig: {error}")
-    }
 }
 
 /// A connection to an API server.

@@ -142,6 +142,9 @@ spec:
     - name: by-the-operator
       expression: >-
         request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':lbstack-operator'
+    # Only components/fast-failover allows updates of other slices, and it has a policy for them.
+    - name: new-or-its-own
+      expression: request.operation == 'CREATE' || request.name in ['lbstack-api-server-ipv4', 'lbstack-api-server-ipv6']
   validations:
     # The label decides which Service gets the endpoints.
     - expression: >-

@@ -42,13 +42,8 @@ pub(crate) struct Links {
     pub(crate) has_stack: AtomicBool,
     /// The allocated addresses, from the Service controller. `None` until its initial sync is complete.
     pub(crate) holdings: watch::Sender<Option<Arc<Holdings>>>,
-    /// The stack's condition `FastFailoverUnavailable`, from `dead_pods`. `None` until it has read the configuration.
-    pub(crate) fast_failover: watch::Sender<Option<ConditionUpdate>>,
+    pub(crate) fast_failover: FastFailover,
 }
 
-impl Links {
-    /// Publishes the condition. An unchanged value wakes nobody.
-    pub(crate) fn set_fast_failover(&self, update: ConditionUpdate) {
-        self.fast_failover.send_if_modified(|current| current.replace(update.clone()) != Some(update));
-    }
-}
+/// The stack's condition `FastFailoverUnavailable`, from `dead_pods`. `None` until it has read the configuration.
+pub(crate) type FastFailover = watch::Sender<Option<ConditionUpdate>>;

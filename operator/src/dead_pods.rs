@@ -1,4 +1,5 @@
-//! `fastFailover.pods`: marks the pods of a dead node as not ready. The decisions are in `operator_core::dead_pods`.
+//! `fastFailover.pods`: marks the pods of a dead node, and their endpoints, as not ready. The decisions are in
+//! `operator_core::dead_pods`.
 //!
 //! This controller runs on every replica and does not use the fence, because the leader may have been on the dead
 //! node. While the switch is off, it watches only the active configuration.
@@ -9,9 +10,8 @@ mod controller;
 mod kubelet;
 mod watch;
 
-use crate::context::{Context, Links};
-use crate::events::Recorder;
-use crate::watch::{Slim, config, events};
+use crate::context::{Context, FastFailover};
+use crate::watch::{Slim, Stores, config, events};
 use crds::names::object::CONFIGURATION;
 use futures::{Stream, StreamExt as _, future};
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -21,25 +21,27 @@ use operator_core::stack::configuration::active::Stored;
 use operator_core::stack::status::update::ConditionUpdate;
 use serde_json::json;
 use std::pin::pin;
-use std::sync::Arc;
 
 /// Runs until it is dropped. Fails only if a watch ends.
-pub(crate) async fn run(context: Context, links: Arc<Links>, instance: String) -> anyhow::Error {
-    let dropped = context.metrics.events_dropped.clone();
-    let context = Context { recorder: Recorder::start(context.client.clone(), instance, None, dropped), ..context };
+pub(crate) async fn run(context: Context, stores: Stores, condition: FastFailover) -> anyhow::Error {
     let mut switch = pin!(switch(&context));
     while let Some(is_on) = switch.next().await {
         if is_on {
             tracing::info!("fastFailover.pods is on; watching for dead nodes");
             let mut while_on = pin!(switch.as_mut().filter(|is_on| future::ready(!is_on)));
             tokio::select! {
-                error = controller::run(&context, &links) => return error,
+                error = controller::run(&context, &stores, &condition) => return error,
                 _ = while_on.next() => tracing::info!("fastFailover.pods is off"),
             }
         }
-        links.set_fast_failover(ConditionUpdate::Absent);
+        publish(&condition, ConditionUpdate::Absent);
     }
     anyhow::anyhow!("the watch of ConfigMap {CONFIGURATION} ended")
+}
+
+/// An unchanged condition wakes nobody.
+fn publish(condition: &FastFailover, update: ConditionUpdate) {
+    condition.send_if_modified(|current| current.replace(update.clone()) != Some(update));
 }
 
 /// The value of the switch in the active configuration, after each change of its ConfigMap.

@@ -2,14 +2,14 @@
 //!
 //! A replica takes the Lease only if its holder released it, or if the replica has seen it unchanged for its whole
 //! duration. Every write goes through the [`Fence`], which closes before the Lease can expire. A leader that fails to
-//! renew in time exits, so none of its state survives.
+//! renew in time ends its term.
 //!
 //! A renewal is a single request, and a slow response counts like a fast one: an API server that is busy with thousands
 //! of Services must not cost the operator its Lease. At shutdown, the operator does not wait for a pending renewal.
 //! Each write of the Lease carries a `resourceVersion`, so a late one fails.
 //!
 //! A Lease that is older than our last claim means that the API server was restored from a backup. The caches may then
-//! hold state that no longer exists, so the leader exits.
+//! hold state that no longer exists, so the term ends too.
 
 use crate::leader::election::{Election, Step};
 use crate::log_limit::LogLimit;
@@ -20,6 +20,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use kube::Api;
 use kube::api::PostParams;
+use runtime::hedge::hedged;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -116,8 +117,7 @@ impl Leader {
 
     /// Renews the Lease until `stop` is cancelled.
     ///
-    /// Fails if another replica leads or if no renewal has succeeded for [`RENEW_DEADLINE`]. The process must then
-    /// exit.
+    /// Fails if another replica leads or if no renewal has succeeded for [`RENEW_DEADLINE`].
     pub(crate) async fn keep(&mut self, stop: &CancellationToken) -> anyhow::Result<()> {
         let mut pause = self.until_renewal();
         loop {
@@ -211,15 +211,9 @@ impl Leader {
     /// A late answer may be lost, or only delayed by an admission webhook. So a second request is sent in time, and the
     /// first one stays open. Both carry the same version, so at most one takes effect.
     async fn replace_hedged(&self, lease: &Lease) -> (Instant, kube::Result<Lease>) {
-        let replace = async |delay: Duration| {
-            sleep(delay).await;
-            (Instant::now(), self.api.replace(OPERATOR_LEASE, &PostParams::default(), lease).await)
-        };
-        tokio::select! {
-            biased;
-            answer = replace(Duration::ZERO) => answer,
-            answer = replace(self.request_timeout()) => answer,
-        }
+        let replace =
+            || async { (Instant::now(), self.api.replace(OPERATOR_LEASE, &PostParams::default(), lease).await) };
+        hedged(self.request_timeout(), 1, replace).await
     }
 
     /// A claim is worth waiting for until the fence closes or, if the Lease is not held yet, until a renewal is due.

@@ -30,6 +30,13 @@ impl Metrics {
             dead_pods: dead_pods::Metrics::register(registry),
         }
     }
+
+    /// Resets the gauges that only a leader keeps current. Stale values would keep alerts firing.
+    pub(crate) fn end_term(&self) {
+        self.leading.set(0);
+        self.stack.reset_gauges();
+        self.services.reset_gauges();
+    }
 }
 
 /// Creates and registers a metric.

@@ -4,7 +4,6 @@
 //! namespace ends the process. The operator waits for an unreachable API server, and for the CRD, which may be applied
 //! later in the same commit. The stack controller installs the other CRDs.
 
-use crate::connect::reason;
 use crate::log_limit::LogLimit;
 use anyhow::{anyhow, bail};
 use crds::schema;
@@ -12,6 +11,7 @@ use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::Api;
+use runtime::error::chain;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -25,7 +25,7 @@ pub(crate) const APPLY_STACK_CRD: &str = "with helm template, add --include-crds
 /// Fails if Kubernetes is too old for our CRDs and policies, or if the namespace does not exist.
 pub(crate) async fn check(client: &kube::Client, namespace: &str) -> anyhow::Result<()> {
     let info = retry(|| client.apiserver_version()).await;
-    let info = info.map_err(|error| anyhow!("asking the API server for its version: {}", reason(&error)))?;
+    let info = info.map_err(|error| anyhow!("asking the API server for its version: {}", chain(&error)))?;
     ensure_supported(&info)?;
     check_namespace(client, namespace).await
 }
@@ -57,7 +57,7 @@ async fn check_namespace(client: &kube::Client, namespace: &str) -> anyhow::Resu
         ),
         // The operator can run without permission to read Namespaces. If it is missing, the Lease fails later.
         Err(kube::Error::Api(status)) if status.code == 403 => Ok(()),
-        Err(error) => Err(anyhow!("reading namespace {namespace}: {}", reason(&error))),
+        Err(error) => Err(anyhow!("reading namespace {namespace}: {}", chain(&error))),
     }
 }
 
@@ -68,7 +68,7 @@ async fn retry<T>(request: impl AsyncFn() -> kube::Result<T>) -> kube::Result<T>
         match request().await {
             Err(error) if is_transient(&error) => {
                 if log_limit.allows() {
-                    tracing::warn!(error = reason(&error), "cannot reach the API server; retrying");
+                    tracing::warn!(error = chain(&error), "cannot reach the API server; retrying");
                 }
                 sleep(POLL_PERIOD).await;
             }

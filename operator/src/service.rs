@@ -24,7 +24,7 @@ pub(crate) use holdings::ANNOUNCE_GRACE;
 
 use crate::context::{Context, Links};
 use crate::service::controller::Controller;
-use crate::watch::SharedWatches;
+use crate::watch::Stores;
 use anyhow::bail;
 use futures::StreamExt as _;
 use runtime::{deadline, memory};
@@ -36,8 +36,8 @@ use tokio::time::{Instant, sleep_until};
 const BATCH: usize = 512;
 
 /// Runs until shutdown. Fails only if the watches end.
-pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatches) -> anyhow::Result<()> {
-    let mut watches = watch::all(&context, &shared).ready_chunks(BATCH);
+pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> anyhow::Result<()> {
+    let mut watches = watch::all(&context, &stores).ready_chunks(BATCH);
     let mut configuration = links.configuration.subscribe();
     let shutdown = context.shutdown.clone();
     let mut stored_ledger = pin!(ledger::read(context.clone()));

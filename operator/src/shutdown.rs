@@ -1,7 +1,7 @@
 //! Stops the controllers and decides whether the Lease may be released.
 //!
-//! No new change starts once shutdown begins. If a change in flight gets no response in time, the process still exits
-//! but leaves the Lease to expire, because the change may yet take effect. These timeouts, the release of the Lease and
+//! No new change starts once shutdown begins. If a change in flight gets no response in time, the replica
+//! leaves the Lease to expire, because the change may yet take effect. These timeouts, the release of the Lease and
 //! the export of the last traces add up to less than two seconds.
 
 use crate::context::Context;

@@ -4,7 +4,7 @@
 //! controller has installed the CRD. A deleted Speaker is recreated.
 
 use crate::context::Context;
-use crate::watch::SharedWatches;
+use crate::watch::Stores;
 use anyhow::Context as _;
 use crds::names::{field_manager, label};
 use crds::{Speaker, SpeakerSpec};
@@ -12,8 +12,8 @@ use futures::StreamExt as _;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::{Patch, PatchParams};
-use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt as _};
+use operator_core::cluster::ByName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -26,24 +26,19 @@ const RETRY: Duration = Duration::from_millis(500);
 const RESYNC: Duration = Duration::from_secs(30);
 
 /// Runs until shutdown. API errors are retried.
-pub(crate) async fn run(context: Context, shared: SharedWatches) -> anyhow::Result<()> {
-    let mut events = shared.nodes.subscribe().boxed();
+pub(crate) async fn run(context: Context, stores: Stores) -> anyhow::Result<()> {
+    let mut nodes = stores.nodes.snapshots();
     let mut known: BTreeMap<String, String> = BTreeMap::new();
     let mut next = Instant::now() + RESYNC;
     loop {
         tokio::select! {
             () = context.shutdown.cancelled() => return Ok(()),
-            event = events.next() => match event.context("the Node watch ended")? {
-                Event::Apply(node) | Event::InitApply(node) => {
-                    let uid = node.uid().unwrap_or_default();
-                    if known.insert(node.name_any(), uid.clone()) != Some(uid) {
-                        next = Instant::now();
-                    }
+            Some(nodes) = nodes.next() => {
+                let uids = nodes.into_iter().map(|(name, node)| (name, node.uid.clone())).collect();
+                if std::mem::replace(&mut known, uids) != known {
+                    next = Instant::now();
                 }
-                Event::Delete(node) => _ = known.remove(&node.name_any()),
-                Event::Init => known.clear(),
-                Event::InitDone => next = Instant::now(),
-            },
+            }
             () = sleep_until(next) => {
                 next = Instant::now() + match ensure(&context, &known).await {
                     Ok(()) => RESYNC,
@@ -90,25 +85,11 @@ fn wanted(node: &str, uid: &str) -> Speaker {
     speaker
 }
 
-/// The names of the nodes with a serving speaker pod, for each EndpointSlice of the headless Service.
-#[derive(Debug, Default)]
-pub(crate) struct Serving(BTreeMap<String, BTreeSet<String>>);
-
-impl Serving {
-    pub(crate) fn set_slice(&mut self, slice: &EndpointSlice) {
-        let serving = slice.endpoints.iter().filter(|endpoint| {
-            let conditions = endpoint.conditions.as_ref();
-            conditions.is_none_or(|conditions| conditions.serving.or(conditions.ready).unwrap_or(true))
-        });
-        let nodes = serving.filter_map(|endpoint| endpoint.node_name.clone()).collect();
-        self.0.insert(slice.name_any(), nodes);
-    }
-
-    pub(crate) fn remove_slice(&mut self, name: &str) {
-        self.0.remove(name);
-    }
-
-    pub(crate) fn has(&self, node: &str) -> bool {
-        self.0.values().any(|nodes| nodes.contains(node))
-    }
+/// The nodes with a serving speaker pod, according to the EndpointSlices of the headless Service.
+pub(crate) fn serving(slices: &ByName<EndpointSlice>) -> BTreeSet<String> {
+    let serving = slices.values().flat_map(|slice| &slice.endpoints).filter(|endpoint| {
+        let conditions = endpoint.conditions.as_ref();
+        conditions.is_none_or(|conditions| conditions.serving.or(conditions.ready).unwrap_or(true))
+    });
+    serving.filter_map(|endpoint| endpoint.node_name.clone()).collect()
 }

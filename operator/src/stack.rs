@@ -20,7 +20,7 @@ use crate::context::{Context, Links};
 use crate::stack::controller::Controller;
 use crate::stack::watch::Watches;
 use crate::wake::Wake;
-use crate::watch::SharedWatches;
+use crate::watch::Stores;
 use anyhow::Context as _;
 use runtime::deadline::sleep_until;
 use std::sync::Arc;
@@ -32,8 +32,8 @@ use tracing::Instrument as _;
 const DEBOUNCE: Duration = Duration::from_millis(20);
 
 /// Runs until shutdown. Fails only if a watch ends.
-pub(crate) async fn run(context: Context, links: Arc<Links>, shared: SharedWatches) -> anyhow::Result<()> {
-    let (watches, mut events) = Watches::start(&context, shared);
+pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> anyhow::Result<()> {
+    let (watches, mut events) = Watches::start(&context, stores);
     let mut holdings = links.holdings.subscribe();
     let mut fast_failover = links.fast_failover.subscribe();
     let shutdown = context.shutdown.clone();

@@ -1,11 +1,11 @@
 //! A stub API server for tests.
 
-use crate::connect::throttle_layer;
+use crate::connect::throttled;
 use crate::context::Context;
 use crate::events::Recorder;
 use crate::leader::Fence;
 use crate::metrics::Metrics;
-use kube::client::{Body, ClientBuilder};
+use kube::client::Body;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -50,7 +50,7 @@ pub(crate) fn throttled_client(
     fence: &Fence,
     answer: impl FnMut(&str, &str, &Value) -> Answer + Send + 'static,
 ) -> kube::Client {
-    ClientBuilder::new(service(|| Duration::ZERO, answer), "default").with_layer(&throttle_layer(fence)).build()
+    throttled(client(answer), fence.clone())
 }
 
 /// Each response is delayed by the value of `delay` at the time of the request.
@@ -63,8 +63,10 @@ fn service(
         let mut unanswered = Vec::new();
         while let Some((request, respond)) = handle.next_request().await {
             let (method, path) = (request.method().to_string(), request.uri().path().to_owned());
-            let body = request.into_body().collect_bytes().await.unwrap();
-            match answer(&method, &path, &serde_json::from_slice(&body).unwrap_or_default()) {
+            let is_streaming = request.uri().to_string().contains("sendInitialEvents");
+            let body = serde_json::from_slice(&request.into_body().collect_bytes().await.unwrap()).unwrap_or_default();
+            // Like Kubernetes 1.33, the stub has no streaming lists.
+            match if is_streaming { failure(422) } else { answer(&method, &path, &body) } {
                 Some((code, value)) => {
                     let mut response = http::Response::builder().status(code);
                     if code == 429 {
@@ -91,6 +93,7 @@ pub(crate) fn failure(code: u16) -> Answer {
         403 => "Forbidden",
         404 => "NotFound",
         409 => "Conflict",
+        422 => "Invalid",
         429 => "TooManyRequests",
         503 => "ServiceUnavailable",
         500 => "InternalError",

@@ -1,5 +1,5 @@
-//! Process infrastructure that the operator and the speaker share: logs, traces, metrics, health probes, signals,
-//! threads, memory tuning and backoff.
+//! Process infrastructure that the operator and the speaker share: the Kubernetes client and its watches, logs, traces,
+//! metrics, health probes, signals, threads and memory tuning.
 //!
 //! This crate knows nothing about lbstack's resources or policy. A component uses it like this:
 //!
@@ -25,8 +25,11 @@
 //! ```
 
 pub mod backoff;
+pub mod client;
 pub mod deadline;
+pub mod error;
 pub mod health;
+pub mod hedge;
 pub mod http;
 pub mod memory;
 pub mod metrics;
@@ -34,4 +37,4 @@ pub mod probe;
 pub mod signals;
 pub mod telemetry;
 pub mod threads;
-pub mod utf8;
+pub mod watch;

@@ -31,6 +31,7 @@ use anyhow::{Context, bail};
 pub use args::Args;
 use futures::future::LocalBoxFuture;
 use kube::{Api, Client};
+use runtime::error::chain;
 use runtime::health::{Health, Readiness};
 use runtime::http::{BindError, Endpoints};
 use runtime::telemetry::Identity;
@@ -163,8 +164,7 @@ async fn start_responders(args: &Args, metrics: &Metrics, health: &Health) -> Re
         && let Ok((client, _)) = cluster::client::new(args).await
         && let Err(error) = status_writer(args, client, metrics).report_startup_failure(&args.node(), finding).await
     {
-        let error: &(dyn std::error::Error + 'static) = &error;
-        tracing::warn!(error, "cannot report the missing capability in the Speaker status");
+        tracing::warn!(error = chain(&error), "cannot report the missing capability in the Speaker status");
     }
     started
 }
@@ -177,8 +177,7 @@ fn status_writer(args: &Args, client: Client, metrics: &Metrics) -> Writer {
 /// closed as soon as `stop` is cancelled, so that the next speaker can open it.
 async fn serve_http(address: SocketAddr, endpoints: Endpoints, stop: CancellationToken) {
     let in_use = |error: BindError| {
-        let error: &(dyn std::error::Error + 'static) = &error;
-        tracing::warn!(error, "no metrics until the port is free; announcements continue");
+        tracing::warn!(error = chain(&error), "no metrics until the port is free; announcements continue");
     };
     let setting = "spec.speakers.ports.metrics";
     let Some(listener) = runtime::http::bind_when_free(address, setting, &stop, in_use).await else { return };

@@ -1,4 +1,4 @@
-# The operator marks the pods of a dead node as not ready. policy.yaml refuses every other change.
+# The operator marks the pods of a dead node, and their endpoints, as not ready. policy.yaml refuses every other change.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -7,6 +7,9 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [pods/status]
+    verbs: [patch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
     verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -13,6 +13,7 @@
 //!
 //! Every operator replica runs a [`Marker`]. They need no coordination, because each patch names the pod's version.
 
+mod endpoints;
 mod false_alarms;
 mod marker;
 mod nodes;
@@ -20,10 +21,11 @@ mod pods;
 mod readiness;
 mod view;
 
+pub use endpoints::SliceMark;
 pub use marker::{Marker, Output, Skip};
 pub use nodes::{Probe, ProbeResult};
 pub use readiness::{Checks, condition};
-pub use view::{Cluster, FastFailoverAnnotation, Key, Node, Pod, PodRef, Service, Slice, Speaker};
+pub use view::{Cluster, FastFailoverAnnotation, Key, Pod, PodRef, Service, Slice};
 
 /// The reason of the `Ready=False` condition and of the event on a marked pod. The admission policy allows no other.
 pub const REASON: &str = "NodeDeclaredDead";

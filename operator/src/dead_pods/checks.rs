@@ -11,9 +11,15 @@ const PERIOD_AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 /// Repeats the checks. Kubelets log every probe, so they are probed only until they have answered once.
 pub(super) async fn run(client: &Client, mut checks: Checks, controls: Option<Probe>) -> Checks {
-    match api::is_permitted(client).await {
-        Ok(is_permitted) => checks.is_permitted = Some(is_permitted),
-        Err(error) => tracing::debug!(%error, "cannot check the permission for pods/status; retrying"),
+    let permissions = [
+        (["", "pods", "status"], &mut checks.is_permitted),
+        (["discovery.k8s.io", "endpointslices", ""], &mut checks.may_mark_slices),
+    ];
+    for (resource, check) in permissions {
+        match api::may_patch(client, resource).await {
+            Ok(is_permitted) => *check = Some(is_permitted),
+            Err(error) => tracing::debug!(?resource, %error, "cannot check a permission; retrying"),
+        }
     }
     if let Some(controls) = controls.filter(|_| checks.reaches_kubelets != Some(true)) {
         checks.reaches_kubelets = Some(kubelet::probe(&controls).await.reaches_kubelets());

@@ -2,7 +2,8 @@
 
 use super::watch::{self, Cache};
 use super::{api, checks, kubelet};
-use crate::context::{Context, Links};
+use crate::context::{Context, FastFailover};
+use crate::watch::Stores;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
@@ -20,6 +21,7 @@ enum Response {
     Probed(String, ProbeResult),
     Read(String, (Vec<Pod>, bool)),
     Marked(String, (Vec<Pod>, bool)),
+    SlicesMarked(String, bool),
     Restored(PodRef, Option<Pod>),
     Checked(Checks),
 }
@@ -34,8 +36,8 @@ struct Controller<'a> {
 }
 
 /// Runs until it is dropped. Fails only if the watches end.
-pub(super) async fn run(context: &Context, links: &Links) -> anyhow::Error {
-    let mut changes = watch::changes(context).ready_chunks(BATCH);
+pub(super) async fn run(context: &Context, stores: &Stores, condition: &FastFailover) -> anyhow::Error {
+    let mut changes = watch::changes(context, stores).ready_chunks(BATCH);
     let mut cache = Cache::default();
     let mut controller = Controller {
         context,
@@ -60,7 +62,7 @@ pub(super) async fn run(context: &Context, links: &Links) -> anyhow::Error {
             controller.handle_response(response, cluster);
         }
         controller.evaluate(cluster);
-        links.set_fast_failover(dead_pods::condition(controller.checks, cluster));
+        super::publish(condition, dead_pods::condition(controller.checks, cluster));
     }
 }
 
@@ -74,7 +76,8 @@ impl Controller<'_> {
         match response {
             Response::Probed(node, result) => self.marker.handle_probe(&node, result, cluster, now),
             Response::Read(node, pods) => self.marker.handle_pods(&node, pods, cluster, now),
-            Response::Marked(node, pods) => self.marker.handle_marked(&node, pods, now),
+            Response::Marked(node, pods) => self.marker.handle_marked(&node, pods, cluster),
+            Response::SlicesMarked(node, has_failed) => self.marker.handle_slices_marked(&node, has_failed, now),
             Response::Restored(id, pod) => self.marker.handle_restored(&id, pod.as_ref(), now),
             Response::Checked(checks) => {
                 self.checks = checks;
@@ -109,6 +112,14 @@ impl Controller<'_> {
                 Response::Marked(node, successes(context, results))
             }
             .boxed(),
+            Output::MarkSlices(node, _) if self.checks.may_mark_slices == Some(false) => {
+                async { Response::SlicesMarked(node, false) }.boxed()
+            }
+            Output::MarkSlices(node, marks) => async move {
+                let results = join_all(marks.iter().map(|mark| api::mark_slice(&context.client, mark))).await;
+                Response::SlicesMarked(node, successes(context, results).1)
+            }
+            .boxed(),
             Output::ReadRestored(id) => async move {
                 let pod = api::read(&context.client, &id).await.ok();
                 Response::Restored(id, pod)
@@ -140,14 +151,14 @@ fn report_false_alarm(context: &Context, pod: &Pod) {
     context.recorder.publish(reference(pod), EventType::Warning, ("FalseAlarm", "MarkNotReady"), message);
 }
 
-/// The pods of the requests that succeeded, and whether another attempt is needed.
-fn successes(context: &Context, results: Vec<Result<Pod, api::Error>>) -> (Vec<Pod>, bool) {
+/// The results of the requests that succeeded, and whether another attempt is needed.
+fn successes<T>(context: &Context, results: Vec<Result<T, api::Error>>) -> (Vec<T>, bool) {
     let errors = || results.iter().filter_map(|result| result.as_ref().err());
     let must_retry = errors().any(|error| !matches!(error, api::Error::NotFound));
     let failures: Vec<_> =
         errors().filter(|error| !matches!(error, api::Error::NotFound | api::Error::Conflict)).collect();
     if let Some(error) = failures.first() {
-        tracing::warn!(%error, pods = failures.len(), "cannot mark the pods of a dead node; retrying");
+        tracing::warn!(%error, requests = failures.len(), "cannot mark the pods of a dead node; retrying");
         context.metrics.dead_pods.errors.inc_by(failures.len() as u64);
     }
     (results.into_iter().flatten().collect(), must_retry)

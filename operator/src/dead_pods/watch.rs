@@ -1,14 +1,14 @@
 //! Keeps a [`Cluster`] up to date. Each object is reduced to its facts as it arrives.
 
 use crate::context::Context;
-use crate::watch::{Slim, config, events};
+use crate::watch::{Slim, Stores, config, events};
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, select_all};
 use k8s_openapi::api::{core::v1 as core, discovery::v1 as discovery};
 use kube::api::ApiResource;
 use kube::runtime::watcher::Event;
 use kube::{Api, Resource, ResourceExt as _};
-use operator_core::dead_pods::{Cluster, Key, Node, Service, Slice, Speaker};
+use operator_core::dead_pods::{Cluster, Key, Service, Slice};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,18 +32,15 @@ impl Cache {
 /// A change to apply to the cache.
 pub(super) type Change = Box<dyn FnOnce(&mut Cache) + Send>;
 
-pub(super) fn changes(context: &Context) -> BoxStream<'static, Change> {
+pub(super) fn changes(context: &Context, stores: &Stores) -> BoxStream<'static, Change> {
     let client = || context.client.clone();
-    let nodes = Api::all_with(client(), &kind::<core::Node>());
-    let speakers = Api::namespaced_with(client(), &context.namespace, &kind::<crds::Speaker>());
     let services = Api::all_with(client(), &kind::<core::Service>());
     let slices = Api::all_with(client(), &kind::<discovery::EndpointSlice>());
-    let key = |object: &Slim| -> Key { (object.namespace().unwrap_or_default(), object.name_any()) };
     let watches: [_; KINDS] = [
-        watch_kind(nodes, "Node", Slim::name_any, Node::read, |cluster| &mut cluster.nodes),
-        watch_kind(speakers, "Speaker", Slim::name_any, Speaker::read, |cluster| &mut cluster.speakers),
-        watch_kind(services, "Service", key, Service::read, |cluster| &mut cluster.services),
-        watch_kind(slices, "EndpointSlice", key, Slice::read, |cluster| &mut cluster.slices),
+        stores.nodes.snapshots().map(|all| listed("Node", all, |cluster| &mut cluster.nodes)).boxed(),
+        stores.speakers.snapshots().map(|all| listed("Speaker", all, |cluster| &mut cluster.speakers)).boxed(),
+        watch_kind(services, "Service", Service::read, |cluster| &mut cluster.services),
+        watch_kind(slices, "EndpointSlice", Slice::read, |cluster| &mut cluster.slices),
     ];
     select_all(watches).boxed()
 }
@@ -52,26 +49,28 @@ fn kind<K: Resource<DynamicType = ()>>() -> ApiResource {
     ApiResource::erase::<K>(&())
 }
 
+/// Replaces one map of the cluster with a complete list.
+fn listed<M: Send + 'static>(kind: &'static str, list: M, map: fn(&mut Cluster) -> &mut M) -> Change {
+    Box::new(move |cache| {
+        *map(&mut cache.cluster) = list;
+        cache.listed.insert(kind);
+    })
+}
+
 /// Watches one kind for one map of the cluster. A list replaces the map only when it is complete.
-fn watch_kind<K: Ord + Send + 'static, T: Send + 'static>(
+fn watch_kind<T: Send + 'static>(
     api: Api<Slim>,
     kind: &'static str,
-    key: fn(&Slim) -> K,
     read: fn(&Value) -> T,
-    map: fn(&mut Cluster) -> &mut BTreeMap<K, T>,
+    map: fn(&mut Cluster) -> &mut BTreeMap<Key, T>,
 ) -> BoxStream<'static, Change> {
+    let key = |object: &Slim| (object.namespace().unwrap_or_default(), object.name_any());
     let mut list = BTreeMap::new();
     let mut change = move |event: Event<Slim>| -> Option<Change> {
         match event {
             Event::Init => list.clear(),
             Event::InitApply(object) => _ = list.insert(key(&object), read(&json!(object))),
-            Event::InitDone => {
-                let list = std::mem::take(&mut list);
-                return Some(Box::new(move |cache| {
-                    *map(&mut cache.cluster) = list;
-                    cache.listed.insert(kind);
-                }));
-            }
+            Event::InitDone => return Some(listed(kind, std::mem::take(&mut list), map)),
             Event::Apply(object) => {
                 let (key, facts) = (key(&object), read(&json!(object)));
                 return Some(Box::new(move |cache| _ = map(&mut cache.cluster).insert(key, facts)));

@@ -80,7 +80,7 @@ async fn a_renewal_with_a_lost_response_is_repeated_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_exits_when_another_replica_takes_the_lease() {
+async fn the_term_ends_when_another_replica_takes_the_lease() {
     let server = LeaseServer::default();
     let mut leader = leader(&server, "me");
     leader.acquire(&CancellationToken::new()).await.unwrap();
@@ -94,7 +94,7 @@ async fn the_leader_exits_when_another_replica_takes_the_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_exits_after_a_restore_from_backup() {
+async fn the_term_ends_after_a_restore_from_backup() {
     for backup in [Some("me"), None] {
         let server = LeaseServer::default();
         let mut leader = leader(&server, "me");

@@ -59,6 +59,10 @@ impl Metrics {
         }
     }
 
+    pub(super) fn reset_gauges(&self) {
+        self.pools.iter().chain([&self.waiting]).for_each(Family::clear);
+    }
+
     pub(crate) fn refused(&self, reason: &str) {
         self.refusals.get_or_create(&[("reason", reason.to_owned())]).inc();
     }

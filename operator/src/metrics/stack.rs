@@ -45,6 +45,14 @@ impl Metrics {
         }
     }
 
+    pub(super) fn reset_gauges(&self) {
+        for gauge in [&self.config_loaded, &self.config_stale, &self.config_number] {
+            gauge.set(0);
+        }
+        self.conditions.clear();
+        self.warnings.clear();
+    }
+
     /// Sets the reasons of `Degraded`. Every reason has a series. Those of a newer release share the reason `Unknown`.
     pub(crate) fn set_warnings(&self, warnings: &[Warning]) {
         let present: BTreeSet<_> = warnings.iter().map(|warning| AnnouncementReason::parse(&warning.reason)).collect();

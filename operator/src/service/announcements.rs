@@ -2,14 +2,15 @@
 
 use crate::service::burst;
 use crate::service::record::Records;
-use crate::speakers::Serving;
 use crate::wake::Wake;
+use crds::SpeakerStatus;
 use crds::configuration::AcceptedPool;
-use crds::{Speaker, SpeakerStatus};
 use operator_core::address::status::announced::announced_condition;
 use operator_core::address::status::debounce::{Debounce, Due};
 use operator_core::address::{Allocation, Announcements, ServiceKey};
-use std::collections::{BTreeMap, BTreeSet};
+use operator_core::cluster::ByName;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -18,8 +19,9 @@ const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct AnnouncementTracker {
-    statuses: BTreeMap<String, SpeakerStatus>,
-    pub(super) serving: Serving,
+    statuses: ByName<SpeakerStatus>,
+    /// The nodes with a serving speaker pod.
+    pub(super) serving: BTreeSet<String>,
     /// The active pools.
     pub(super) pools: Vec<AcceptedPool>,
     /// The reports of the live speakers as of the last [`Self::refresh`].
@@ -28,18 +30,17 @@ pub(super) struct AnnouncementTracker {
 }
 
 impl AnnouncementTracker {
-    pub(super) fn set_speaker(&mut self, speaker: Speaker) {
-        self.statuses.insert(speaker.metadata.name.unwrap_or_default(), speaker.status.unwrap_or_default());
-    }
-
-    pub(super) fn remove_speaker(&mut self, name: &str) {
-        self.statuses.remove(name);
+    pub(super) fn set_speaker(&mut self, node: String, status: Option<Arc<SpeakerStatus>>) {
+        match status {
+            Some(status) => self.statuses.insert(node, status),
+            None => self.statuses.remove(&node),
+        };
     }
 
     /// Combines the reports of the live speakers.
     pub(super) fn refresh(&mut self) {
-        let speakers = self.statuses.iter().map(|(node, status)| (node.as_str(), status));
-        self.current = Announcements::of_cluster(speakers, |node| self.serving.has(node), &self.pools);
+        let speakers = self.statuses.iter().map(|(node, status)| (node.as_str(), &**status));
+        self.current = Announcements::of_cluster(speakers, |node| self.serving.contains(node), &self.pools);
     }
 
     /// Schedules a scan after the batching delay.

@@ -24,6 +24,7 @@ use kube::ResourceExt as _;
 use operator_core::address::allocator::driver::Driver;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
+use operator_core::cluster::Node;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -58,9 +59,7 @@ pub(super) struct Controller {
 struct Listings {
     services: Listing<ServiceKey>,
     namespaces: Listing<String>,
-    nodes: Listing<String>,
-    speakers: Listing<String>,
-    slices: Listing<String>,
+    nodes: BTreeSet<String>,
 }
 
 impl Controller {
@@ -113,7 +112,7 @@ impl Controller {
 
     pub(super) fn handle_event(&mut self, event: WatchEvent) {
         match event {
-            WatchEvent::Service(event) => match self.listings.services.step(event, ServiceView::key) {
+            WatchEvent::Service(event) => match self.listings.services.step(*event, ServiceView::key) {
                 Step::Applied(view) => self.observe(&view, true),
                 Step::Deleted(view) => self.handle_deletion(&view),
                 Step::Listed(gone) => {
@@ -122,43 +121,46 @@ impl Controller {
                 }
                 Step::Started => {}
             },
-            WatchEvent::Namespace(event) => {
-                let (applied, gone) = self.listings.namespaces.by_name(event, &mut self.sync.namespaces);
-                applied.inspect(|it| self.allocator.namespace(&it.name_any(), Some(it.labels().clone())));
-                gone.iter().for_each(|name| self.allocator.namespace(name, None));
-            }
-            WatchEvent::Node(event) => {
-                let (applied, gone) = self.listings.nodes.by_name(event, &mut self.sync.nodes);
-                applied.inspect(|node| self.allocator.block(Blocker::Node(node.name_any()), node.addresses()));
-                gone.iter().for_each(|name| self.allocator.node_gone(name));
-            }
-            WatchEvent::Speaker(event) => {
-                let (applied, gone) = self.listings.speakers.by_name(event, &mut self.sync.speakers);
-                if let Some(speaker) = applied {
-                    self.set_node_report(&speaker.name_any(), speaker.status.as_ref());
-                    self.announcements.set_speaker(speaker);
+            WatchEvent::Namespace(event) => match self.listings.namespaces.step(*event, |it| it.name_any()) {
+                Step::Applied(it) => self.allocator.namespace(&it.name_any(), Some(it.labels().clone())),
+                Step::Deleted(it) => self.allocator.namespace(&it.name_any(), None),
+                Step::Listed(gone) => {
+                    gone.iter().for_each(|name| self.allocator.namespace(name, None));
+                    self.sync.namespaces = true;
                 }
-                gone.iter().for_each(|name| self.remove_speaker(name));
+                Step::Started => {}
+            },
+            WatchEvent::Nodes(changes) => {
+                changes.into_iter().for_each(|(name, node)| self.set_node(name, node.as_deref()));
+                self.sync.nodes = true;
+            }
+            WatchEvent::Speakers(changes) => {
+                changes.into_iter().for_each(|(node, status)| self.set_speaker(node, status));
+                self.sync.speakers = true;
                 self.announcements.schedule(self.next_scan);
             }
-            WatchEvent::Slice(event) => {
-                let (applied, gone) = self.listings.slices.by_name(event, &mut self.sync.slices);
-                applied.inspect(|slice| self.announcements.serving.set_slice(slice));
-                gone.iter().for_each(|name| self.announcements.serving.remove_slice(name));
+            WatchEvent::Serving(nodes) => {
+                (self.announcements.serving, self.sync.slices) = (nodes, true);
                 self.announcements.schedule(self.next_scan);
             }
         }
     }
 
-    /// Applies the subnets, gateways and addresses that a speaker reports for its node.
-    fn set_node_report(&mut self, node: &str, status: Option<&SpeakerStatus>) {
-        self.allocator.speaker(node, status);
-        self.first_reports.speaker(node, status.is_some_and(|status| status.member.is_some()));
+    fn set_node(&mut self, name: String, node: Option<&Node>) {
+        if let Some(node) = node {
+            self.allocator.block(Blocker::Node(name.clone()), node.addresses().collect());
+            self.listings.nodes.insert(name);
+        } else {
+            self.allocator.node_gone(&name);
+            self.listings.nodes.remove(&name);
+        }
     }
 
-    fn remove_speaker(&mut self, name: &str) {
-        self.announcements.remove_speaker(name);
-        self.set_node_report(name, None);
+    /// Applies the subnets, gateways and addresses that a speaker reports for its node.
+    fn set_speaker(&mut self, node: String, status: Option<Arc<SpeakerStatus>>) {
+        self.allocator.speaker(&node, status.as_deref());
+        self.first_reports.speaker(&node, status.as_ref().is_some_and(|status| status.member.is_some()));
+        self.announcements.set_speaker(node, status);
     }
 
     /// Applies a Service from the watch or from a response, unless a newer version is already known.
@@ -285,7 +287,7 @@ impl Controller {
             self.holdings.schedule_now();
         }
         let has_stack = self.links.has_stack.load(Ordering::Acquire);
-        let must_wait = self.first_reports.must_wait(has_stack, self.listings.nodes.known(), Instant::now());
+        let must_wait = self.first_reports.must_wait(has_stack, &self.listings.nodes, Instant::now());
         self.allocator.wait_for_speakers(must_wait);
         self.settle(self.clock.now());
         if self.holdings.is_outdated(&self.allocator) {

@@ -4,7 +4,6 @@
 //! ledger. It also waits for the Speakers and their EndpointSlices, but only briefly, because speakers may not exist
 //! yet.
 
-use kube::ResourceExt;
 use kube::runtime::watcher::Event;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -88,11 +87,6 @@ impl<K> Default for Listing<K> {
 }
 
 impl<K: Ord + Clone> Listing<K> {
-    /// The objects that exist.
-    pub(crate) const fn known(&self) -> &BTreeSet<K> {
-        &self.known
-    }
-
     /// Applies a watch event.
     pub(crate) fn step<T>(&mut self, event: Event<T>, key: impl Fn(&T) -> K) -> Step<K, T> {
         match event {
@@ -118,24 +112,6 @@ impl<K: Ord + Clone> Listing<K> {
                 self.known = seen;
                 Step::Listed(gone)
             }
-        }
-    }
-}
-
-impl Listing<String> {
-    /// Applies a watch event of a kind whose names are unique. Returns the object that was created or changed, and the
-    /// names of those that are gone. A complete list sets `is_listed`.
-    pub(crate) fn by_name<T: ResourceExt>(
-        &mut self,
-        event: Event<T>,
-        is_listed: &mut bool,
-    ) -> (Option<T>, Vec<String>) {
-        *is_listed |= matches!(event, Event::InitDone);
-        match self.step(event, T::name_any) {
-            Step::Applied(object) => (Some(object), Vec::new()),
-            Step::Deleted(object) => (None, vec![object.name_any()]),
-            Step::Listed(gone) => (None, gone),
-            Step::Started => (None, Vec::new()),
         }
     }
 }

@@ -3,7 +3,6 @@
 //! Each patch carries the `resourceVersion` on which it was decided. After a conflict the Service is read again, so
 //! that the controller can decide again. The controller starts at most one write per Service.
 
-use crate::connect::reason;
 use crate::context::Context;
 use crate::leader::{FenceError, WRITE_TIMEOUT};
 use crate::service::burst::Burst;
@@ -13,6 +12,7 @@ use kube::Api;
 use kube::api::{Patch, PatchParams};
 use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
+use runtime::error::chain;
 use runtime::telemetry::TRACED;
 use serde_json::Value;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) enum Outcome {
 enum WriteError {
     #[error(transparent)]
     Fence(#[from] FenceError),
-    #[error("{}", reason(.0))]
+    #[error("{}", chain(.0))]
     Api(kube::Error),
 }
 

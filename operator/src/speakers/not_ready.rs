@@ -5,44 +5,35 @@
 //! announces an address.
 
 use crate::context::Context;
-use crate::speakers::Serving;
-use crate::watch::SharedWatches;
+use crate::watch::Stores;
 use anyhow::Context as _;
 use crds::condition::{self, ConditionType, Reason};
 use crds::names::field_manager;
 use crds::{Speaker, SpeakerStatus};
 use futures::StreamExt as _;
-use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ListParams, Patch, PatchParams};
-use kube::runtime::watcher::Event;
 use kube::{Api, Resource as _, ResourceExt as _};
 use runtime::deadline::sleep_until;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
 const DEBOUNCE: Duration = Duration::from_secs(10);
 
 /// Runs until shutdown. API errors are retried.
-pub(crate) async fn run(context: Context, shared: SharedWatches) -> anyhow::Result<()> {
-    let mut events = shared.slices.subscribe_as::<EndpointSlice>();
-    let mut serving = Serving::default();
+pub(crate) async fn run(context: Context, stores: Stores) -> anyhow::Result<()> {
+    let mut slices = stores.slices.snapshots();
+    let mut serving = BTreeSet::new();
     let mut check_at = None;
     loop {
         tokio::select! {
             () = context.shutdown.cancelled() => return Ok(()),
-            event = events.next() => {
-                let event = event.context("the EndpointSlice watch ended")?;
-                let is_listing = matches!(event, Event::Init | Event::InitApply(_));
-                check_at = (!is_listing).then(|| Instant::now() + DEBOUNCE);
-                match event {
-                    Event::Init => serving = Serving::default(),
-                    Event::InitApply(slice) | Event::Apply(slice) => serving.set_slice(&slice),
-                    Event::Delete(slice) => serving.remove_slice(&slice.name_any()),
-                    Event::InitDone => {}
-                }
+            Some(slices) = slices.next() => {
+                serving = super::serving(&slices);
+                check_at = Some(Instant::now() + DEBOUNCE);
             }
             () = sleep_until(check_at) => {
                 let result = mark_speakers(&context, &serving).await;
@@ -55,10 +46,10 @@ pub(crate) async fn run(context: Context, shared: SharedWatches) -> anyhow::Resu
     }
 }
 
-async fn mark_speakers(context: &Context, serving: &Serving) -> anyhow::Result<()> {
+async fn mark_speakers(context: &Context, serving: &BTreeSet<String>) -> anyhow::Result<()> {
     let api: Api<Speaker> = Api::namespaced(context.client.clone(), &context.namespace);
     let speakers = api.list(&ListParams::default()).await.context("listing Speakers")?;
-    for speaker in speakers.items.iter().filter(|speaker| !serving.has(&speaker.name_any())) {
+    for speaker in speakers.items.iter().filter(|speaker| !serving.contains(&speaker.name_any())) {
         let unknown = speaker.status.as_ref().and_then(|status| ready_unknown(status, Timestamp::now()));
         let (Some(unknown), node) = (unknown, speaker.name_any()) else { continue };
         let patch = json!({

@@ -4,7 +4,6 @@
 //! foreign object has its name, nothing is written. The owner is read again just before the first write, and nothing is
 //! created if it is being deleted.
 
-use crate::connect::reason;
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::watch::resource_of;
 use crate::stack::write::{WriteError, Writer};
@@ -17,6 +16,7 @@ use operator_core::stack::children::plan::{Plan, StepName};
 use operator_core::stack::error::ValidationError;
 use operator_core::stack::object::{Child, Kind, ObjectId, Owner, is_leaving, is_taken_over};
 use operator_core::stack::status::observed::{ApplyResults, Run};
+use runtime::error::chain;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -136,7 +136,7 @@ fn refused(id: &ObjectId, error: &WriteError) -> ValidationError {
 pub(crate) async fn owner_exists(client: &kube::Client, Owner { name, uid }: &Owner) -> Result<bool, String> {
     let api: Api<DynamicObject> = Api::all_with(client.clone(), &resource_of(Kind::CustomResourceDefinition));
     let found = api.get_metadata_opt(name).await;
-    let found = found.map_err(|error| format!("reading CustomResourceDefinition {name}: {}", reason(&error)))?;
+    let found = found.map_err(|error| format!("reading CustomResourceDefinition {name}: {}", chain(&error)))?;
     Ok(found.is_some_and(|found| found.uid().as_ref() == Some(uid) && found.metadata.deletion_timestamp.is_none()))
 }
 
@@ -205,6 +205,6 @@ pub(crate) async fn remove(
 /// Reads the metadata of a Secret. The membership Secret is not watched, so its key never reaches the cache.
 pub(crate) async fn secret(client: &kube::Client, id: &ObjectId) -> Result<Option<Value>, String> {
     let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), &id.namespace, &resource_of(Kind::Secret));
-    let found = api.get_metadata_opt(&id.name).await.map_err(|error| format!("reading {id}: {}", reason(&error)))?;
+    let found = api.get_metadata_opt(&id.name).await.map_err(|error| format!("reading {id}: {}", chain(&error)))?;
     Ok(found.map(|found| json!({"metadata": found.metadata})))
 }

@@ -3,12 +3,12 @@
 //! An older version never replaces a newer one. The response to one of our writes enters the cache immediately, so the
 //! watch event for that write does not trigger another reconcile.
 
-use crate::watch::{pick, trim_node};
-use crds::condition::ConditionType;
+use crate::watch::Changes;
+use crds::SpeakerStatus;
 use crds::names::object::BGP_PASSWORDS;
-use operator_core::json::{condition, text};
+use operator_core::cluster::{ByName, Node, SpeakerSummary};
+use operator_core::json::text;
 use operator_core::stack::object::{Kind, ObjectId};
-use operator_core::stack::rollout;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -49,6 +49,8 @@ pub(crate) enum WatchEvent {
     /// An object was created or changed.
     Applied(Watched, Box<Value>),
     Deleted(Watched, Box<Value>),
+    Nodes(ByName<Node>),
+    Speakers(Changes<SpeakerStatus>),
 }
 
 type Key = (String, String);
@@ -57,6 +59,8 @@ type Key = (String, String);
 #[derive(Default)]
 pub(crate) struct Cache {
     kinds: BTreeMap<Watched, BTreeMap<Key, Value>>,
+    pub(crate) nodes: ByName<Node>,
+    pub(crate) speakers: BTreeMap<String, SpeakerSummary>,
 }
 
 impl Cache {
@@ -96,7 +100,26 @@ impl Cache {
                 let is_it = all.get(&key).is_some_and(|present| uid(present) == uid(&object));
                 is_it && all.remove(&key).is_some()
             }
+            WatchEvent::Nodes(nodes) => {
+                self.set_synced(Watched::Nodes) | (std::mem::replace(&mut self.nodes, nodes) != self.nodes)
+            }
+            WatchEvent::Speakers(changes) => self.set_synced(Watched::Speakers) | self.update_speakers(changes),
         }
+    }
+
+    /// Records that a typed collection has been listed. Returns true the first time.
+    fn set_synced(&mut self, watched: Watched) -> bool {
+        self.kinds.insert(watched, BTreeMap::new()).is_none()
+    }
+
+    fn update_speakers(&mut self, changes: Changes<SpeakerStatus>) -> bool {
+        let mut changed = false;
+        for (node, status) in changes {
+            let summary = status.as_deref().map(SpeakerSummary::of);
+            changed |= self.speakers.remove(&node) != summary;
+            self.speakers.extend(summary.map(|summary| (node, summary)));
+        }
+        changed
     }
 
     /// Whether the collection has been listed.
@@ -168,6 +191,8 @@ fn reduce(watched: Watched, mut object: Value) -> Value {
     match watched {
         Watched::Stacks
         | Watched::Objects(_)
+        | Watched::Speakers
+        | Watched::Nodes
         | Watched::Slices
         | Watched::ApiServers
         | Watched::PasswordSources
@@ -179,28 +204,13 @@ fn reduce(watched: Watched, mut object: Value) -> Value {
             let kept = ["name", "namespace", "uid", "resourceVersion", "generation", "deletionTimestamp"];
             json!({"metadata": pick(&object["metadata"], &kept), "status": object["status"]})
         }
-        Watched::Speakers => reduced_speaker(&object),
-        Watched::Nodes => trim_node(&object),
     }
 }
 
-/// Drops the address lists, which change with every Service. Of the conditions, the stack's status needs only the
-/// presence of `MembershipPartial`.
-fn reduced_speaker(object: &Value) -> Value {
-    let mut status = pick(&object["status"], &["configuration", "sessions", "nodeAddresses"]);
-    if let Some(sessions) = object["status"]["bgp"]["sessions"].as_array() {
-        let sessions: Vec<_> = sessions.iter().map(|session| pick(session, &["peer", "state", "lastError"])).collect();
-        status["bgp"] = json!({"sessions": sessions});
-        status["progress"] = json!(rollout::progress(object));
-    }
-    if let Some(member) = object["status"].get("member") {
-        status["member"] = pick(member, &["interfaces"]);
-    }
-    let partial = ConditionType::MembershipPartial.as_str();
-    if !condition(object, partial).is_null() {
-        status["conditions"] = json!([{"type": partial}]);
-    }
-    json!({"metadata": pick(&object["metadata"], &["name", "namespace", "uid", "resourceVersion"]), "status": status})
+/// Copies the named fields of a JSON object.
+fn pick(object: &Value, fields: &[&str]) -> Value {
+    let kept = fields.iter().filter_map(|field| Some(((*field).to_owned(), object.get(field)?.clone())));
+    Value::Object(kept.collect())
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! CRDs are large, so only their metadata is watched. A CRD is read in full when its `resourceVersion` changes.
 
-use crate::connect::reason;
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::watch::resource_of;
 use crate::stack::write::{WriteError, Writer};
@@ -12,6 +11,7 @@ use operator_core::stack::children::custom_resources::{self, CrdAction};
 use operator_core::stack::children::plan::StepName;
 use operator_core::stack::object::{Child, Kind, Ownership};
 use operator_core::stack::status::observed::{ApplyResults, Run};
+use runtime::error::chain;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Definitions {
             return Ok(known.action.clone());
         }
         let api: Api<DynamicObject> = Api::all_with(client.clone(), &resource_of(Kind::CustomResourceDefinition));
-        let found = api.get_opt(name).await.map_err(|error| format!("reading {}: {}", child.id, reason(&error)))?;
+        let found = api.get_opt(name).await.map_err(|error| format!("reading {}: {}", child.id, chain(&error)))?;
         let found = found.map(|object| json!(object));
         let action = custom_resources::action_for(child, found.as_ref());
         if let Some(found) = found {

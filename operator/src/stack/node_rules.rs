@@ -3,13 +3,13 @@
 //! Without the permission, the admission policy would refuse the speakers' DaemonSet and so stall the whole stack. The
 //! operator plans speakers without rules instead, and the stack is `Degraded`.
 
-use crate::connect::reason;
 use crate::context::Context;
 use crate::wake::Wake;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::Api;
 use kube::api::PostParams;
 use operator_core::stack::children::node_rules::{RESOURCE, VERB};
+use runtime::error::chain;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -47,6 +47,6 @@ async fn ask(context: &Context) -> Result<bool, String> {
     let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
     let review = SelfSubjectAccessReview { spec, ..Default::default() };
     let answer = Api::all(context.client.clone()).create(&PostParams::default(), &review).await;
-    let answer = answer.map_err(|error| format!("checking the permission for spec.nodeRules: {}", reason(&error)))?;
+    let answer = answer.map_err(|error| format!("checking the permission for spec.nodeRules: {}", chain(&error)))?;
     Ok(answer.status.is_some_and(|status| status.allowed))
 }

@@ -1,11 +1,11 @@
 //! Turns the cached objects into the inputs of the core.
 
 use crate::stack::cache::{Cache, Watched};
-use crds::condition::ConditionType;
 use crds::names::object;
 use crds::stack::SpeakersSpec;
 use operator_core::address::Holdings;
-use operator_core::json::{self, condition};
+use operator_core::cluster::Node;
+use operator_core::json;
 use operator_core::reach;
 use operator_core::stack::children::api_server::ApiServers;
 use operator_core::stack::children::daemonset::{self, OwnPod};
@@ -14,7 +14,6 @@ use operator_core::stack::input::manifests::Manifests;
 use operator_core::stack::object::{Kind, ObjectId};
 use operator_core::stack::rollout::Participant;
 use operator_core::stack::status::{fleet, sessions};
-use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +54,7 @@ pub(crate) fn observed(cache: &Cache, namespace: &str) -> Observed {
 pub(crate) fn api_servers(cache: &Cache) -> ApiServers {
     let all = |watched| cache.all(watched).collect::<Vec<_>>();
     let slices = [all(Watched::ApiServers), all(Watched::Objects(Kind::EndpointSlice))].concat();
-    ApiServers::find(&slices, &all(Watched::Nodes), &all(Watched::Speakers))
+    ApiServers::find(&slices, &cache.nodes, &cache.speakers)
 }
 
 /// Above any real configuration number, and far below the API's limit (int64).
@@ -64,41 +63,32 @@ const NO_CONFIGURATION: u64 = 1 << 40;
 /// The configuration number that each node's speaker uses. The next number must exceed all of them, so an implausibly
 /// large one is ignored.
 pub(crate) fn acting(cache: &Cache) -> BTreeMap<String, u64> {
-    let read = |speaker: &Value| {
-        let node = speaker["metadata"]["name"].as_str()?.to_owned();
-        let number = speaker["status"]["configuration"].as_u64()?;
-        (number < NO_CONFIGURATION).then_some((node, number))
-    };
-    cache.all(Watched::Speakers).filter_map(read).collect()
+    let numbers = cache.speakers.iter().filter_map(|(node, speaker)| Some((node.clone(), speaker.configuration?)));
+    numbers.filter(|(_, number)| *number < NO_CONFIGURATION).collect()
 }
 
 /// The BGP sessions that each Node's speaker reports.
 pub(crate) fn sessions(cache: &Cache) -> sessions::Reported {
-    let read = |speaker: &Value| {
-        let sessions = speaker["status"]["bgp"]["sessions"].as_array()?;
-        let sessions = sessions.iter().filter_map(|session| serde_json::from_value(session.clone()).ok());
-        Some((speaker["metadata"]["name"].as_str()?.to_owned(), sessions.collect()))
-    };
-    cache.all(Watched::Speakers).filter_map(read).collect()
+    cache.speakers.iter().map(|(node, speaker)| (node.clone(), speaker.sessions.clone())).collect()
 }
 
 /// The Nodes. One whose speaker was declared dead counts as NotReady.
-pub(crate) fn nodes(cache: &Cache, holdings: Option<&Holdings>) -> Vec<fleet::Node> {
+pub(crate) fn nodes(cache: &Cache, holdings: Option<&Holdings>) -> Vec<Node> {
     let dead = holdings.map(|holdings| holdings.dead_speakers.clone()).unwrap_or_default();
-    cache.all(Watched::Nodes).map(|node| fleet::Node::read(node).or_dead(&dead)).collect()
+    cache.nodes.values().map(|node| Node::clone(node).or_dead(&dead)).collect()
 }
 
 /// The nodes whose speakers have reported.
-pub(crate) fn participants(cache: &Cache, namespace: &str, nodes: &[fleet::Node]) -> Vec<Participant> {
+pub(crate) fn participants(cache: &Cache, nodes: &[Node]) -> Vec<Participant> {
     let ready = fleet::ready_nodes(cache.all(Watched::Slices));
-    let read = |node: &fleet::Node| {
-        let status = &cache.get(Watched::Speakers, namespace, &node.name)?["status"];
+    let read = |node: &Node| {
+        let speaker = cache.speakers.get(&node.name)?;
         Some(Participant {
             node: node.name.clone(),
             is_live: node.is_ready && ready.contains(&node.name),
             is_counted: node.is_counted(),
-            configuration: status["configuration"].as_u64()?,
-            sessions: BTreeMap::deserialize(&status["progress"]).unwrap_or_default(),
+            configuration: speaker.configuration?,
+            sessions: speaker.progress.clone(),
         })
     };
     nodes.iter().filter_map(read).collect()
@@ -111,21 +101,22 @@ pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: Option<&SpeakersS
     let Some(set) = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER) else { return Vec::new() };
     let (present, wanted) =
         (&set["spec"]["template"]["spec"], daemonset::pod(&spec.cloned().unwrap_or_default(), &OwnPod::default()));
-    let read = |node: fleet::Node| {
-        let speaker =
-            cache.get(Watched::Speakers, namespace, &node.name).filter(|_| fleet::is_selected(&node, present));
-        let interfaces = speaker.and_then(|it| Vec::deserialize(&it["status"]["member"]["interfaces"]).ok());
-        let is_new = node.is_ready && !fleet::takes_speaker(&node, present) && fleet::takes_speaker(&node, &wanted);
-        (interfaces.is_some() || is_new).then_some(reach::Node { name: node.name, labels: node.labels, interfaces })
+    let read = |node: &Node| {
+        let speaker = cache.speakers.get(&node.name).filter(|_| fleet::is_selected(node, present));
+        let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());
+        let is_new = node.is_ready && !fleet::takes_speaker(node, present) && fleet::takes_speaker(node, &wanted);
+        (interfaces.is_some() || is_new).then(|| reach::Node {
+            name: node.name.clone(),
+            labels: node.labels.clone(),
+            interfaces,
+        })
     };
-    cache.all(Watched::Nodes).map(fleet::Node::read).filter_map(read).collect()
+    cache.nodes.values().filter_map(|node| read(node)).collect()
 }
 
 /// The nodes whose speakers cannot reach all other speakers.
 pub(crate) fn partly_connected(cache: &Cache) -> BTreeSet<String> {
-    let partial = ConditionType::MembershipPartial.as_str();
-    let names = cache.all(Watched::Speakers).filter(|speaker| !condition(speaker, partial).is_null());
-    names.filter_map(|speaker| Some(speaker["metadata"]["name"].as_str()?.to_owned())).collect()
+    cache.speakers.iter().filter(|(_, speaker)| speaker.is_partly_connected).map(|(node, _)| node.clone()).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //!
 //! They are polled instead of watched, so a healthy cluster costs neither requests nor memory.
 
-use crate::connect::reason;
 use crate::context::Context;
 use crate::wake::Wake;
 use crate::watch::Slim;
@@ -11,6 +10,7 @@ use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::Api;
 use kube::api::{ApiResource, ListParams};
 use operator_core::stack::status::obstacles::explain;
+use runtime::error::chain;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -39,7 +39,7 @@ impl Obstacles {
         if *self.due.get_or_insert_with(|| Instant::now() + PERIOD) <= Instant::now() {
             match timeout(READ_TIMEOUT, read(context, daemonset, wanted)).await {
                 Ok(Ok(found)) => self.found = found,
-                Ok(Err(error)) => tracing::info!(error = reason(&error), "cannot read the speakers' pods or events"),
+                Ok(Err(error)) => tracing::info!(error = chain(&error), "cannot read the speakers' pods or events"),
                 Err(_) => tracing::info!("reading the speakers' pods and events timed out"),
             }
             self.due = Some(Instant::now() + PERIOD);

@@ -1,12 +1,12 @@
 //! Reads the settings that the speakers inherit from the operator's pod: image, pull policy, pull secrets and
 //! telemetry.
 
-use crate::connect::reason;
 use crate::context::Context;
 use crds::names::{annotation, label};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use operator_core::stack::children::daemonset::OwnPod;
+use runtime::error::chain;
 use serde_json::json;
 
 /// The prefix of OpenTelemetry's environment variables.
@@ -26,7 +26,7 @@ pub(crate) async fn read(context: &Context) -> Result<OwnPod, String> {
             context.namespace
         )),
         Err(error) => {
-            Err(format!("reading the operator's pod {name}, whose image the speakers use: {}", reason(&error)))
+            Err(format!("reading the operator's pod {name}, whose image the speakers use: {}", chain(&error)))
         }
     }
 }

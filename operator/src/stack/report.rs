@@ -21,6 +21,7 @@ use crds::{Configuration, LoadBalancerStackStatus, support};
 use k8s_openapi::api::apps::v1::DaemonSet;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
+use operator_core::cluster::Node;
 use operator_core::json;
 use operator_core::stack::children::daemonset::{GOSSIP_PORT, gossip_port};
 use operator_core::stack::children::inventory::Inventory;
@@ -33,7 +34,7 @@ use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, ObjectId, is_leaving, is_ours};
 use operator_core::stack::status::conditions;
 use operator_core::stack::status::degraded;
-use operator_core::stack::status::fleet::{self, Fleet, Node};
+use operator_core::stack::status::fleet::{self, Fleet};
 use operator_core::stack::status::kstatus::{CROSS_OBJECT_DEBOUNCE, Cause, Debouncer, Ready, StackState};
 use operator_core::stack::status::object_status::{self, Known};
 use operator_core::stack::status::observed::{ApplyResults, ObservedState};
@@ -153,7 +154,7 @@ impl Reporter {
         }
         let sessions = outcome.active.map_or_else(Sessions::default, |configuration| {
             Sessions::count(&configuration.content, &nodes, &fleet, &observe::sessions(cache))
-                .with_rollout(&observe::participants(cache, &self.context.namespace, &nodes))
+                .with_rollout(&observe::participants(cache, &nodes))
         });
         wake.at(fleet.look_again.map(|left| Instant::now() + left.unsigned_abs()));
         let source = self.source(stack, &mut wake).await;

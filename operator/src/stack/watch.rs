@@ -4,30 +4,27 @@
 
 use crate::context::Context;
 use crate::stack::cache::{WatchEvent, Watched};
-use crate::watch::{self, MAX_BACKOFF, SharedWatches, Slim};
+use crate::watch::{self, Slim, Stores};
+use crds::LoadBalancerStack;
 use crds::names::label;
 use crds::names::object::{API_SERVER, BGP_PASSWORDS};
-use crds::{LoadBalancerStack, Speaker};
 use futures::stream::BoxStream;
-use futures::{Stream, StreamExt as _};
+use futures::{StreamExt as _, future};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::Api;
 use kube::api::{ApiResource, GroupVersionKind};
 use kube::core::PartialObjectMeta;
-use kube::runtime::watcher::{self, Event, watcher};
+use kube::runtime::watcher::{self, Event};
 use operator_core::stack::children::api_server::KUBERNETES;
 use operator_core::stack::input::password;
 use operator_core::stack::object::Kind;
-use runtime::backoff::after_errors;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 /// The capacity of the channel. When it is full, the watches wait and the API server buffers for them.
 const QUEUE: usize = 256;
-/// Objects per page of a list.
-const PAGE: u32 = 200;
 
 /// The collections that are watched from the start. They must be listed before the first reconcile.
 pub(crate) const FROM_START: [Watched; 11] = [
@@ -47,7 +44,7 @@ pub(crate) const FROM_START: [Watched; 11] = [
 pub(crate) struct Watches {
     client: kube::Client,
     namespace: String,
-    shared: SharedWatches,
+    stores: Stores,
     sender: mpsc::Sender<WatchEvent>,
     started: BTreeSet<Watched>,
     tasks: JoinSet<()>,
@@ -55,10 +52,10 @@ pub(crate) struct Watches {
 
 impl Watches {
     /// Starts the watches of the kinds that exist in every cluster that runs the operator.
-    pub(crate) fn start(context: &Context, shared: SharedWatches) -> (Self, mpsc::Receiver<WatchEvent>) {
+    pub(crate) fn start(context: &Context, stores: Stores) -> (Self, mpsc::Receiver<WatchEvent>) {
         let (client, namespace) = (context.client.clone(), context.namespace.clone());
         let (sender, receiver) = mpsc::channel(QUEUE);
-        let mut watches = Self { client, namespace, shared, sender, started: BTreeSet::new(), tasks: JoinSet::new() };
+        let mut watches = Self { client, namespace, stores, sender, started: BTreeSet::new(), tasks: JoinSet::new() };
         for watched in FROM_START {
             watches.add(watched);
         }
@@ -95,14 +92,18 @@ impl Watches {
         let only = |fields: String| watch::config().fields(&fields);
         let of_service = |name: &str| watch::config().labels(&format!("{}={name}", label::SERVICE_NAME));
         let events = match watched {
-            Watched::Nodes => as_json(self.shared.nodes.subscribe()),
-            Watched::Slices => as_json(self.shared.slices.subscribe()),
+            Watched::Nodes => self.stores.nodes.snapshots().map(WatchEvent::Nodes).boxed(),
+            Watched::Slices => {
+                let as_json =
+                    self.stores.slices.snapshots().map(|all| all.values().map(|slice| json!(**slice)).collect());
+                as_json.map(move |slices| WatchEvent::Listed(watched, slices)).boxed()
+            }
             Watched::Definitions => {
                 let api = Api::<Slim<PartialObjectMeta<CustomResourceDefinition>>>::all(self.client.clone());
                 events(api, all, watched)
             }
             Watched::Stacks => events(everywhere(stacks()), all, watched),
-            Watched::Speakers => events(within(&self.namespace, ApiResource::erase::<Speaker>(&())), all, watched),
+            Watched::Speakers => self.stores.speakers.changes().map(WatchEvent::Speakers).boxed(),
             Watched::ApiServers => {
                 events(within("default", resource_of(Kind::EndpointSlice)), of_service(KUBERNETES), watched)
             }
@@ -117,7 +118,7 @@ impl Watches {
             }
             Watched::Passwords => events(own(Kind::Secret), only(format!("metadata.name={BGP_PASSWORDS}")), watched),
         };
-        self.tasks.spawn(forward(events, watched, self.sender.clone()));
+        self.tasks.spawn(forward(events, self.sender.clone()));
     }
 }
 
@@ -131,41 +132,27 @@ pub(crate) fn stacks() -> ApiResource {
     ApiResource::erase::<LoadBalancerStack>(&())
 }
 
-fn events<K>(api: Api<K>, config: watcher::Config, watched: Watched) -> BoxStream<'static, Event<Value>>
+/// Watches a collection. A list is one event, and only when it is complete.
+fn events<K>(api: Api<K>, config: watcher::Config, watched: Watched) -> BoxStream<'static, WatchEvent>
 where
     K: kube::Resource + Clone + serde::de::DeserializeOwned + serde::Serialize + std::fmt::Debug + Send + 'static,
 {
-    as_json(after_errors(watcher(api, config.page_size(PAGE)), MAX_BACKOFF).filter_map(move |event| {
-        std::future::ready(event.inspect_err(|error| tracing::info!(?watched, %error, "watch failed; retrying")).ok())
-    }))
-}
-
-fn as_json<K: serde::Serialize>(
-    events: impl Stream<Item = Event<K>> + Send + 'static,
-) -> BoxStream<'static, Event<Value>> {
-    // Serializing cannot fail, because the object was read from JSON.
-    events.map(|event| watch::map_event(event, |object| serde_json::to_value(object).unwrap_or_default())).boxed()
-}
-
-/// Forwards the events to the controller. A list is sent as one event, and only when it is complete.
-async fn forward(mut events: BoxStream<'static, Event<Value>>, watched: Watched, sender: mpsc::Sender<WatchEvent>) {
-    let mut listed = Vec::new();
-    while let Some(event) = events.next().await {
-        let event = match event {
-            Event::Init => {
-                listed.clear();
-                continue;
-            }
-            Event::InitApply(object) => {
-                listed.push(object);
-                continue;
-            }
-            Event::InitDone => WatchEvent::Listed(watched, std::mem::take(&mut listed)),
-            Event::Apply(object) => WatchEvent::Applied(watched, Box::new(object)),
-            Event::Delete(object) => WatchEvent::Deleted(watched, Box::new(object)),
-        };
-        if sender.send(event).await.is_err() {
-            return;
+    let mut listed = Vec::<Value>::new();
+    let mut convert = move |event: Event<K>| {
+        match event {
+            Event::Init => listed.clear(),
+            Event::InitApply(object) => listed.push(json!(object)),
+            Event::InitDone => return Some(WatchEvent::Listed(watched, std::mem::take(&mut listed))),
+            Event::Apply(object) => return Some(WatchEvent::Applied(watched, Box::new(json!(object)))),
+            Event::Delete(object) => return Some(WatchEvent::Deleted(watched, Box::new(json!(object)))),
         }
-    }
+        None
+    };
+    watch::events(api, config, format!("{watched:?}")).filter_map(move |event| future::ready(convert(event))).boxed()
+}
+
+async fn forward(mut events: BoxStream<'static, WatchEvent>, sender: mpsc::Sender<WatchEvent>) {
+    while let Some(event) = events.next().await
+        && sender.send(event).await.is_ok()
+    {}
 }

@@ -2,7 +2,6 @@
 //!
 //! Every request goes through the fence, including dry runs.
 
-use crate::connect::reason;
 use crate::context::Context;
 use crate::leader::FenceError;
 use crate::stack::watch::resource_of;
@@ -13,6 +12,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Po
 use operator_core::stack::children::custom_resources;
 use operator_core::stack::object::{Child, Kind, ObjectId};
 use rand::Rng as _;
+use runtime::error::chain;
 use serde_json::{Value, json};
 use std::future::Future;
 use tracing::Instrument as _;
@@ -22,7 +22,7 @@ use tracing::Instrument as _;
 pub(crate) enum WriteError {
     #[error("{0}: {1}")]
     Fence(String, FenceError),
-    #[error("{what}: {}", reason(source))]
+    #[error("{what}: {}", chain(source))]
     Api { what: String, source: Box<kube::Error> },
 }
 

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
+use runtime::error::chain;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::routes::Established;
 use speaker_core::view::{EndpointConditions, Endpoints, Labels, Node, NodeName, Service, ServiceName, TrafficPolicy};
@@ -161,8 +162,10 @@ pub(crate) async fn run(directory: PathBuf, node: NodeName, mut snapshots: watch
             if let Err(error) = &result
                 && !failing
             {
-                let error: &(dyn std::error::Error + 'static) = error;
-                tracing::warn!(error, "cannot cache the cluster state; a restart will need the API server");
+                tracing::warn!(
+                    error = chain(error),
+                    "cannot cache the cluster state; a restart will need the API server"
+                );
             }
             failing = result.is_err();
             if !failing {

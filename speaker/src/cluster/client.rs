@@ -1,32 +1,23 @@
 //! The connection to the API server.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use anyhow::Context;
-use kube::client::ClientBuilder;
 use kube::{Client, Config};
+use runtime::client::Timeouts;
 use speaker_core::layer2::availability::MAX_READ_TIMEOUT;
 
 use crate::args::Args;
 
 mod fallback;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a connection may stay silent before it counts as dead: a server that loses power never closes it.
-/// It must be longer than a watch request lasts.
-pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(90);
-const _: () = assert!(READ_TIMEOUT.as_secs() < MAX_READ_TIMEOUT.as_secs());
+const _: () = assert!(Timeouts::IN_CLUSTER.read.as_secs() < MAX_READ_TIMEOUT.as_secs());
 
 /// Creates a client from a kubeconfig or from the pod's service account, and returns it with its configuration.
 pub(crate) async fn new(args: &Args) -> anyhow::Result<(Client, Config)> {
     // The kubeconfig error is dropped because the parser quotes the file, which may contain a token.
     let found = Config::infer().await.or_else(|_| Config::incluster());
-    let mut config =
-        found.context("no API server credentials: neither a service account nor a kubeconfig is usable")?;
-    config.connect_timeout = Some(CONNECT_TIMEOUT);
-    config.read_timeout = Some(READ_TIMEOUT);
-    config.reset_reader_on_write = true;
+    let config = found.context("no API server credentials: neither a service account nor a kubeconfig is usable")?;
     let mut client = build(config.clone())?;
     if let Some(server) = args.host_ip.zip(args.local_api_server_port).map(SocketAddr::from) {
         let local = build(direct(&config, server, server_name(&config))?)?;
@@ -36,8 +27,7 @@ pub(crate) async fn new(args: &Args) -> anyhow::Result<(Client, Config)> {
 }
 
 fn build(config: Config) -> anyhow::Result<Client> {
-    let builder = ClientBuilder::try_from(config).context("cannot create the API server client")?;
-    Ok(builder.with_layer(&runtime::utf8::layer()).build())
+    runtime::client::new(config, Timeouts::IN_CLUSTER).context("cannot create the API server client")
 }
 
 /// The name by which the speaker reaches any API server of the cluster, and which all their certificates therefore have.

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use crds::names::{label, object};
 use futures::StreamExt;
-use futures::stream::BoxStream;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client, Resource};
-use runtime::backoff::after_errors;
 use runtime::deadline::sleep_until;
+use runtime::error::chain;
 use runtime::memory;
+use runtime::watch::{Events, config};
 use serde::de::DeserializeOwned;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
@@ -41,11 +41,6 @@ mod watched;
 const DEBOUNCE: Duration = Duration::from_millis(2);
 /// How long to wait for the first lists before using the snapshot from disk.
 const RESTORE_AFTER: Duration = Duration::from_secs(5);
-/// Objects per list page. A page is decoded whole, so this bounds peak memory even if every object has the maximum
-/// size.
-const PAGE_SIZE: u32 = 50;
-/// A watch request ends after this time and resumes where it was. Otherwise a dead connection would go unnoticed.
-const WATCH_SECONDS: u32 = 80;
 /// The longest backoff between attempts. It is short so that the speaker soon notices that the API server is back.
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
 
@@ -68,20 +63,18 @@ pub(crate) struct Source {
 /// Reads the snapshot from disk. It is called only if the API server is unreachable at startup.
 pub(crate) type Restore = Box<dyn FnOnce() -> Option<Snapshot> + Send>;
 
-type Events<K> = BoxStream<'static, watcher::Result<Event<K>>>;
-
 /// Watches for as long as the process runs.
 pub(crate) async fn run(source: Source, snapshots: Publisher) {
     let Source { client, node, namespace, restore, metrics } = source;
     let mut restore = Some(restore);
-    let named = |name: &str| paged().fields(&format!("metadata.name={name}"));
+    let named = |name: &str| config().fields(&format!("metadata.name={name}"));
     // A headless Service is never a load balancer. The speakers' own is one of them, and has a watch of its own.
-    let not_headless = paged().labels(&format!("!{HEADLESS}"));
-    let of_speakers = paged().labels(&format!("{}={}", label::SERVICE_NAME, object::SPEAKERS_SERVICE));
-    let mut services: Events<ServiceObject> = events(Api::all(client.clone()), paged());
+    let not_headless = config().labels(&format!("!{HEADLESS}"));
+    let of_speakers = config().labels(&format!("{}={}", label::SERVICE_NAME, object::SPEAKERS_SERVICE));
+    let mut services: Events<ServiceObject> = events(Api::all(client.clone()), config());
     let mut slices: Events<SliceObject> = events(Api::all(client.clone()), not_headless);
     let mut pods: Events<SpeakerPods> = events(Api::namespaced(client.clone(), &namespace), of_speakers);
-    let mut nodes: Events<NodeObject> = events(Api::all(client.clone()), paged());
+    let mut nodes: Events<NodeObject> = events(Api::all(client.clone()), config());
     let mut own: Events<OwnSpeaker> = events(Api::namespaced(client.clone(), &namespace), named(node.as_str()));
     let mut speakers = other_speakers::watch(client.clone(), &namespace, &node);
     let mut configurations: Events<ConfigMapObject> =
@@ -115,20 +108,16 @@ pub(crate) async fn run(source: Source, snapshots: Publisher) {
             }
         }
         if intake.cluster.take_relist_of_services() {
-            services = events(Api::all(client.clone()), paged());
+            services = events(Api::all(client.clone()), config());
         }
     }
-}
-
-fn paged() -> watcher::Config {
-    watcher::Config::default().timeout(WATCH_SECONDS).page_size(PAGE_SIZE)
 }
 
 fn events<K>(api: Api<K>, config: watcher::Config) -> Events<K>
 where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    after_errors(watcher::watcher(api, config), MAX_BACKOFF).boxed()
+    runtime::watch::events(api, config, MAX_BACKOFF)
 }
 
 /// Applies watch events and schedules the next snapshot.
@@ -144,7 +133,7 @@ impl Intake {
         let now = Instant::now();
         match event {
             Ok(event) => {
-                // `Init` is emitted before the list request is sent, so it does not show that the watch works.
+                // `Init` may be emitted before the list request is sent, so it does not show that the watch works.
                 if !matches!(event, Event::Init) && self.cluster.progress.works(K::WATCH) {
                     tracing::info!(kind = K::WATCH.as_str(), "watch recovered");
                 }
@@ -153,7 +142,7 @@ impl Intake {
             }
             Err(error) => {
                 self.metrics.failed(K::WATCH.as_str());
-                let error: &(dyn std::error::Error + 'static) = &error;
+                let error = chain(&error);
                 if self.cluster.progress.fails(K::WATCH, now) {
                     tracing::warn!(kind = K::WATCH.as_str(), error, "watch failed; keeping the last known state");
                 } else {

@@ -20,6 +20,7 @@ use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, Add
 use rtnetlink::packet_route::link::{InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage};
 use rtnetlink::packet_route::route::{RouteAttribute, RouteHeader, RouteMessage};
 use rtnetlink::{Handle, MulticastGroup, RouteMessageBuilder, new_connection, new_multicast_connection};
+use runtime::error::chain;
 use speaker_core::Mac;
 use tokio::sync::watch;
 use tokio::time;
@@ -98,7 +99,7 @@ pub(crate) async fn read_once(host: Option<IpAddr>) -> Result<(Links, Addresses)
 pub(crate) async fn follow(host: Option<IpAddr>, links: watch::Sender<Links>, addresses: watch::Sender<Addresses>) {
     loop {
         let Err(error) = follow_socket(host, &links, &addresses).await;
-        tracing::warn!(error = &error as &dyn std::error::Error, "cannot watch network interfaces; retrying");
+        tracing::warn!(error = chain(&error), "cannot watch network interfaces; retrying");
         time::sleep(RETRY).await;
     }
 }

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use runtime::error::chain;
 pub(crate) use speaker_core::layer2::announcer::MembershipInput;
 use speaker_core::layer2::membership::crypto::{BootId, KEY_RETENTION, KeyId, Keyring};
 use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
@@ -156,9 +157,8 @@ impl Driver {
                 Ok(opened) => return opened,
                 Err(error) if !logged => {
                     logged = true;
-                    let cause: &(dyn std::error::Error + 'static) = &error;
                     tracing::warn!(
-                        error = cause,
+                        error = chain(&error),
                         "cannot open the gossip port; relying on the API server for liveness"
                     );
                     self.disable_gossip(error.to_string());

@@ -15,6 +15,8 @@ use kube::{Api, Resource};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use runtime::deadline::sleep_until;
+use runtime::error::chain;
+use runtime::hedge::hedged;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
@@ -31,6 +33,10 @@ use crate::node_rules;
 
 /// The timeout of each request.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// A report of a death is repeated at this interval until it is answered. The dead node may have run this speaker's API
+/// server or etcd's leader, and its pods stay endpoints until the report arrives.
+const DEATH_INTERVAL: Duration = Duration::from_millis(500);
+const DEATH_REPEATS: u32 = 5;
 /// Wait after a failure, doubled up to [`LONGEST_WAIT`].
 const SHORTEST_WAIT: Duration = Duration::from_millis(500);
 /// Longest wait after a failure.
@@ -124,8 +130,7 @@ impl Writer {
                 Err(error) => {
                     self.metrics.errors.inc();
                     if !failing {
-                        let error: &(dyn std::error::Error + 'static) = &error;
-                        tracing::warn!(error, "cannot write the status; retrying");
+                        tracing::warn!(error = chain(&error), "cannot write the status; retrying");
                     }
                     failing = true;
                     self.known = None;
@@ -178,7 +183,9 @@ impl Writer {
             Some(due) if due > now => return Ok(Some(due)),
             Some(_) => {
                 self.pace.wrote(difference(&known.status, &wanted, decision.rank), now);
-                self.known = Some(self.replace(&decision.node, known, wanted).await?);
+                let is_death = wanted.dead_nodes.iter().any(|node| !known.status.dead_nodes.contains(node));
+                let write = || self.replace(&decision.node, known, wanted.clone());
+                self.known = Some(hedged(DEATH_INTERVAL, if is_death { DEATH_REPEATS } else { 0 }, write).await?);
                 self.metrics.writes.inc();
             }
             None => {}

@@ -47,6 +47,11 @@ impl FalseAlarms {
         self.marked.contains_key(pod)
     }
 
+    /// The pod, if it is marked and has not been restored.
+    pub(super) fn marked(&self, pod: &PodRef) -> Option<&Pod> {
+        self.marked.get(pod).filter(|marked| marked.progress != Progress::Restored).map(|marked| &marked.pod)
+    }
+
     /// Forgets the node's pods whose patch never showed in the EndpointSlices, so that a new death can mark them.
     pub(super) fn forget_unseen(&mut self, node: &str) {
         self.marked.retain(|_, marked| marked.pod.node != node || marked.progress != Progress::Patched);

@@ -1,9 +1,10 @@
-//! The state machine of each reported death: probe the kubelet, read the pods, mark them.
+//! The state machine of each reported death: probe the kubelet, read the pods, mark them, mark their endpoints.
 //!
 //! The rules are checked again before each step, because further reports may arrive in between.
 
+use super::endpoints::SliceMark;
 use super::false_alarms::FalseAlarms;
-use super::nodes::{Deaths, Probe, ProbeResult};
+use super::nodes::{Deaths, Probe, ProbeResult, kubelet};
 use super::pods::Selection;
 use super::view::{Cluster, Pod, PodRef, Readiness};
 use std::collections::{BTreeMap, VecDeque};
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 /// every probe, so the wait is not shorter.
 const RECHECK: Duration = Duration::from_secs(5);
 /// The wait after a request has failed, or another replica has patched a pod first.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY: Duration = Duration::from_millis(500);
 
 crds::string_enum! {
     /// Why the pods of a reported node are not marked.
@@ -38,6 +39,8 @@ pub enum Output {
     Read(String, Vec<PodRef>),
     /// Mark these pods concurrently, and call [`Marker::handle_marked`].
     Mark(String, Vec<Pod>),
+    /// Patch these EndpointSlices concurrently, and call [`Marker::handle_slices_marked`].
+    MarkSlices(String, Vec<SliceMark>),
     /// Read this pod, which is ready again, and call [`Marker::handle_restored`].
     ReadRestored(PodRef),
     /// A rule prevents marking. The same reason is not repeated for one death.
@@ -87,11 +90,7 @@ impl Marker {
                 Death { state: State::Waiting { until: now }, skipped: None }
             });
             if matches!(death.state, State::Waiting { until } if until <= now) && self.may_proceed(node, &deaths, now) {
-                self.probe(
-                    node,
-                    Probe { target: cluster.nodes[node].kubelet.clone(), controls: deaths.controls() },
-                    now,
-                );
+                self.probe(node, Probe { target: kubelet(&cluster.nodes[node]), controls: deaths.controls() }, now);
             }
         }
     }
@@ -130,10 +129,19 @@ impl Marker {
     }
 
     /// Handles the result of [`Output::Mark`]: the pods that were marked, and whether a request failed.
-    pub fn handle_marked(&mut self, node: &str, (pods, has_failed): (Vec<Pod>, bool), now: Instant) {
+    pub fn handle_marked(&mut self, node: &str, (pods, has_failed): (Vec<Pod>, bool), cluster: &Cluster) {
         pods.into_iter().for_each(|pod| self.false_alarms.follow(pod, true));
-        let read_failed = self.deaths.get(node).is_some_and(|death| death.state == State::Busy { has_failed: true });
-        self.set(node, if has_failed || read_failed { State::Waiting { until: now + RETRY } } else { State::Done });
+        if has_failed {
+            self.set(node, State::Busy { has_failed });
+        }
+        let marked = |id: &PodRef| self.false_alarms.marked(id).filter(|pod| pod.node == node).map(|pod| &*pod.uid);
+        self.outputs.push_back(Output::MarkSlices(node.to_owned(), SliceMark::all(cluster, marked)));
+    }
+
+    /// Handles the result of [`Output::MarkSlices`]: whether a request failed.
+    pub fn handle_slices_marked(&mut self, node: &str, has_failed: bool, now: Instant) {
+        let had_failed = self.deaths.get(node).is_some_and(|death| death.state == State::Busy { has_failed: true });
+        self.set(node, if has_failed || had_failed { State::Waiting { until: now + RETRY } } else { State::Done });
     }
 
     /// Handles the result of [`Output::ReadRestored`]. `pod` is `None` if it could not be read.

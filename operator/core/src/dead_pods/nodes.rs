@@ -1,9 +1,14 @@
 //! Decides whether a node is dead: by the speakers' reports, and by a probe of its kubelet.
 
 use super::view::Cluster;
+use crate::cluster::Node;
+use crds::SpeakerStatus;
+use crds::condition::{self, ConditionType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+/// The kubelet's port, if the Node does not name one.
+const KUBELET_PORT: u16 = 10_250;
 /// One speaker cannot tell the other node's failure from its own.
 pub(super) const MIN_REPORTS: usize = 2;
 /// How many live nodes are probed beside a dead one.
@@ -44,16 +49,28 @@ impl<'a> Deaths<'a> {
     /// The kubelets of a few live nodes.
     pub(super) fn controls(&self) -> Vec<Vec<SocketAddr>> {
         let live = self.cluster.running_speakers().filter(|(node, _)| !self.looks_dead(node));
-        live.filter_map(|(node, _)| Some(self.cluster.nodes.get(node)?.kubelet.clone())).take(CONTROLS).collect()
+        live.filter_map(|(node, _)| Some(kubelet(self.cluster.nodes.get(node)?))).take(CONTROLS).collect()
     }
 }
 
 impl Cluster {
     /// The node of each running speaker, and the nodes that it reports as dead.
     pub(super) fn running_speakers(&self) -> impl Iterator<Item = (&str, &[String])> {
-        let running = self.speakers.iter().filter(|(node, it)| it.is_running && self.nodes.contains_key(*node));
+        let running = self.speakers.iter().filter(|(node, it)| is_running(it) && self.nodes.contains_key(*node));
         running.map(|(node, speaker)| (node.as_str(), speaker.dead_nodes.as_slice()))
     }
+}
+
+/// False if the node has no speaker, or if the operator has marked the status as stale.
+fn is_running(speaker: &SpeakerStatus) -> bool {
+    condition::get(&speaker.conditions, ConditionType::Ready).is_some_and(|ready| ready.status != "Unknown")
+}
+
+/// The kubelet's sockets. External addresses count only without an internal one, because a NAT gateway may answer for them.
+pub(super) fn kubelet(node: &Node) -> Vec<SocketAddr> {
+    let addresses =
+        if node.internal_addresses.is_empty() { &node.external_addresses } else { &node.internal_addresses };
+    addresses.iter().map(|address| SocketAddr::new(*address, node.kubelet_port.unwrap_or(KUBELET_PORT))).collect()
 }
 
 /// A request to connect to kubelets. A dead speaker is not a dead node, so the node itself must be silent too.

@@ -10,6 +10,8 @@ use crds::condition::Reason;
 pub struct Checks {
     /// The operator may patch `pods/status`.
     pub is_permitted: Option<bool>,
+    /// The operator may patch EndpointSlices. The component of 0.4.0 lacks that permission.
+    pub may_mark_slices: Option<bool>,
     /// The operator reaches the kubelets' port.
     pub reaches_kubelets: Option<bool>,
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::cluster::Node;
 use crate::stack::status::update::ConditionUpdate;
 use crate::testing::epoch;
 use crds::condition::Reason;
@@ -18,6 +19,10 @@ struct World {
     probe: ProbeResult,
     /// The next attempt to mark fails.
     is_api_down: bool,
+    has_controller_manager: bool,
+    /// The next attempt to mark EndpointSlices fails.
+    loses_slice_marks: bool,
+    slice_marks: Vec<SliceMark>,
     skips: Vec<Skip>,
     false_alarms: usize,
 }
@@ -32,6 +37,9 @@ impl World {
             now: epoch(),
             probe: SILENT,
             is_api_down: false,
+            has_controller_manager: true,
+            loses_slice_marks: false,
+            slice_marks: Vec::new(),
             skips: Vec::new(),
             false_alarms: 0,
         };
@@ -46,13 +54,11 @@ impl World {
     fn set_node(&mut self, node: char, ready: &str) {
         let addresses = [json!({"type": "InternalIP", "address": format!("192.0.2.{}", u32::from(node))})];
         let status = json!({"conditions": [{"type": "Ready", "status": ready}], "addresses": addresses});
-        self.cluster.nodes.insert(node.into(), Node::read(&json!({"status": status})));
+        self.cluster.nodes.insert(node.into(), Node::read(&json!({"status": status})).into());
     }
 
     fn report(&mut self, speakers: &str, dead: &str) {
-        let dead: Vec<_> = dead.chars().collect();
-        let speaker = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}], "deadNodes": dead}});
-        self.cluster.speakers.extend(speakers.chars().map(|node| (node.into(), Speaker::read(&speaker))));
+        self.cluster.speakers.extend(speakers.chars().map(|node| (node.into(), speaker("True", dead))));
     }
 
     fn add_service(&mut self, name: &str, service: Value, (app, nodes): (&str, &str)) {
@@ -73,7 +79,12 @@ impl World {
     /// Sets the pod's condition, and updates its endpoints as the EndpointSlice controller does.
     fn set_ready(&mut self, pod: &str, status: &str, reason: &str) {
         self.pod(pod)["status"]["conditions"] = json!([{"type": "Ready", "status": status, "reason": reason}]);
-        let endpoints = self.cluster.slices.values_mut().flat_map(|slice| &mut slice.endpoints);
+        let endpoints = self
+            .cluster
+            .slices
+            .values_mut()
+            .filter(|_| self.has_controller_manager)
+            .flat_map(|slice| &mut slice.endpoints);
         endpoints.filter(|it| it.pod.as_deref() == Some(pod)).for_each(|it| it.is_ready = status == "True");
     }
 
@@ -98,7 +109,11 @@ impl World {
                     pods.retain(|_| !has_failed);
                     pods.iter().for_each(|pod| self.set_ready(&pod.id.name, "False", REASON));
                     marked.extend(pods.iter().map(|pod| pod.id.name.clone()));
-                    self.marker.handle_marked(&node, (pods, has_failed), self.now);
+                    self.marker.handle_marked(&node, (pods, has_failed), &self.cluster);
+                }
+                Some(Output::MarkSlices(node, marks)) => {
+                    self.slice_marks.extend(marks);
+                    self.marker.handle_slices_marked(&node, std::mem::take(&mut self.loses_slice_marks), self.now);
                 }
                 Some(Output::ReadRestored(id)) => self.marker.handle_restored(&id, Some(&read(&id)), self.now),
                 Some(Output::Skipped(_, reason)) => self.skips.push(reason),
@@ -125,6 +140,12 @@ impl World {
     }
 }
 
+fn speaker(ready: &str, dead: &str) -> std::sync::Arc<crds::SpeakerStatus> {
+    let ready = json!({"type": "Ready", "status": ready, "lastTransitionTime": "2026-01-01T00:00:00Z"});
+    let status = json!({"conditions": [ready], "deadNodes": dead.chars().collect::<Vec<_>>()});
+    std::sync::Arc::new(serde_json::from_value(status).unwrap())
+}
+
 const NONE: [&str; 0] = [];
 
 fn key(name: &str) -> Key {
@@ -134,7 +155,10 @@ fn key(name: &str) -> Key {
 fn slice(service: &str, family: &str, (app, nodes): (&str, &str)) -> Slice {
     let endpoint = |node| json!({"nodeName": node, "targetRef": {"kind": "Pod", "name": format!("{app}-{node}")}});
     Slice::read(&json!({
-        "metadata": {"labels": {"kubernetes.io/service-name": service}},
+        "metadata": {"labels": {
+            "kubernetes.io/service-name": service,
+            "endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io",
+        }},
         "addressType": family,
         "ports": [{"name": "http"}],
         "endpoints": nodes.chars().map(endpoint).collect::<Vec<_>>(),
@@ -192,7 +216,7 @@ fn probe_goes_to_the_internal_addresses_and_the_port_that_the_node_names() {
         "addresses": [address("Hostname", "c"), address("ExternalIP", "198.51.100.1"), address("InternalIP", "2001:db8::c")],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 11_250}},
     });
-    world.cluster.nodes.insert("c".into(), Node::read(&json!({"status": status})));
+    world.cluster.nodes.insert("c".into(), Node::read(&json!({"status": status})).into());
     world.report("ab", "c");
     world.marker.handle_cluster(&world.cluster, world.now);
     let at = |address: &str| vec![address.parse().unwrap()];
@@ -219,9 +243,8 @@ fn death_needs_a_majority_of_at_least_two_speakers() {
 
 #[test]
 fn stale_speaker_neither_reports_nor_raises_the_majority() {
-    let stale = json!({"status": {"conditions": [{"type": "Ready", "status": "Unknown"}], "deadNodes": ["c"]}});
     let mut world = World::new("abcd");
-    world.cluster.speakers.insert("d".into(), Speaker::read(&stale));
+    world.cluster.speakers.insert("d".into(), speaker("Unknown", "c"));
     world.report("a", "c");
     assert_eq!(world.run(), NONE);
     assert_eq!(world.kill_c(), ["web-c"]);
@@ -326,7 +349,7 @@ fn failed_patch_is_retried() {
     let mut world = World::new("abc");
     world.is_api_down = true;
     assert_eq!(world.kill_c(), NONE);
-    assert_eq!(world.marker.poll_timeout(), Some(world.now + SECOND));
+    assert_eq!(world.marker.poll_timeout(), Some(world.now + SECOND / 2));
     assert_eq!(world.after(SECOND), ["web-c"]);
 }
 
@@ -367,7 +390,7 @@ fn replica_that_lost_the_race_pauses_too_but_counts_nothing() {
 #[test]
 fn condition_names_what_prevents_marking() {
     let reason = |nodes, is_permitted, reaches_kubelets| match condition(
-        Checks { is_permitted, reaches_kubelets },
+        Checks { is_permitted, may_mark_slices: Some(false), reaches_kubelets },
         &World::new(nodes).cluster,
     ) {
         ConditionUpdate::Is(_, reason, _) => Ok(reason),
@@ -378,4 +401,27 @@ fn condition_names_what_prevents_marking() {
     assert_eq!(reason("abc", Some(true), Some(false)), Ok(Reason::KubeletsUnreachable));
     assert_eq!(reason("abc", Some(true), Some(true)), Err(ConditionUpdate::Absent));
     assert_eq!(reason("abc", None, None), Err(ConditionUpdate::Unchanged));
+}
+
+#[test]
+fn endpoints_of_marked_pods_are_marked_only_where_the_controller_would_do_it() {
+    let mut world = World { has_controller_manager: false, ..World::new("abc") };
+    world.add_service("internal", cluster_ip(), ("web", "cab"));
+    world.add_service("all-pods", json!({"spec": {"publishNotReadyAddresses": true}}), ("web", "abc"));
+    world.add_service("by-hand", cluster_ip(), ("web", "abc"));
+    world.cluster.slices.get_mut(&key("by-hand")).unwrap().follows_pods = false;
+    world.add_service("single", ours(), ("single", "c"));
+    assert_eq!(world.kill_c(), ["web-c"]);
+    let mark = |slice, index| SliceMark { slice: key(slice), endpoints: vec![(index, "web-c".to_owned())] };
+    assert_eq!(world.slice_marks, [mark("internal", 0), mark("web", 2)]);
+}
+
+#[test]
+fn endpoint_is_marked_only_after_its_pod_and_a_lost_write_is_repeated() {
+    let mut world = World { has_controller_manager: false, is_api_down: true, ..World::new("abc") };
+    assert_eq!((world.kill_c().len(), world.slice_marks.len()), (0, 0));
+    world.loses_slice_marks = true;
+    for (pods, slice_marks) in [(1, 1), (0, 2), (0, 2)] {
+        assert_eq!((world.after(SECOND / 2).len(), world.slice_marks.len()), (pods, slice_marks));
+    }
 }

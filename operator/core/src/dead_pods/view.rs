@@ -1,15 +1,16 @@
 //! The facts that the rules need, read from API objects. A missing or malformed field never makes a pod eligible.
 
 use super::REASON;
+use crate::cluster::{ByName, Node};
 use crate::json::{condition, items, text};
+use crds::SpeakerStatus;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
-/// The kubelet's port, if the Node does not name one.
-const KUBELET_PORT: u16 = 10_250;
+/// The label that names the writer of an EndpointSlice, and its value for Kubernetes' own controller.
+const MANAGED_BY: [&str; 2] = ["endpointslice.kubernetes.io/managed-by", "endpointslice-controller.k8s.io"];
 
 /// The namespace and name of an object.
 pub type Key = (String, String);
@@ -18,9 +19,9 @@ pub type Key = (String, String);
 #[derive(Debug, Default)]
 pub struct Cluster {
     /// The Nodes, by name.
-    pub nodes: BTreeMap<String, Node>,
+    pub nodes: ByName<Node>,
     /// The Speakers, by the name of their Node.
-    pub speakers: BTreeMap<String, Speaker>,
+    pub speakers: ByName<SpeakerStatus>,
     /// The Services of all types.
     pub services: BTreeMap<Key, Service>,
     /// All EndpointSlices.
@@ -32,50 +33,6 @@ impl Cluster {
     pub(super) fn slices_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Slice> {
         let from = self.slices.range((namespace.to_owned(), String::new())..);
         from.take_while(move |((other, _), _)| other == namespace).map(|(_, slice)| slice)
-    }
-}
-
-/// A Node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Node {
-    pub(super) is_ready: bool,
-    /// The kubelet's port at each address of the node.
-    pub(super) kubelet: Vec<SocketAddr>,
-}
-
-impl Node {
-    /// Reads a Node. External addresses count only if it has no internal one, because a NAT gateway may answer for them.
-    #[must_use]
-    pub fn read(node: &Value) -> Self {
-        let port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
-        let port = port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0).unwrap_or(KUBELET_PORT);
-        let of_type = |type_: &str| -> Vec<_> {
-            let entries = items(&node["status"]["addresses"]).filter(|entry| entry["type"] == type_);
-            entries.filter_map(|entry| Some(SocketAddr::new(entry["address"].as_str()?.parse().ok()?, port))).collect()
-        };
-        let internal = of_type("InternalIP");
-        let kubelet = if internal.is_empty() { of_type("ExternalIP") } else { internal };
-        Self { is_ready: condition(node, "Ready")["status"] == "True", kubelet }
-    }
-}
-
-/// The report of one speaker.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Speaker {
-    /// False if the node has no speaker, or if the operator has marked the status as stale.
-    pub(super) is_running: bool,
-    pub(super) dead_nodes: Vec<String>,
-}
-
-impl Speaker {
-    /// Reads a Speaker.
-    #[must_use]
-    pub fn read(speaker: &Value) -> Self {
-        let ready = condition(speaker, ConditionType::Ready.as_str())["status"].as_str();
-        Self {
-            is_running: matches!(ready, Some("True" | "False")),
-            dead_nodes: items(&speaker["status"]["deadNodes"]).map(text).collect(),
-        }
     }
 }
 
@@ -133,6 +90,8 @@ impl Service {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slice {
     pub(super) service: String,
+    /// Kubernetes derives the slice from its pods, and will therefore restore a marked endpoint.
+    pub(super) follows_pods: bool,
     pub(super) address_type: String,
     /// The names of its ports. Pods that lack a named target port are in slices without that port.
     pub(super) ports: Vec<String>,
@@ -142,6 +101,8 @@ pub struct Slice {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Endpoint {
+    /// Its position in the slice's list.
+    pub(super) index: usize,
     /// The name of the pod, unless the endpoint is something else.
     pub(super) pod: Option<String>,
     pub(super) node: Option<String>,
@@ -152,15 +113,17 @@ impl Slice {
     /// Reads an EndpointSlice.
     #[must_use]
     pub fn read(slice: &Value) -> Self {
-        let endpoint = |endpoint: &Value| Endpoint {
+        let endpoint = |(index, endpoint): (usize, &Value)| Endpoint {
+            index,
             pod: (endpoint["targetRef"]["kind"] == "Pod").then(|| text(&endpoint["targetRef"]["name"])),
             node: endpoint["nodeName"].as_str().map(str::to_owned),
             // An absent condition means true. With `publishNotReadyAddresses`, only `serving` follows the pod.
             is_ready: endpoint["conditions"]["ready"] != false && endpoint["conditions"]["serving"] != false,
         };
-        let staying = items(&slice["endpoints"]).filter(|endpoint| endpoint["conditions"]["terminating"] != true);
+        let staying = items(&slice["endpoints"]).enumerate().filter(|(_, it)| it["conditions"]["terminating"] != true);
         Self {
             service: text(&slice["metadata"]["labels"][label::SERVICE_NAME]),
+            follows_pods: slice["metadata"]["labels"][MANAGED_BY[0]] == MANAGED_BY[1],
             address_type: text(&slice["addressType"]),
             ports: items(&slice["ports"]).map(|port| text(&port["name"])).collect(),
             endpoints: staying.map(endpoint).collect(),

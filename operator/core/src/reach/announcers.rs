@@ -15,6 +15,7 @@ use resolved::{Family, Labels, any_matches};
 
 use super::{Path, Reach, Way};
 use crate::address::ServiceKey;
+use crate::cluster;
 use crate::stack::children::api_server::service_key;
 use crate::stack::children::daemonset::{self, OS_LABEL, OwnPod};
 use crate::stack::status::fleet;
@@ -41,7 +42,7 @@ impl Node {
             let mut labels = node.labels.clone();
             // Every kubelet sets this label, but a Node in a file may lack it.
             labels.entry(OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
-            fleet::takes_speaker(&fleet::Node { name: node.name.clone(), labels, ..fleet::Node::default() }, &pod)
+            fleet::takes_speaker(&cluster::Node { name: node.name.clone(), labels, ..cluster::Node::default() }, &pod)
         };
         nodes.iter().filter(takes_speaker).collect()
     }

@@ -5,11 +5,9 @@
 //! nodes take about log₂ N waves. The turns are stored beside the configuration, where the next operator finds them.
 
 use crate::address::{AddressRange, Holdings};
-use crate::json::{items, text};
 use crds::announcement::AnnouncementReason;
 use crds::configuration::Turns;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use crds::speaker::{SessionState, SessionStatus, SpeakerStatus};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -18,7 +16,7 @@ use std::time::{Duration, Instant};
 const SOAK: Duration = Duration::from_secs(1);
 
 /// How far one session has come with the configuration that its speaker reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// It is established with older settings.
     Waiting,
@@ -45,22 +43,21 @@ pub struct Participant {
 
 /// Reads the sessions of a `Speaker`, by peer.
 #[must_use]
-pub fn progress(speaker: &Value) -> BTreeMap<String, Progress> {
-    let read = |session: &Value| {
+pub fn progress(status: &SpeakerStatus) -> BTreeMap<String, Progress> {
+    let read = |session: &SessionStatus| {
         let has = |reason: AnnouncementReason| {
-            items(&speaker["status"]["warnings"])
-                .any(|it| it["reason"] == reason.as_str() && it["peer"] == session["peer"])
+            status.warnings.iter().any(|it| it.reason == reason.as_str() && it.peer.as_ref() == Some(&session.peer))
         };
-        let sends_nothing = session["prefixesSent"] == 0 && has(AnnouncementReason::FamilyNotSent);
+        let sends_nothing = session.prefixes_sent == 0 && has(AnnouncementReason::FamilyNotSent);
         if has(AnnouncementReason::AwaitingTurn) {
             Progress::Waiting
-        } else if session["state"] != "Established" || sends_nothing {
+        } else if session.state != SessionState::Established || sends_nothing {
             Progress::Failing
         } else {
             Progress::Working
         }
     };
-    items(&speaker["status"]["bgp"]["sessions"]).map(|session| (text(&session["peer"]), read(session))).collect()
+    status.bgp.iter().flat_map(|bgp| &bgp.sessions).map(|session| (session.peer.clone(), read(session))).collect()
 }
 
 /// Gives out the turns. It only measures time, so a new operator can start with the default.

@@ -141,7 +141,7 @@ async fn an_old_event_after_our_write_undoes_nothing() {
     let old = world.view("a");
     world.sync();
     world.run().await;
-    world.controller.handle_event(WatchEvent::Service(Event::Apply(old)));
+    world.controller.handle_event(WatchEvent::Service(Box::new(Event::Apply(old))));
     world.run().await;
     assert_eq!(world.writes(), ["a"]);
 }
@@ -154,7 +154,7 @@ async fn a_service_that_is_gone_while_its_status_is_written_frees_its_address() 
     world.sync();
     world.server().services.remove("a");
     world.controller.reconcile();
-    world.controller.handle_event(WatchEvent::Service(Event::Delete(view)));
+    world.controller.handle_event(WatchEvent::Service(Box::new(Event::Delete(view))));
     world.create("b", "");
     world.see_service("b");
     world.run().await;
@@ -209,8 +209,7 @@ async fn a_removed_stack_leaves_the_address_and_ends_the_announced_condition() {
     world.speak("node-b", &["192.0.2.0"]);
     world.run().await;
     world.controller.configure(&Configuration::default());
-    world.controller.handle_event(WatchEvent::Slice(Event::Init));
-    world.controller.handle_event(WatchEvent::Slice(Event::InitDone));
+    world.controller.handle_event(WatchEvent::Serving(BTreeSet::new()));
     for _ in 0..15 {
         world.run().await;
     }

@@ -72,25 +72,6 @@ fn a_list_replaces_everything_and_triggers_only_on_a_change() {
 }
 
 #[test]
-fn a_node_heartbeat_triggers_no_reconcile_and_the_node_is_trimmed() {
-    let node = |version: u64, ready: &str, beat: &str| {
-        json!({
-            "metadata": {"name": "n", "uid": "u", "resourceVersion": version.to_string(), "annotations": {"big": "x"}},
-            "spec": {"podCIDR": "10.0.0.0/24", "taints": [{"key": "k"}]},
-            "status": {"images": [{}], "conditions": [{"type": "Ready", "status": ready, "lastHeartbeatTime": beat}]},
-        })
-    };
-    let mut cache = Cache::default();
-    let event = |object| WatchEvent::Applied(Watched::Nodes, Box::new(object));
-    assert!(cache.update(event(node(1, "True", "1"))));
-    assert!(!cache.update(event(node(2, "True", "2"))));
-    assert!(cache.update(event(node(3, "False", "3"))));
-    let kept = cache.get(Watched::Nodes, "", "n").unwrap();
-    assert!(kept["status"]["images"].is_null() && kept["metadata"]["annotations"].is_null(), "{kept}");
-    assert_eq!(kept["spec"]["taints"], json!([{"key": "k"}]));
-}
-
-#[test]
 fn a_new_crd_version_triggers_a_reconcile() {
     let crd = |version: u64| json!({"metadata": {"name": "x", "uid": "u", "resourceVersion": version.to_string(), "labels": {"a": "b"}}});
     let mut cache = Cache::default();
@@ -103,21 +84,21 @@ fn a_new_crd_version_triggers_a_reconcile() {
 
 #[test]
 fn partial_membership_triggers_a_reconcile_but_announcements_do_not() {
-    let speaker = |version: u64, conditions: Value, announcing: u64| {
-        let object = json!({
-            "metadata": {"name": "a", "resourceVersion": version.to_string()},
-            "status": {"configuration": 4, "conditions": conditions, "announcingCount": announcing},
-        });
-        WatchEvent::Applied(Watched::Speakers, Box::new(object))
+    let speaker = |conditions: Value, announcing: u64| {
+        let status = json!({"configuration": 4, "conditions": conditions, "announcingCount": announcing});
+        WatchEvent::Speakers(vec![(
+            "a".to_owned(),
+            Some(serde_json::from_value::<SpeakerStatus>(status).unwrap().into()),
+        )])
     };
-    let ready = json!({"type": "Ready", "status": "True"});
-    let partial = |message: &str| json!([ready, {"type": "MembershipPartial", "status": "True", "message": message}]);
+    let ready = json!({"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"});
+    let partial = |message: &str| json!([ready, {"type": "MembershipPartial", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z", "message": message}]);
     let mut cache = Cache::default();
-    assert!(cache.update(speaker(1, json!([ready]), 0)));
-    assert!(!cache.update(speaker(2, json!([ready]), 7)));
-    assert!(cache.update(speaker(3, partial("b"), 7)));
+    assert!(cache.update(speaker(json!([ready]), 0)));
+    assert!(!cache.update(speaker(json!([ready]), 7)));
+    assert!(cache.update(speaker(partial("b"), 7)));
     assert!(crate::stack::observe::partly_connected(&cache).contains("a"));
-    assert!(!cache.update(speaker(4, partial("b, c"), 7)));
-    assert!(cache.update(speaker(5, json!([ready]), 7)));
+    assert!(!cache.update(speaker(partial("b, c"), 7)));
+    assert!(cache.update(speaker(json!([ready]), 7)));
     assert!(crate::stack::observe::partly_connected(&cache).is_empty());
 }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::stack::cache::WatchEvent;
 use crds::names::label;
+use operator_core::cluster::SpeakerSummary;
 use serde_json::json;
 
 fn cache(kind: Kind, objects: Vec<Value>) -> Cache {
@@ -20,9 +21,8 @@ fn only_children_of_our_names_are_observed_among_kinds_that_others_use() {
 #[test]
 fn an_implausible_configuration_number_is_ignored() {
     let mut cache = Cache::default();
-    for (node, number) in [("a", json!(7)), ("liar", json!(i64::MAX)), ("new", json!(null))] {
-        let speaker = json!({"metadata": {"name": node}, "status": {"configuration": number}});
-        _ = cache.wrote(Watched::Speakers, speaker);
+    for (node, configuration) in [("a", Some(7)), ("liar", Some(i64::MAX.unsigned_abs())), ("new", None)] {
+        cache.speakers.insert(node.to_owned(), SpeakerSummary { configuration, ..SpeakerSummary::default() });
     }
     assert_eq!(acting(&cache), BTreeMap::from([("a".to_owned(), 7)]));
 }

@@ -124,6 +124,9 @@ impl Api {
         let (parts, body) = request.into_parts();
         let path = parts.uri.path().to_owned();
         let query = parts.uri.query().unwrap_or_default().to_owned();
+        if query.contains("sendInitialEvents") {
+            return failure(422, "Invalid");
+        }
         if query.contains("watch=true") {
             return self.watch(&path, &query).await;
         }

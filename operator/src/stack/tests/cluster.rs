@@ -30,8 +30,9 @@ impl Operator {
         };
         let links = Arc::new(Links::default());
         links.holdings.send_replace(Some(Arc::new(Holdings::default())));
-        let (shared, reflectors) = SharedWatches::new(&context);
-        let tasks = futures::future::try_join(reflectors, run(context, links.clone(), shared));
+        let stores = Stores::default();
+        let watches = stores.clone().run(context.client.clone(), context.namespace.clone());
+        let tasks = futures::future::try_join(async { match watches.await {} }, run(context, links.clone(), stores));
         Self { task: tokio::spawn(tasks), links }
     }
 

@@ -12,12 +12,12 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::runtime::watcher::{self, Event};
+use kube::runtime::watcher::Event;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Deserialize;
 use speaker_core::view::NodeName;
 
-use super::{WATCH_SECONDS, events};
+use super::{config, events};
 use crate::cluster::object::{Endpoint, lean};
 
 #[derive(Debug, Clone, Deserialize, Resource)]
@@ -68,7 +68,7 @@ impl Slice {
 
 /// The listing for `node` after each change. Of two families, IPv4 is taken.
 pub(crate) fn watch(client: Client, namespace: &str, node: NodeName) -> BoxStream<'static, Listing> {
-    let config = watcher::Config::default().timeout(WATCH_SECONDS).labels(&format!("{SERVICE_NAME}={API_SERVER}"));
+    let config = config().labels(&format!("{SERVICE_NAME}={API_SERVER}"));
     let mut by_slice = BTreeMap::new();
     // The main watches report an outage of the API server.
     let events = events::<Slice>(Api::namespaced(client, namespace), config).filter_map(|event| ready(event.ok()));

@@ -7,10 +7,11 @@
 
 use http::{Request, Response, StatusCode};
 use kube::client::Body;
+use kube::runtime::watcher::{Config, InitialListStrategy};
 use kube::{Api, Client};
 use speaker_core::view::NodeName;
 
-use super::{Events, events, paged};
+use super::{Events, config, events};
 use crate::cluster::object::SpeakerObject;
 
 const SELECTOR: &str = "fieldSelector=";
@@ -20,7 +21,9 @@ const SELECTOR_WITHOUT_REPORTS: &str = "fieldSelector=status.reportOnly%21%3Dtru
 pub(super) fn watch(client: Client, namespace: &str, node: &NodeName) -> Events<SpeakerObject> {
     // kube's watcher has one selector for both of its requests, so the watch request is changed on its way.
     let client = Client::new(tower::service_fn(move |request| send(client.clone(), request)), namespace);
-    events(Api::default_namespaced(client), paged().fields(&format!("metadata.name!={node}")))
+    // A streaming list is a watch request too, and would omit the Speakers whose last write was a report.
+    let paged = Config { initial_list_strategy: InitialListStrategy::ListWatch, ..config() };
+    events(Api::default_namespaced(client), paged.fields(&format!("metadata.name!={node}")))
 }
 
 async fn send(client: Client, request: Request<Body>) -> kube::Result<Response<Body>> {

@@ -12,13 +12,13 @@ use futures::stream::BoxStream;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::runtime::watcher::{self, Event};
+use kube::runtime::watcher::Event;
 use kube::{Api, Client, Resource};
 use ring::hmac;
 use serde::Deserialize;
 use speaker_core::bgp::Password;
 
-use super::{WATCH_SECONDS, events};
+use super::{config, events};
 use crate::cluster::object::lean;
 
 /// Passwords by peer name.
@@ -62,7 +62,7 @@ impl SecretObject {
 
 /// Starts a watch. RBAC allows it only with the field selector on the Secret's name.
 pub(crate) fn watch(client: Client, namespace: &str) -> Updates {
-    let config = watcher::Config::default().timeout(WATCH_SECONDS).fields(&format!("metadata.name={BGP_PASSWORDS}"));
+    let config = config().fields(&format!("metadata.name={BGP_PASSWORDS}"));
     let mut listed = Passwords::new();
     let events = events::<SecretObject>(Api::namespaced(client, namespace), config);
     let updates = events.filter_map(move |event| {
@@ -78,7 +78,7 @@ pub(crate) fn watch(client: Client, namespace: &str) -> Updates {
             Ok(Event::InitDone) => Some(Ok(std::mem::take(&mut listed))),
             Ok(Event::Apply(secret)) => Some(Ok(secret.passwords())),
             Ok(Event::Delete(_)) => Some(Ok(Passwords::new())),
-            Err(error) => Some(Err(error.to_string())),
+            Err(error) => Some(Err(runtime::error::chain(&error))),
         })
     });
     updates.boxed()

@@ -12,6 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use runtime::error::chain;
 use speaker_core::Mac;
 use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
 use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Wanted};
@@ -105,8 +106,7 @@ impl Interface {
                     }
                 },
                 Err(error) => {
-                    let error: &(dyn std::error::Error + 'static) = &error;
-                    tracing::warn!(interface = %self.name, error, "cannot open a packet socket; retrying");
+                    tracing::warn!(interface = %self.name, error = chain(&error), "cannot open a packet socket; retrying");
                 }
             }
             applied.take().map(|applied| applied.send(()));

@@ -4,7 +4,8 @@
 //! `externalTrafficPolicy: Local` needs, and in one address family only. The operator copies them with both added.
 
 use crate::address::{Family, FamilyPolicy, Holdings, ServiceFacts, ServiceKey};
-use crate::json::{items, name};
+use crate::cluster::{ByName, Node, SpeakerSummary};
+use crate::json::items;
 use crate::stack::object::{Child, Kind, Ownership};
 use crate::text::listed;
 use crds::announcement::AnnouncementReason;
@@ -38,7 +39,7 @@ impl ApiServers {
     /// A server removes itself from those when it shuts down. If none is left, the operator's own slices count, so that
     /// the address is still there when a server returns. `speakers` know the addresses that a Node's status omits.
     #[must_use]
-    pub fn find(slices: &[&Value], nodes: &[&Value], speakers: &[&Value]) -> Self {
+    pub fn find(slices: &[&Value], nodes: &ByName<Node>, speakers: &BTreeMap<String, SpeakerSummary>) -> Self {
         let of = |service: &str| -> Vec<&Value> {
             let is_of = |slice: &&Value| slice["metadata"]["labels"][label::SERVICE_NAME] == service;
             slices.iter().copied().filter(is_of).filter(|slice| items(&slice["endpoints"]).next().is_some()).collect()
@@ -48,11 +49,11 @@ impl ApiServers {
         let mut servers = Self { port: port.and_then(|port| port["port"].as_u64()), ..Self::default() };
         let endpoints = slices.iter().flat_map(|slice| items(&slice["endpoints"]));
         for advertised in endpoints.filter_map(|endpoint| address(&endpoint["addresses"][0])) {
-            match nodes.iter().find(|node| has_address(node, speakers, advertised)) {
+            let is_bound = |node: &Node| speakers.get(&node.name).is_some_and(|it| it.addresses.contains(&advertised));
+            match nodes.values().find(|node| is_bound(node) || node.addresses().any(|it| it == advertised)) {
                 Some(node) => {
-                    let internal = items(&node["status"]["addresses"]).filter(|it| it["type"] == "InternalIP");
-                    let all = [advertised].into_iter().chain(internal.filter_map(|it| address(&it["address"])));
-                    servers.on_nodes.entry(name(node).to_owned()).or_insert_with(|| all.collect());
+                    let all = || [&[advertised], node.internal_addresses.as_slice()].concat();
+                    servers.on_nodes.entry(node.name.clone()).or_insert_with(all);
                 }
                 None => _ = servers.elsewhere.insert(advertised),
             }
@@ -181,12 +182,6 @@ pub(crate) fn service_facts(settings: &ApiServerSettings) -> ServiceFacts {
         policy: if addresses.len() > 1 { FamilyPolicy::RequireDualStack } else { FamilyPolicy::SingleStack },
         ..ServiceFacts::default()
     }
-}
-
-fn has_address(node: &Value, speakers: &[&Value], wanted: IpAddr) -> bool {
-    let speaker = speakers.iter().filter(|speaker| name(speaker) == name(node));
-    let bound = speaker.flat_map(|it| items(&it["status"]["nodeAddresses"])).filter(|it| it["role"] == "Interface");
-    items(&node["status"]["addresses"]).chain(bound).any(|it| address(&it["address"]) == Some(wanted))
 }
 
 fn address(text: &Value) -> Option<IpAddr> {

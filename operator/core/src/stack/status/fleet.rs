@@ -6,85 +6,21 @@
 //!
 //! Scheduling follows the DaemonSet controller: `nodeSelector`, required node affinity, taints and default tolerations.
 
-use crate::json::{condition, items, text};
-use crds::names::{annotation, label};
+use crate::cluster::{Node, Taint};
+use crate::json::items;
+use crds::names::label;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// How long a Node that has just become Ready may take to bring up its speaker before it is counted.
 const NEW_NODE_GRACE: SignedDuration = SignedDuration::from_secs(60);
 
-/// The relevant fields of a Node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Node {
-    /// Its name.
-    pub name: String,
-    /// Its labels.
-    pub labels: BTreeMap<String, String>,
-    /// Its taints.
-    pub taints: Vec<Taint>,
-    /// Its condition Ready is True.
-    pub is_ready: bool,
-    /// The last transition time of that condition.
-    pub since: Option<Timestamp>,
-    /// It is cordoned.
-    pub is_cordoned: bool,
-    /// It is being deleted or drained of its addresses.
-    pub is_leaving: bool,
-}
-
-/// A taint.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Taint {
-    /// Its key.
-    pub key: String,
-    /// Its value.
-    pub value: String,
-    /// NoSchedule, PreferNoSchedule or NoExecute.
-    pub effect: String,
-}
-
-impl Node {
-    /// Reads a Node.
-    #[must_use]
-    pub fn read(object: &Value) -> Self {
-        let (metadata, spec) = (&object["metadata"], &object["spec"]);
-        let labels = metadata["labels"].as_object().into_iter().flatten();
-        let taint = |t: &Value| Taint { key: text(&t["key"]), value: text(&t["value"]), effect: text(&t["effect"]) };
-        let ready = condition(object, "Ready");
-        let is_drained = |marks: &Value| marks[annotation::DRAIN].as_str().is_some_and(|value| value != "false");
-        Self {
-            name: text(&metadata["name"]),
-            labels: labels.map(|(key, value)| (key.clone(), text(value))).collect(),
-            taints: items(&spec["taints"]).map(taint).collect(),
-            is_ready: ready["status"] == "True",
-            since: ready["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
-            is_cordoned: spec["unschedulable"] == true,
-            is_leaving: metadata["deletionTimestamp"].is_string()
-                || is_drained(&metadata["annotations"])
-                || is_drained(&metadata["labels"]),
-        }
-    }
-
-    /// Takes the Node as NotReady if its speaker is among the `dead`. Kubernetes needs most of a minute to notice.
-    #[must_use]
-    pub fn or_dead(self, dead: &BTreeSet<String>) -> Self {
-        Self { is_ready: self.is_ready && !dead.contains(&self.name), ..self }
-    }
-
-    /// Whether the stack's readiness depends on this Node.
-    #[must_use]
-    pub fn is_counted(&self) -> bool {
-        self.is_ready && !self.is_cordoned && !self.is_leaving
-    }
-
-    /// The remainder of the grace period of a Node that has just become Ready.
-    fn grace_left(&self, now: Timestamp) -> Option<SignedDuration> {
-        let left = NEW_NODE_GRACE - now.duration_since(self.since?);
-        // The upper bound keeps a Node whose clock is far ahead from getting an endless grace period.
-        (left.is_positive() && left <= NEW_NODE_GRACE * 2).then_some(left)
-    }
+/// The remainder of the grace period of a Node that has just become Ready.
+fn grace_left(node: &Node, now: Timestamp) -> Option<SignedDuration> {
+    let left = NEW_NODE_GRACE - now.duration_since(node.since?);
+    // The upper bound keeps a Node whose clock is far ahead from getting an endless grace period.
+    (left.is_positive() && left <= NEW_NODE_GRACE * 2).then_some(left)
 }
 
 /// The readiness of the speakers.
@@ -141,7 +77,7 @@ pub fn evaluate(
     let mut counted: Vec<&&Node> = Vec::new();
     for node in takers.iter().filter(|node| node.is_counted()) {
         let has_speaker = ready.contains(&node.name);
-        let left = spared.filter(|_| !has_speaker).and_then(|now| node.grace_left(now));
+        let left = spared.filter(|_| !has_speaker).and_then(|now| grace_left(node, now));
         if let Some(left) = left {
             fleet.look_again = Some(fleet.look_again.map_or(left, |other| other.min(left)));
             continue;

@@ -3,9 +3,10 @@
 //! A session is wanted for each peer on each counted Node ([`Fleet::wanted`]) that the peer selects. The count starts
 //! from the configuration, so a speaker that reports nothing cannot make the stack look healthy.
 
+use crate::cluster::Node;
 use crate::reach::Reach;
 use crate::stack::rollout::{Participant, Progress};
-use crate::stack::status::fleet::{Fleet, Node};
+use crate::stack::status::fleet::Fleet;
 use crate::text::named;
 use crds::configuration::Content;
 use crds::speaker::{SessionState, SessionStatus};

@@ -55,8 +55,8 @@ async fn a_late_deletion_event_does_not_affect_the_recreated_service() {
     world.server().edit("a", |service| service["metadata"]["uid"] = "successor".into());
     world.run().await;
     assert_eq!(world.addresses("a"), ["192.0.2.0"]);
-    world.controller.handle_event(WatchEvent::Service(Event::Delete(former.clone())));
-    world.controller.handle_event(WatchEvent::Service(Event::Apply(former)));
+    world.controller.handle_event(WatchEvent::Service(Box::new(Event::Delete(former.clone()))));
+    world.controller.handle_event(WatchEvent::Service(Box::new(Event::Apply(former))));
     world.create("b", "");
     world.see_service("b");
     world.run().await;

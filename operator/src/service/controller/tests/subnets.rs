@@ -28,8 +28,7 @@ fn report(world: &mut World, subnet: &str) {
     let interface = json!({"name": "eth0", "mac": "02:00:00:00:00:01", "carrier": true, "subnets": [subnet]});
     let gateway = json!({"address": "192.0.2.1", "interface": "eth0", "role": "Gateway"});
     let status = json!({"member": {"rule": 1, "interfaces": [interface]}, "nodeAddresses": [gateway]});
-    let speaker = json!({"metadata": {"name": "n"}, "spec": {}, "status": status});
-    world.controller.handle_event(WatchEvent::Speaker(Event::Apply(serde_json::from_value(speaker).unwrap())));
+    world.report("n", status);
 }
 
 fn ask_for_the_first(world: &mut World) {

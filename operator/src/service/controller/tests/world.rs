@@ -103,30 +103,29 @@ impl World {
 
     pub(super) fn see_service(&mut self, name: &str) {
         let view = self.view(name);
-        self.controller.handle_event(WatchEvent::Service(Event::Apply(view)));
+        self.controller.handle_event(WatchEvent::Service(Box::new(Event::Apply(view))));
     }
 
     pub(super) fn see_node(&mut self, name: &str, address: &str) {
         let addresses = json!([{"type": "InternalIP", "address": address}]);
         let node = json!({"metadata": {"name": name}, "status": {"addresses": addresses}});
-        self.controller.handle_event(WatchEvent::Node(Event::Apply(serde_json::from_value(node).unwrap())));
+        self.controller.handle_event(WatchEvent::Nodes(vec![(name.to_owned(), Some(Arc::new(Node::read(&node))))]));
     }
 
     /// Completes every list.
     pub(super) fn sync(&mut self) {
         let names: Vec<String> = self.server().services.keys().cloned().collect();
-        self.controller.handle_event(WatchEvent::Service(Event::Init));
+        self.controller.handle_event(WatchEvent::Service(Box::new(Event::Init)));
         for name in names {
             let view = self.view(&name);
-            self.controller.handle_event(WatchEvent::Service(Event::InitApply(view)));
+            self.controller.handle_event(WatchEvent::Service(Box::new(Event::InitApply(view))));
         }
-        self.controller.handle_event(WatchEvent::Service(Event::InitDone));
-        self.controller.handle_event(WatchEvent::Namespace(Event::Init));
-        self.controller.handle_event(WatchEvent::Namespace(Event::InitDone));
-        self.controller.handle_event(WatchEvent::Node(Event::Init));
-        self.controller.handle_event(WatchEvent::Node(Event::InitDone));
-        self.controller.handle_event(WatchEvent::Speaker(Event::InitDone));
-        self.controller.handle_event(WatchEvent::Slice(Event::InitDone));
+        self.controller.handle_event(WatchEvent::Service(Box::new(Event::InitDone)));
+        self.controller.handle_event(WatchEvent::Namespace(Box::new(Event::Init)));
+        self.controller.handle_event(WatchEvent::Namespace(Box::new(Event::InitDone)));
+        self.controller.handle_event(WatchEvent::Nodes(Vec::new()));
+        self.controller.handle_event(WatchEvent::Speakers(Vec::new()));
+        self.controller.handle_event(WatchEvent::Serving(BTreeSet::new()));
     }
 
     pub(super) fn speak(&mut self, node: &str, addresses: &[&str]) {
@@ -138,20 +137,13 @@ impl World {
         let count = addresses.len() + rest.len();
         let groups: Vec<Value> = rest.iter().map(|rest| json!({"protocol": "layer2", "addresses": rest})).collect();
         let announcing: Vec<Value> = addresses.iter().map(|address| json!({"address": address})).collect();
-        let speaker = json!({
-            "metadata": {"name": node}, "spec": {},
-            "status": {"announcingCount": count, "announcing": announcing, "addressGroups": groups},
-        });
-        let slice = json!({
-            "metadata": {"name": "s"}, "addressType": "IPv4",
-            "endpoints": [{"addresses": ["198.51.100.1"], "nodeName": node, "conditions": {"ready": true}}],
-        });
-        self.controller.handle_event(WatchEvent::Speaker(Event::Init));
-        self.controller.handle_event(WatchEvent::Speaker(Event::InitApply(serde_json::from_value(speaker).unwrap())));
-        self.controller.handle_event(WatchEvent::Speaker(Event::InitDone));
-        self.controller.handle_event(WatchEvent::Slice(Event::Init));
-        self.controller.handle_event(WatchEvent::Slice(Event::InitApply(serde_json::from_value(slice).unwrap())));
-        self.controller.handle_event(WatchEvent::Slice(Event::InitDone));
+        self.report(node, json!({"announcingCount": count, "announcing": announcing, "addressGroups": groups}));
+        self.controller.handle_event(WatchEvent::Serving([node.to_owned()].into()));
+    }
+
+    pub(super) fn report(&mut self, node: &str, status: Value) {
+        let status = Arc::new(serde_json::from_value(status).unwrap());
+        self.controller.handle_event(WatchEvent::Speakers(vec![(node.to_owned(), Some(status))]));
     }
 
     /// Runs the controller for a second, and then until no write is in flight.

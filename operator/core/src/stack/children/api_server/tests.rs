@@ -1,5 +1,6 @@
 use super::*;
 use crate::address::Unannounced;
+use crate::json::name;
 use crate::simulation::{Commit, Decision, Inputs, Simulation};
 use crate::stack::input::manifests::Stack;
 use crate::stack::object::Owner;
@@ -19,11 +20,13 @@ fn slice(service: &str, addresses: &[&str]) -> Value {
 fn find(slices: &[&Value]) -> ApiServers {
     let node = |name: &str, addresses: &[&str]| {
         let addresses: Vec<_> = addresses.iter().map(|it| json!({"type": "InternalIP", "address": it})).collect();
-        json!({"metadata": {"name": name}, "status": {"addresses": addresses}})
+        (name.to_owned(), Node::read(&json!({"metadata": {"name": name}, "status": {"addresses": addresses}})).into())
     };
-    let reported = json!([{"address": "10.0.0.2", "role": "Interface"}, {"address": "10.0.0.254", "role": "Gateway"}]);
-    let speaker = json!({"metadata": {"name": "b"}, "status": {"nodeAddresses": reported}});
-    ApiServers::find(slices, &[&node("a", &["192.0.2.1", "2001:db8::1"]), &node("b", &["192.0.2.2"])], &[&speaker])
+    let reported = [("10.0.0.2", "Interface"), ("10.0.0.254", "Gateway")];
+    let reported = reported.map(|(address, role)| json!({"address": address, "interface": "eth1", "role": role}));
+    let speaker = SpeakerSummary::of(&serde_json::from_value(json!({"nodeAddresses": reported})).unwrap());
+    let nodes = [node("a", &["192.0.2.1", "2001:db8::1"]), node("b", &["192.0.2.2"])];
+    ApiServers::find(slices, &nodes.into(), &[("b".to_owned(), speaker)].into())
 }
 
 pub(in crate::stack) fn servers(advertised: &[&str]) -> ApiServers {

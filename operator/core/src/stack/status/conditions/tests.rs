@@ -1,8 +1,8 @@
 use super::*;
 use crate::address::{PoolCounters, ServiceKey, Unannounced};
+use crate::cluster::Node;
 use crate::stack::children::api_server::ApiServers;
 use crate::stack::error::ValidationError;
-use crate::stack::status::fleet::Node;
 use crate::stack::status::observed::Run;
 use crds::Configuration;
 use crds::configuration::{Accepted, AcceptedPool};

@@ -1,4 +1,5 @@
 use super::*;
+use crds::names::annotation;
 use serde_json::json;
 
 fn node(name: &str) -> Node {

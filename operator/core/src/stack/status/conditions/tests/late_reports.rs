@@ -41,8 +41,7 @@ fn status(commit: Commit, node: usize, step: usize) -> Value {
 /// The state when the stack controller and the Service controller have seen these steps of each node.
 fn state(commit: Commit, seen: [[usize; 3]; 2]) -> StackState {
     let statuses = seen.map(|steps| [0, 1, 2].map(|node| status(commit, node, steps[node])));
-    let [direct, relayed] =
-        statuses.clone().map(|all| all.map(|it| serde_json::from_value::<SpeakerStatus>(it).unwrap()));
+    let [direct, relayed] = statuses.map(|all| all.map(|it| serde_json::from_value::<SpeakerStatus>(it).unwrap()));
     let mut world = World { is_working: true, is_unproved: true, ..World::good() };
     let holdings = world.holdings.as_mut().unwrap();
     holdings.by_address.insert([192, 0, 2, 1].into(), vec![ServiceKey::new("shop", "web")]);
@@ -56,7 +55,7 @@ fn state(commit: Commit, seen: [[usize; 3]; 2]) -> StackState {
         is_live: true,
         is_counted: node < 2,
         configuration: direct[node].configuration.unwrap(),
-        sessions: rollout::progress(&json!({"status": statuses[0][node]})),
+        sessions: rollout::progress(&direct[node]),
     });
     let nodes = NODES.map(|name| Node { name: name.into(), ..Node::default() });
     let reported = NODES.into_iter().zip(direct).map(|(node, status)| (node.into(), status.bgp.unwrap().sessions));

@@ -12,17 +12,16 @@ use std::task::{Context, Poll, ready};
 use tower::util::MapResponseLayer;
 
 /// The function that wraps a response body.
-pub type Sanitize<B> = fn(Response<B>) -> Response<ValidUtf8<B>>;
+pub(super) type Sanitize<B> = fn(Response<B>) -> Response<ValidUtf8<B>>;
 
 /// A client layer that makes every response body valid UTF-8.
-#[must_use]
-pub fn layer<B>() -> MapResponseLayer<Sanitize<B>> {
+pub(super) fn layer<B>() -> MapResponseLayer<Sanitize<B>> {
     MapResponseLayer::new(|response| response.map(|body| ValidUtf8 { body, partial: Vec::new() }))
 }
 
 /// A response body whose invalid UTF-8 is replaced. Its size is unknown, because a partial character may be held back.
 #[derive(Debug)]
-pub struct ValidUtf8<B> {
+pub(super) struct ValidUtf8<B> {
     body: B,
     /// The first bytes of a character that continues in the next frame.
     partial: Vec<u8>,

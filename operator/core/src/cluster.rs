@@ -1,0 +1,142 @@
+//! The Nodes and Speakers, as all of the operator's decisions see them.
+
+use crate::json::{condition, items, text};
+use crate::stack::rollout::{self, Progress};
+use crds::SpeakerStatus;
+use crds::condition::ConditionType;
+use crds::names::annotation;
+use crds::speaker::{MemberInterface, NodeAddressRole, SessionStatus};
+use k8s_openapi::jiff::Timestamp;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The objects of one kind, by name. A Speaker has the name of its Node.
+pub type ByName<T> = BTreeMap<String, Arc<T>>;
+
+/// The relevant fields of a Node. A kubelet's heartbeat changes none of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Node {
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
+    /// Its taints.
+    pub taints: Vec<Taint>,
+    /// Its addresses of the type `InternalIP`.
+    pub internal_addresses: Vec<IpAddr>,
+    /// Its other IP addresses.
+    pub external_addresses: Vec<IpAddr>,
+    /// The port of its kubelet.
+    pub kubelet_port: Option<u16>,
+    /// Its condition Ready is True.
+    pub is_ready: bool,
+    /// The last transition time of that condition.
+    pub since: Option<Timestamp>,
+    /// It is cordoned.
+    pub is_cordoned: bool,
+    /// It is being deleted or drained of its addresses.
+    pub is_leaving: bool,
+}
+
+/// A taint.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Taint {
+    /// Its key.
+    pub key: String,
+    /// Its value.
+    pub value: String,
+    /// NoSchedule, PreferNoSchedule or NoExecute.
+    pub effect: String,
+}
+
+impl Node {
+    /// Reads a Node. A malformed field counts as absent.
+    #[must_use]
+    pub fn read(object: &Value) -> Self {
+        let (metadata, spec, status) = (&object["metadata"], &object["spec"], &object["status"]);
+        let labels = metadata["labels"].as_object().into_iter().flatten();
+        let taint = |t: &Value| Taint { key: text(&t["key"]), value: text(&t["value"]), effect: text(&t["effect"]) };
+        let addresses = |is_internal: bool| {
+            let entries = items(&status["addresses"]).filter(|entry| (entry["type"] == "InternalIP") == is_internal);
+            entries.filter_map(|entry| entry["address"].as_str()?.parse().ok()).collect()
+        };
+        let port = status["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
+        let ready = condition(object, "Ready");
+        let is_drained = |marks: &Value| marks[annotation::DRAIN].as_str().is_some_and(|value| value != "false");
+        Self {
+            name: text(&metadata["name"]),
+            uid: text(&metadata["uid"]),
+            labels: labels.map(|(key, value)| (key.clone(), text(value))).collect(),
+            taints: items(&spec["taints"]).map(taint).collect(),
+            internal_addresses: addresses(true),
+            external_addresses: addresses(false),
+            kubelet_port: port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0),
+            is_ready: ready["status"] == "True",
+            since: ready["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
+            is_cordoned: spec["unschedulable"] == true,
+            is_leaving: metadata["deletionTimestamp"].is_string()
+                || is_drained(&metadata["annotations"])
+                || is_drained(&metadata["labels"]),
+        }
+    }
+
+    /// All its IP addresses.
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.internal_addresses.iter().chain(&self.external_addresses).copied()
+    }
+
+    /// Takes the Node as NotReady if its speaker is among the `dead`. Kubernetes needs most of a minute to notice.
+    #[must_use]
+    pub fn or_dead(self, dead: &BTreeSet<String>) -> Self {
+        Self { is_ready: self.is_ready && !dead.contains(&self.name), ..self }
+    }
+
+    /// Whether the stack's readiness depends on this Node.
+    #[must_use]
+    pub fn is_counted(&self) -> bool {
+        self.is_ready && !self.is_cordoned && !self.is_leaving
+    }
+}
+
+/// The part of a Speaker's status that the stack depends on. A new Service does not change it.
+#[derive(Debug, Default, PartialEq)]
+pub struct SpeakerSummary {
+    /// The number of the configuration that the speaker uses.
+    pub configuration: Option<u64>,
+    /// The peer, state and last error of each BGP session.
+    pub sessions: Vec<SessionStatus>,
+    /// How far each session has come in a rollout, by peer.
+    pub progress: BTreeMap<String, Progress>,
+    /// The node's interfaces, once the speaker has reported them.
+    pub interfaces: Option<Vec<MemberInterface>>,
+    /// The addresses on those interfaces.
+    pub addresses: Vec<IpAddr>,
+    /// The speaker cannot reach all other speakers.
+    pub is_partly_connected: bool,
+}
+
+impl SpeakerSummary {
+    /// Summarizes a status.
+    #[must_use]
+    pub fn of(status: &SpeakerStatus) -> Self {
+        let session = |SessionStatus { peer, state, last_error, .. }| SessionStatus {
+            peer,
+            state,
+            last_error,
+            ..SessionStatus::default()
+        };
+        let bound = status.node_addresses.iter().filter(|it| it.role == NodeAddressRole::Interface);
+        Self {
+            configuration: status.configuration,
+            sessions: status.bgp.iter().flat_map(|bgp| &bgp.sessions).cloned().map(session).collect(),
+            progress: rollout::progress(status),
+            interfaces: status.member.as_ref().map(|member| member.interfaces.clone()),
+            addresses: bound.filter_map(|it| it.address.parse().ok()).collect(),
+            is_partly_connected: crds::condition::get(&status.conditions, ConditionType::MembershipPartial).is_some(),
+        }
+    }
+}

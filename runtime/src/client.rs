@@ -1,0 +1,110 @@
+//! The Kubernetes client of the operator, the speaker and the command line.
+//!
+//! An API server that loses power closes no connection, and stays behind the ClusterIP for up to 25 s. TCP keepalive
+//! ends such connections. The kernel of a live machine answers the probes, so a server that is only slow is kept.
+//!
+//! The client repeats no request. kube's own retries would hide a failing server from the caller for minutes.
+
+mod utf8;
+
+use std::time::Duration;
+
+use http::{Request, Uri};
+use hyper_timeout::TimeoutConnector;
+use hyper_util::client::legacy::{self, connect::HttpConnector};
+use hyper_util::rt::TokioExecutor;
+use kube::client::{Body, ClientBuilder, ConfigExt as _};
+use kube::config::KubeconfigError;
+use kube::{Client, Config};
+use tower::{BoxError, ServiceBuilder, ServiceExt as _};
+
+use crate::hedge::hedged;
+
+/// The idle time before a keepalive probe, and the time between probes. Linux allows no less.
+const KEEPALIVE: Duration = Duration::from_secs(1);
+/// The wait before another connection is tried beside a silent one (RFC 8305 §5). TCP would repeat its SYN to the same
+/// server, whereas the service proxy picks a server for each connection.
+const CONNECT_INTERVAL: Duration = Duration::from_millis(250);
+const CONNECT_REPEATS: u32 = 7;
+
+/// When the client gives up a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeouts {
+    /// How long the server's machine may acknowledge nothing.
+    pub dead: Duration,
+    /// The limit for the TCP and TLS handshakes together.
+    pub connect: Duration,
+    /// How long the server may send no data. It must exceed the duration of a watch request.
+    pub read: Duration,
+}
+
+impl Timeouts {
+    /// For a pod. A connection survives the loss of one keepalive probe.
+    pub const IN_CLUSTER: Self =
+        Self { dead: Duration::from_secs(3), connect: Duration::from_secs(5), read: Duration::from_secs(90) };
+    /// For a workstation, whose Wi-Fi or VPN may stall for some seconds.
+    pub const REMOTE: Self =
+        Self { dead: Duration::from_secs(10), connect: Duration::from_secs(10), read: Duration::from_secs(60) };
+}
+
+/// Creates a client. Call it within a Tokio runtime.
+///
+/// # Errors
+/// The configuration's certificates, credentials or proxy cannot be used.
+pub fn new(mut config: Config, timeouts: Timeouts) -> kube::Result<Client> {
+    (config.connect_timeout, config.read_timeout) = (Some(timeouts.connect), Some(timeouts.read));
+    (config.default_retry, config.reset_reader_on_write) = (false, true);
+    // Keepalive probes would reach only the proxy.
+    let client = if config.proxy_url.is_some() { Client::try_from(config)? } else { direct(config, timeouts.dead)? };
+    let namespace = client.default_namespace().to_owned();
+    let service = tower::service_fn(move |request| send(client.clone(), request));
+    Ok(ClientBuilder::new(service, namespace).with_layer(&utf8::layer()).build())
+}
+
+/// kube's builder offers no way to configure the TCP connector, so this stacks the same layers on our own.
+fn direct(config: Config, dead: Duration) -> kube::Result<Client> {
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_keepalive(Some(KEEPALIVE));
+    tcp.set_keepalive_interval(Some(KEEPALIVE));
+    tcp.set_tcp_user_timeout(Some(dead));
+    let tcp = tower::service_fn(move |server: Uri| {
+        let tcp = tcp.clone();
+        hedged(CONNECT_INTERVAL, CONNECT_REPEATS, move || tcp.clone().oneshot(server.clone()))
+    });
+    let mut connector = TimeoutConnector::new(config.rustls_https_connector_with_connector(tcp)?);
+    connector.set_connect_timeout(config.connect_timeout);
+    connector.set_read_timeout(config.read_timeout);
+    connector.set_write_timeout(config.write_timeout);
+    connector.set_reset_reader_on_write(config.reset_reader_on_write);
+    let service = ServiceBuilder::new()
+        .layer(config.base_uri_layer())
+        .option_layer(config.auth_layer()?)
+        .layer(config.extra_headers_layer()?)
+        .map_err(BoxError::from)
+        .service(legacy::Builder::new(TokioExecutor::new()).build(connector));
+    Ok(Client::new(service, config.default_namespace))
+}
+
+/// Makes a streaming list a consistent read, as a paged list is. kube asks for `resourceVersion=0`, which a server may
+/// answer from a stale cache, and a new leader would then miss an address that its predecessor gave out.
+async fn send(client: Client, mut request: Request<Body>) -> kube::Result<http::Response<Body>> {
+    if request.uri().query().is_some_and(|query| query.contains("sendInitialEvents=true")) {
+        let latest = request.uri().to_string().replace("&resourceVersion=0", "");
+        *request.uri_mut() = Uri::try_from(latest).map_err(|error| kube::Error::HttpError(error.into()))?;
+    }
+    client.send(request).await
+}
+
+/// Describes why a kubeconfig is unusable. The parser's own error quotes the file, which holds tokens.
+#[must_use]
+pub fn redact(error: &KubeconfigError) -> String {
+    if matches!(error, KubeconfigError::Parse(_)) {
+        "the kubeconfig cannot be parsed; `kubectl config view` shows where".to_owned()
+    } else {
+        format!("cannot use the kubeconfig: {error}")
+    }
+}
+
+#[cfg(test)]
+mod tests;
