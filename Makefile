@@ -26,7 +26,7 @@ PART ?=
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := plan allocator latency addresses layer2 bgp failover api-server many backlog large simulation
+BENCH_AREAS := plan allocator latency addresses layer2 bgp failover control-plane api-server many backlog large simulation
 # The areas and parts that measure the README's rows.
 HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts latency:address many:relists
 BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
@@ -198,7 +198,7 @@ debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimi
 	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
 
 lab-programs:
-	@echo "The first run downloads Kubernetes, and compiles Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
+	@echo "The first run downloads Kubernetes, and compiles etcd, Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
 	@echo "on two cores. Without micromamba, mamba or conda, it compiles Kubernetes too. Later runs start within seconds."
 	@$(MAKE) setup
 	@$(MAKE) --jobs=2 tools debug-image

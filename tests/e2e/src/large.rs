@@ -39,8 +39,6 @@ pub const MAX_NODES: u8 = 150;
 pub const ROUTER: u8 = 2;
 /// In layer 2, the nodes also have an address in the pool's /16.
 const POOL: &str = "172.30.16.0/20";
-/// Restarts a program as a kubelet would. The operator exits when it loses its Lease to a restart of the API server.
-const RESTARTING: &str = r#"for _ in $(seq 100); do "$@"; sleep 1; done"#;
 
 /// A lab without nodes of its own, whose controller manager misses no kubelet's heartbeat.
 #[must_use]
@@ -76,8 +74,7 @@ impl<'lab> Cluster<'lab> {
         lab.kubectl(&["apply", "--server-side", "-k", &base.to_string_lossy()])?;
         lab.kubectl(&["wait", "--for=condition=Established", "crd/loadbalancerstacks.lbstack.dev"])?;
         let token = lab.kubectl(&["create", "token", "-n", NAMESPACE, "lbstack-operator", "--duration=24h"])?;
-        let mut command = lab.site().command("sh");
-        command.args(["-c", RESTARTING, "sh"]).arg(&binary);
+        let mut command = lab.site().command(&binary.to_string_lossy());
         command.args(["operator", "--namespace", NAMESPACE, "--listen=127.0.0.1:8080"]);
         let _operator = lab.spawn("operator", command.env("KUBECONFIG", kubeconfig(lab, "operator", token.trim())?))?;
         let (protocol, free) = (Protocol::Layer2, (1..=MAX_NODES).collect());

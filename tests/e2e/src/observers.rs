@@ -9,6 +9,7 @@ pub mod checker;
 pub mod collector;
 pub mod probe;
 pub mod recorder;
+pub mod watches;
 
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@
 pub mod accounts;
 pub mod api_server;
 pub mod canary;
+pub mod control_plane;
 pub mod dead_pods;
 pub mod definitions;
 pub mod first_commit;

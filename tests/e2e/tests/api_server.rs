@@ -1,4 +1,4 @@
-//! `spec.apiServer`, in a lab with API servers on three of its nodes.
+//! `spec.apiServer` and failures of the control plane, in a lab that runs it on three of its nodes.
 
 use e2e::harness::Suite;
 use e2e::lab::LabOptions;

@@ -15,40 +15,42 @@ use nix::sys::signal::Signal;
 
 use crate::faults::outage::Outages;
 use crate::faults::status;
+use crate::network::Host;
 use crate::system::process::Process;
 use crate::system::site::{Site, write};
 use crate::wait::DEFAULT_TIMEOUT;
 
+pub(crate) use flags::ETCD;
 pub use flags::Grace;
 
 /// The running control plane.
 #[derive(Debug)]
 pub struct ControlPlane {
     api_server: ApiServer,
-    // Dropping these handles kills the processes.
-    etcd: Process,
-    _controller_manager: Process,
-    _scheduler: Process,
+    /// etcd, the controller manager and the scheduler, unless they run [on nodes](on_nodes). Dropping them kills them.
+    others: Option<[Process; 3]>,
 }
 
 impl ControlPlane {
-    /// Starts all four programs and waits until the API server is ready.
+    /// Starts all four programs and waits until the API server is ready. If there are `members`, those nodes run the
+    /// control plane, and only the API server starts.
     ///
     /// # Errors
     /// A program cannot be started, ends early, or is not ready within [`DEFAULT_TIMEOUT`].
-    pub fn start(site: &Site, grace: Grace, api_servers_on_nodes: bool) -> Result<Self> {
+    pub fn start(site: &Site, grace: Grace, members: &[Host]) -> Result<Self> {
         site.identity("admin", "admin", "system:masters")?;
-        let on_segment = api_servers_on_nodes.then(on_nodes::etcd_on_segment);
-        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)).args(on_segment))?;
-        let api_server = ApiServer::start(site, api_servers_on_nodes.then_some(on_nodes::NO_ENDPOINT))?;
-        api_server.wait_ready(site)?;
+        if !members.is_empty() {
+            return Ok(Self { api_server: ApiServer::start(site, on_nodes::own_server(site, members))?, others: None });
+        }
+        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)))?;
+        let api_server = ApiServer::start(site, Vec::new())?;
         let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
         let mut command = site.command("kube-controller-manager");
-        let _controller_manager =
+        let manager =
             site.spawn("controller-manager", command.args(flags::controller_manager(site, &manager, grace)))?;
         let scheduler = site.identity("scheduler", "system:kube-scheduler", "lab")?;
-        let _scheduler = site.spawn("scheduler", site.command("kube-scheduler").args(flags::scheduler(&scheduler)))?;
-        Ok(Self { api_server, etcd, _controller_manager, _scheduler })
+        let scheduler = site.spawn("scheduler", site.command("kube-scheduler").args(flags::scheduler(&scheduler)))?;
+        Ok(Self { api_server, others: Some([etcd, manager, scheduler]) })
     }
 
     /// Freezes etcd during `work`, as if it had lost its quorum. The API server keeps running.
@@ -56,10 +58,11 @@ impl ControlPlane {
     /// # Errors
     /// etcd does not run, or `work` fails.
     pub fn without_etcd<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let [etcd, ..] = self.others.as_ref().context("etcd runs on the nodes")?;
         let _unknown = status::unknown("etcd is frozen");
         self.api_server.outages.begin(Timestamp::now());
-        let outcome = self.etcd.signal(Signal::SIGSTOP).and_then(|()| work());
-        self.etcd.signal(Signal::SIGCONT)?;
+        let outcome = etcd.signal(Signal::SIGSTOP).and_then(|()| work());
+        etcd.signal(Signal::SIGCONT)?;
         self.api_server.outages.end(Timestamp::now());
         outcome
     }
@@ -80,12 +83,12 @@ pub struct ApiServer {
 }
 
 impl ApiServer {
-    fn start(site: &Site, extra_flag: Option<&str>) -> Result<Self> {
+    fn start(site: &Site, own_flags: Vec<String>) -> Result<Self> {
         write(&site.directory.join("audit.yaml"), flags::AUDIT_POLICY)?;
-        let mut flags = flags::api_server(site, "apiserver", &[])?;
-        flags.extend(extra_flag.map(str::to_owned));
+        let flags = flags::replace(flags::api_server(site, "apiserver", &[])?, own_flags);
         let server = Self { flags, process: Mutex::new(None), outages: Outages::default() };
         server.launch(site)?;
+        server.wait_ready(site)?;
         Ok(server)
     }
 

@@ -171,9 +171,6 @@ impl Node {
     pub fn power_off(&self) -> Result<()> {
         let Running { machine, api_server, plug, .. } = self.lock().take().with_context(|| self.is_off())?;
         plug.cut()?;
-        if api_server.is_some() {
-            status::api_server_lost_power();
-        }
         status::injected(format!("the power cut of {}", self.name()));
         self.partitions.end(Timestamp::now());
         machine.kill()?;

@@ -4,9 +4,8 @@
 //! comparison 5 s later, beside the test. If the test repairs the fault or ends sooner, it first
 //! waits until the status has followed. A status that stays wrong fails the test.
 //!
-//! A test names the times in which the status cannot know, with [`unknown`]. Two exceptions need no name, because
-//! they depend on where pods and connections happen to be. Without a leader, no operator writes a condition. And the
-//! operator's connections to an API server that has lost power end only after a timeout.
+//! A test names the times in which the status cannot know, with [`unknown`]. One exception needs no name, because it
+//! depends on where pods happen to be: without a leader, no operator writes a condition.
 //!
 //! A process has one lab, so the state is global. Nothing is compared unless the harness has started the thread.
 
@@ -29,20 +28,14 @@ const TARGET: Duration = Duration::from_secs(5);
 const LIMIT: Duration = Duration::from_secs(10);
 /// A leader renews its Lease every 2 s.
 const LEASE_AGE: SignedDuration = SignedDuration::from_secs(3);
-/// How long the operator may wait on connections to an API server without power. Its read timeout is 35 s, and a request
-/// on an idle connection starts that timeout again.
-const DEAD_CONNECTIONS: Duration = Duration::from_secs(70);
 
 static LAB: OnceLock<&Lab> = OnceLock::new();
-static STATE: Mutex<State> =
-    Mutex::new(State { pending: None, exceptions: 0, reconnected_by: None, failures: Vec::new() });
+static STATE: Mutex<State> = Mutex::new(State { pending: None, exceptions: 0, failures: Vec::new() });
 
 struct State {
     /// The latest change, until the status has been compared.
     pending: Option<Change>,
     exceptions: usize,
-    /// The end of [`DEAD_CONNECTIONS`].
-    reconnected_by: Option<Instant>,
     failures: Vec<String>,
 }
 
@@ -75,11 +68,6 @@ impl Drop for Unknown {
 
 pub(crate) fn injected(what: impl Into<String>) {
     note(what.into(), true);
-}
-
-/// Postpones the start of [`LIMIT`] by [`DEAD_CONNECTIONS`]. The status must still become true.
-pub(crate) fn api_server_lost_power() {
-    state().reconnected_by = Some(Instant::now() + DEAD_CONNECTIONS);
 }
 
 pub(crate) fn repaired(what: impl Into<String>) {
@@ -130,7 +118,7 @@ pub(crate) fn verify() -> Result<()> {
 /// Compares until the status is true, [`LIMIT`] has passed with a leader, or another change has come.
 fn settle(change: &Change, waits_for_leader: bool) {
     let Some(lab) = LAB.get() else { return };
-    let mut since = state().reconnected_by.unwrap_or(change.at).max(change.at);
+    let mut since = change.at;
     while state().pending.as_ref() == Some(change) {
         let began = Instant::now();
         let (what, after) = (&change.what, began - change.at);

@@ -1,11 +1,14 @@
-//! The API servers of a lab that was started with [`super::LabOptions::with_api_servers`].
+//! The API servers and the leaders of a lab whose nodes run the control plane.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
 
 use super::Lab;
+use crate::cluster::control_plane::{ETCD, on_nodes};
 use crate::cluster::node::Node;
 use crate::network::API_PORT;
 use crate::wait::{DEFAULT_TIMEOUT, until};
@@ -43,4 +46,51 @@ impl Lab {
             until(&format!("the API server at {address} to be ready"), DEFAULT_TIMEOUT, ready)
         })
     }
+
+    /// The node of the last leader of one of the [elected programs](on_nodes::ELECTED). It may be dead.
+    ///
+    /// # Errors
+    /// The program has no leader.
+    pub fn leader_of(&self, program: &str) -> Result<String> {
+        let lease = self.get_json(&["lease", "-n", "kube-system", program])?;
+        let holder = lease["spec"]["holderIdentity"].as_str().and_then(|identity| identity.split_once('_'));
+        Ok(holder.context("the Lease has no holder")?.0.to_owned())
+    }
+
+    /// Makes a node the leader of etcd, the controller managers and the schedulers.
+    ///
+    /// # Errors
+    /// The node does not take over.
+    pub fn move_leaders_to(&self, node: &str) -> Result<()> {
+        let others: Vec<_> = self.api_server_nodes().into_iter().filter(|other| other.name() != node).collect();
+        for program in on_nodes::ELECTED {
+            if self.leader_of(program)? == node {
+                continue;
+            }
+            let signal = |signal| others.iter().try_for_each(|other| self.signal_on(other, program, signal));
+            signal(Signal::SIGSTOP)?;
+            self.kubectl(&["delete", "lease", "-n", "kube-system", program])?;
+            until(&format!("{program} on {node} to lead"), DEFAULT_TIMEOUT, || {
+                (self.leader_of(program)? == node).then_some(()).context("another node leads")
+            })?;
+            // The nodes start the program again, as a candidate.
+            signal(Signal::SIGKILL)?;
+        }
+        let status = |node: &Node| etcd(node, "status", &json!({}));
+        let member = status(&*self.node(node)?)?;
+        for other in &others {
+            if status(other)?["header"]["member_id"] == member["leader"] {
+                etcd(other, "transfer-leadership", &json!({"targetID": member["header"]["member_id"]}))?;
+            }
+        }
+        ensure!(status(&*self.node(node)?)?["leader"] == member["header"]["member_id"], "{node} does not lead etcd");
+        Ok(())
+    }
+}
+
+/// Calls the maintenance API of a node's etcd member.
+fn etcd(node: &Node, call: &str, body: &Value) -> Result<Value> {
+    let (url, body) = (format!("{ETCD}/v3/maintenance/{call}"), body.to_string());
+    let arguments = ["--silent", "--fail-with-body", "--max-time", "10", "--data", &body, &url];
+    Ok(serde_json::from_str(&node.netns()?.run("curl", &arguments)?)?)
 }

@@ -37,15 +37,26 @@ impl LabOptions {
         Self { nodes: names.map(|name| NodeOptions::worker(&name)).collect(), ..Self::default() }
     }
 
-    /// The control-plane nodes `a`, `b` and `c`, which run an API server and have the exclude label, and the worker
-    /// `d`.
+    /// Gives kube-proxy and the node controller Kubernetes' default timers.
+    #[must_use]
+    pub fn with_default_timing(self) -> Self {
+        Self { proxy_sync_period: Duration::from_secs(1), grace: Grace(Duration::from_secs(50)), ..self }
+    }
+
+    /// The nodes `a`, `b` and `c`, which run the control plane and all pods, with default timers.
+    #[must_use]
+    pub fn control_plane_only() -> Self {
+        let mut options = Self::default().with_default_timing();
+        options.nodes.iter_mut().for_each(|node| node.runs_api_server = true);
+        options
+    }
+
+    /// Like [`Self::control_plane_only`], with the exclude label on those nodes, and the worker `d`.
     #[must_use]
     pub fn with_api_servers() -> Self {
-        let server = |name| NodeOptions {
-            runs_api_server: true,
-            ..NodeOptions::worker(name).label(label::EXCLUDE_FROM_LOAD_BALANCERS, "")
-        };
-        Self { nodes: vec![server("a"), server("b"), server("c"), NodeOptions::worker("d")], ..Self::default() }
+        let options = Self::control_plane_only();
+        let servers = options.nodes.into_iter().map(|node| node.label(label::EXCLUDE_FROM_LOAD_BALANCERS, ""));
+        Self { nodes: servers.chain([NodeOptions::worker("d")]).collect(), ..options }
     }
 
     /// The nodes' names.

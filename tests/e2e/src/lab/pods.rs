@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::Lab;
+use crate::cluster::node::Node;
 use crate::faults::status;
 
 /// A process of a pod.
@@ -82,6 +83,14 @@ impl Lab {
         let processes: Vec<_> = processes.collect();
         ensure!(!processes.is_empty(), "no node runs {program}");
         processes.iter().try_for_each(|process| process.signal(signal))
+    }
+
+    /// Sends a signal to a component of one node, which is recognized by its kubeconfig.
+    pub(super) fn signal_on(&self, node: &Node, program: &str, signal: Signal) -> Result<()> {
+        let kubeconfig = format!("/kubeconfig/{program}-{}\0", node.name());
+        let arguments = |process: &PodProcess| fs::read_to_string(format!("/proc/{}/cmdline", process.pid));
+        let found = all().into_iter().find(|(process, _)| arguments(process).is_ok_and(|it| it.contains(&kubeconfig)));
+        found.with_context(|| format!("{} does not run {program}", node.name()))?.0.signal(signal)
     }
 }
 

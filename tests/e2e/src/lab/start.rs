@@ -20,6 +20,7 @@ use crate::cluster::node::Node;
 use crate::network::{self, Host, Plug};
 use crate::observers::Observers;
 use crate::system::site::Site;
+use crate::wait::{DEFAULT_TIMEOUT, until};
 
 pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) -> Result<Lab> {
     log(started, format_args!("lab {} in {}", site.id, site.directory.display()));
@@ -30,10 +31,15 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
     let nodes = numbered
         .map(|(node, number)| Ok(Arc::new(Node::new(site, &node.name, number)?)))
         .collect::<Result<Vec<_>>>()?;
+    let servers = || nodes.iter().zip(&options.nodes).filter(|(_, options)| options.runs_api_server).map(|it| it.0);
+    let members: Vec<_> = servers().map(|node| node.host().clone()).collect();
+    servers().try_for_each(|node| node.install_control_plane(&members, options.grace))?;
     let booting = boot(Arc::clone(site), nodes.clone())?;
-    let mut servers = nodes.iter().zip(&options.nodes).filter(|(_, options)| options.runs_api_server).peekable();
-    let control_plane = ControlPlane::start(site, options.grace, servers.peek().is_some())?;
-    servers.try_for_each(|(node, _)| node.install_api_server())?;
+    if !members.is_empty() {
+        // The API server gives up if etcd stays away for 20 s.
+        until("the nodes to start etcd", DEFAULT_TIMEOUT, || booting.is_finished().then_some(()).context("they boot"))?;
+    }
+    let control_plane = ControlPlane::start(site, options.grace, &members)?;
     log(started, "API server ready");
     let runtime = Runtime::new().context("start the asynchronous runtime")?;
     let kube = runtime.block_on(kubectl::client(&site.admin_kubeconfig()))?;

@@ -95,6 +95,18 @@ impl Site {
         Ok(path)
     }
 
+    /// Points `kubeconfig/NAME` at another API server, and returns its path. Programs read it when they start.
+    ///
+    /// # Errors
+    /// The file does not exist.
+    pub fn set_server(&self, name: &str, url: &str) -> Result<PathBuf> {
+        let path = self.kubeconfig_path(name);
+        let text = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
+        let mut kubeconfig: serde_json::Value = serde_json::from_slice(&text)?;
+        kubeconfig["clusters"][0]["cluster"]["server"] = url.into();
+        write(&path, kubeconfig.to_string()).map(|()| path)
+    }
+
     /// The name of the lab's top-level cgroup in each hierarchy.
     #[must_use]
     pub fn cgroup(&self) -> String {

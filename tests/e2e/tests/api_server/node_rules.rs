@@ -1,16 +1,15 @@
 //! The API server's address with `spec.nodeRules`, in a cluster whose own components depend on it.
 
-use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
-use std::path::PathBuf;
 use std::thread::sleep;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use e2e::cluster::control_plane::on_nodes::{LAYER2_ADDRESS, ROUTED_ADDRESS};
+use e2e::faults::status;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::API_PORT;
 use e2e::network::router::{Frr, Router};
-use e2e::network::{API_PORT, api_url};
 use e2e::platform::api_server::layer2_spec;
 use e2e::platform::installed::installed;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE};
@@ -32,44 +31,17 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 const WORKER: &str = "d";
 
 /// Points the control-plane kubelets at their own servers, and every other component of a node at the address. It takes
-/// effect when they restart. Dropping it points them back.
-struct Dependents<'lab> {
-    lab: &'lab Lab,
-    originals: Vec<(PathBuf, String)>,
-}
-
-impl<'lab> Dependents<'lab> {
-    fn on(lab: &'lab Lab, address: Ipv4Addr) -> Result<Self> {
-        let mut dependents = Self { lab, originals: Vec::new() };
-        for entry in fs::read_dir(lab.site().directory.join("kubeconfig"))? {
-            let (path, name) = entry.map(|entry| (entry.path(), entry.file_name()))?;
-            let Some((component, node)) = name.to_str().and_then(|name| name.rsplit_once('-')) else { continue };
-            let Ok(node) = lab.node(node) else { continue };
-            let server = if component == "node" && node.name() != WORKER { node.host().ipv4() } else { address };
-            let original = fs::read_to_string(&path)?;
-            ensure!(original.contains(&api_url()), "{} names another server", path.display());
-            fs::write(&path, original.replace(&api_url(), &format!("https://{server}:{API_PORT}")))?;
-            dependents.originals.push((path, original));
-        }
-        ensure!(dependents.originals.len() >= 2 * lab.all_nodes().len(), "a kubelet or kube-proxy has no kubeconfig");
-        Ok(dependents)
+/// effect when they restart.
+fn depend_on(lab: &Lab, address: Ipv4Addr) -> Result<()> {
+    for node in lab.all_nodes() {
+        let set = |component: &str, server: Ipv4Addr| {
+            lab.site().set_server(&format!("{component}-{}", node.name()), &format!("https://{server}:{API_PORT}"))
+        };
+        set("node", if node.name() == WORKER { address } else { node.host().ipv4() })?;
+        set("proxy", address)?;
+        let _not_on_this_network = set("flannel", address);
     }
-
-    /// The nodes start each component again when it ends.
-    fn restart(&self) {
-        for program in ["kubelet", "kube-proxy", "flanneld"] {
-            let _not_on_this_network = self.lab.signal_on_nodes(program, Signal::SIGKILL);
-        }
-    }
-}
-
-impl Drop for Dependents<'_> {
-    fn drop(&mut self) {
-        for (path, original) in &self.originals {
-            let _lab_is_gone = fs::write(path, original);
-        }
-        self.restart();
-    }
+    Ok(())
 }
 
 fn switch_on(platform: &Platform<'_>, mut spec: Value) -> Result<()> {
@@ -82,6 +54,7 @@ fn switch_on(platform: &Platform<'_>, mut spec: Value) -> Result<()> {
 fn layer2(lab: &Lab) -> Result<()> {
     let platform = installed(lab)?;
     switch_on(&platform, layer2_spec(LAYER2_ADDRESS))?;
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
     cold_start(&platform, LAYER2_ADDRESS, || Ok(()))
 }
 
@@ -89,8 +62,11 @@ fn layer2(lab: &Lab) -> Result<()> {
 fn new_pods(lab: &Lab) -> Result<()> {
     let platform = installed(lab)?;
     switch_on(&platform, layer2_spec(LAYER2_ADDRESS))?;
-    let delete = ["delete", "pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=speaker", "--force"];
-    cold_start(&platform, LAYER2_ADDRESS, || lab.kubectl(&delete).map(drop))
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
+    lab.signal_on_nodes("kubelet", Signal::SIGSTOP)?;
+    let unknown = status::unknown("the nodes are shutting down");
+    lab.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=speaker", "--force"])?;
+    cold_start(&platform, LAYER2_ADDRESS, || Ok(())).map(|()| drop(unknown))
 }
 
 fn bgp(lab: &Lab) -> Result<()> {
@@ -100,26 +76,29 @@ fn bgp(lab: &Lab) -> Result<()> {
     router.add_client()?;
     command::run_line(&format!("ip route replace {ROUTED_ADDRESS} via {}", router.host().ipv4()))?;
     switch_on(&platform, crate::api_server::bgp::spec())?;
+    platform.wait_settled(DEFAULT_TIMEOUT)?;
     cold_start(&platform, ROUTED_ADDRESS, || router.wait_route(&ROUTED_ADDRESS.to_string(), &[]))?;
     command::run_line(&format!("ip route delete {ROUTED_ADDRESS}")).map(drop)
 }
 
 fn cold_start(platform: &Platform<'_>, address: Ipv4Addr, while_off: impl FnOnce() -> Result<()>) -> Result<()> {
     let lab = platform.lab;
-    platform.wait_settled(DEFAULT_TIMEOUT)?;
     let nodes = lab.all_nodes();
-    let _dependents = Dependents::on(lab, address)?;
+    depend_on(lab, address)?;
+    let unknown = status::unknown("the control plane is down");
+    lab.control_plane().api_server().stop()?;
     nodes.iter().try_for_each(|node| node.power_off())?;
-    nodes.iter().try_for_each(|node| lab.wait_node(node.name(), false, DEFAULT_TIMEOUT))?;
     while_off()?;
     lab.log("power is back");
     nodes.iter().try_for_each(|node| node.power_on())?;
+    lab.control_plane().api_server().start_again(lab.site())?;
     nodes.iter().try_for_each(|node| lab.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
     lab.log("all nodes are Ready");
     for node in &nodes {
         let cluster_ip = || connect(lab, node.name(), Ipv4Addr::new(10, 96, 0, 1), 443);
         until(&format!("the service proxy of {} to work", node.name()), DEFAULT_TIMEOUT, cluster_ip)?;
     }
+    drop(unknown);
     lab.repair()
 }
 
@@ -129,8 +108,11 @@ fn bound_first(lab: &Lab) -> Result<()> {
     let (first, bound) = (lab.node("a")?.netns()?, format!("{LAYER2_ADDRESS}/32"));
     lab.observers().declare(|declared| declared.hosts.push(LAYER2_ADDRESS.into()));
     first.run("ip", &["address", "add", &bound, "dev", "eth0"])?;
-    let dependents = Dependents::on(lab, LAYER2_ADDRESS)?;
-    dependents.restart();
+    depend_on(lab, LAYER2_ADDRESS)?;
+    // The nodes start each component again when it ends.
+    for program in ["kubelet", "kube-proxy", "flanneld"] {
+        let _not_on_this_network = lab.signal_on_nodes(program, Signal::SIGKILL);
+    }
     let prepared = switch_on(&platform, layer2_spec(LAYER2_ADDRESS))
         .and_then(|()| platform.wait_kubectl_through(&lab.client(), LAYER2_ADDRESS));
     lab.log(format_args!("while the address is bound, Ready is {:?}", platform.condition("Ready")?));

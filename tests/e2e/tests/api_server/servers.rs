@@ -1,13 +1,17 @@
-//! The lab's API servers themselves.
+//! The death of nodes that run the control plane.
 
 use anyhow::{Result, ensure};
+use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::DEFAULT_TIMEOUT;
 use e2e::platform::installed::installed;
 use e2e::wait::until;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("long::dead_servers_leave_the_endpoints_and_return", dead_servers)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::dead_servers_leave_the_endpoints_and_return", dead_servers),
+    ("long::dead_pod_leaves_its_service_while_no_controller_manager_leads", all_leaders_die),
+];
 
 fn dead_servers(lab: &Lab) -> Result<()> {
     let platform = installed(lab)?;
@@ -23,4 +27,14 @@ fn dead_servers(lab: &Lab) -> Result<()> {
     })?;
     platform.kubectl_through(&lab.client(), survivor)?;
     lab.repair()
+}
+
+fn all_leaders_die(lab: &Lab) -> Result<()> {
+    lab.remove_node("d")?;
+    lab.kubectl(&["label", "nodes", "--all", &format!("{EXCLUDE_FROM_LOAD_BALANCERS}-")])?;
+    let platform = installed(lab)?;
+    platform.prepare_for_power_cuts()?;
+    let cost = platform.cut_power_of_all_leaders()?;
+    ensure!(cost.was_endpoint_marked, "the endpoint stayed ready until another controller manager led");
+    Ok(())
 }

@@ -25,6 +25,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::nothing_is_marked_while_a_firewall_hides_the_kubelets", kubelets_hidden),
     ("long::node_that_was_cut_off_for_3_s_has_its_pods_ready_within_15_s", false_alarm),
     ("long::policy_allows_only_ready_to_become_false", policy),
+    ("long::policy_allows_only_ready_and_serving_of_an_endpoint_to_turn_off", endpoint_policy),
     ("long::nothing_is_marked_in_a_cluster_of_two", two_nodes),
 ];
 
@@ -184,7 +185,13 @@ fn power_cut(lab: &Lab) -> Result<()> {
 }
 
 fn leader_dies(lab: &Lab) -> Result<()> {
-    let shop = Shop::open(lab)?;
+    let shop = Shop::open_without_permission(lab)?;
+    // The role of 0.4.0, which does not allow marking endpoints. The harness fails a test in which a request is denied.
+    let account = format!("--serviceaccount={NAMESPACE}:lbstack-operator");
+    lab.kubectl(&["create", "clusterrole", "pods-only", "--verb=patch", "--resource=pods/status"])?;
+    lab.kubectl(&["create", "clusterrolebinding", "pods-only", "--clusterrole=pods-only", &account])?;
+    shop.wait_endpoints("web", 3)?;
+    shop.platform.wait_marking_possible()?;
     let [dead, standby, third] = shop.roles()?;
     // Once its node is NotReady, kube-proxy refuses connections to `single` with ICMP errors. The kernel's rate limit
     // would hide them from the status comparison, because each connection first causes a redirect.
@@ -274,6 +281,7 @@ fn false_alarm(lab: &Lab) -> Result<()> {
     let took = healed.elapsed();
     lab.log(format_args!("{pod} was ready {took:.1?} after its node was back"));
     ensure!(took < Duration::from_secs(15), "{pod} was ready only after {took:?}");
+    shop.wait_endpoints("web", 3)?;
     shop.wait_counted(FALSE_ALARMS, before)?;
     shop.wait_event(&pod, "FalseAlarm")?;
 
@@ -318,15 +326,62 @@ fn policy(lab: &Lab) -> Result<()> {
         condition("ContainersReady", "False", REASON),
     ];
     for change in refused {
-        // The API server needs a moment to learn a new policy and new roles.
-        until(&format!("the policy to refuse {change}"), Duration::from_secs(10), || {
-            let refusal = format!("{:#}", patch(&change).err().context("it was accepted")?);
-            ensure!(refusal.contains("lbstack-fast-failover") && refusal.contains("the operator may"), "{refusal}");
-            Ok(())
-        })?;
+        wait_refused(&change, patch)?;
     }
     patch(&marking)?;
     Ok(())
+}
+
+/// The API server needs a moment to learn a new policy and new roles.
+fn wait_refused(change: &Value, patch: impl Fn(&Value) -> Result<String>) -> Result<()> {
+    until(&format!("the policy to refuse {change}"), Duration::from_secs(10), || {
+        let refusal = format!("{:#}", patch(change).err().context("it was accepted")?);
+        ensure!(refusal.contains("lbstack-fast-failover") && refusal.contains("the operator may"), "{refusal}");
+        Ok(())
+    })
+}
+
+fn endpoint_policy(lab: &Lab) -> Result<()> {
+    Shop::open(lab)?;
+    // The controller puts up to 100 endpoints into a slice, and the policy's cost has a limit.
+    let endpoint = |number: u8| {
+        let conditions = json!({"ready": number > 1, "serving": number > 1, "terminating": false});
+        json!({"addresses": [format!("10.244.9.{number}")], "nodeName": "a", "conditions": conditions})
+    };
+    // In the operator's namespace, the policy for its own slices must not interfere.
+    let mut slice = workload::endpoints(NAMESPACE, "by-hand", &[]);
+    (slice["metadata"]["name"], slice["endpoints"]) = (json!("full"), (1..=100).map(endpoint).collect());
+    lab.apply(&slice.to_string())?;
+    let patch = |change: &Value| {
+        let (user, change) = (format!("--as=system:serviceaccount:{NAMESPACE}:lbstack-operator"), change.to_string());
+        lab.kubectl(&[
+            "patch",
+            "endpointslice/full",
+            "-n",
+            NAMESPACE,
+            "--type=json",
+            "--dry-run=server",
+            &user,
+            "-p",
+            &change,
+        ])
+    };
+    let set = |path: &str, value: Value| json!({"op": "add", "path": path, "value": value});
+    let mark = |index| ["ready", "serving"].map(|it| set(&format!("/endpoints/{index}/conditions/{it}"), json!(false)));
+    for further in [
+        set("/endpoints/0/conditions/ready", json!(true)),
+        set("/endpoints/0/conditions", json!({})),
+        set("/endpoints/1/conditions/terminating", json!(true)),
+        set("/endpoints/1/addresses", json!(["10.244.99.1"])),
+        set("/endpoints/1/nodeName", json!("b")),
+        set("/endpoints/-", endpoint(101)),
+        json!({"op": "remove", "path": "/endpoints/2"}),
+        set("/ports/0/port", json!(22)),
+        set("/metadata/labels", json!({"kubernetes.io/service-name": "web"})),
+    ] {
+        wait_refused(&mark(1).into_iter().chain([further]).collect(), patch)?;
+    }
+    patch(&(1..100).flat_map(mark).collect()).map(drop)
 }
 
 fn two_nodes(lab: &Lab) -> Result<()> {

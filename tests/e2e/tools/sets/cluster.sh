@@ -5,8 +5,8 @@ kubernetes_programs=(kube-apiserver kube-controller-manager kube-proxy kube-sche
 containerd_programs=(containerd containerd-shim-runc-v2 ctr)
 
 if has_conda; then
-  prefix=$(from_conda "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes" etcd=3.4.16)
-  for name in "${kubernetes_programs[@]}" etcd; do provide "$prefix/bin/$name"; done
+  prefix=$(from_conda "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes")
+  for name in "${kubernetes_programs[@]}"; do provide "$prefix/bin/$name"; done
 else
   # An unstamped Kubernetes reports v0.0.0-master, which fails version constraints and skew checks.
   stamp=
@@ -16,8 +16,10 @@ else
   for name in "${kubernetes_programs[@]}"; do
     provide "$(from_go kubernetes "$name" "k8s.io/kubernetes/cmd/$name" "$stamp")"
   done
-  provide "$(from_go kubernetes etcd go.etcd.io/etcd/server/v3)"
 fi
+
+# With conda-forge's etcd 3.4, the API server serves no streaming lists.
+provide "$(from_go kubernetes etcd go.etcd.io/etcd/server/v3)"
 
 # Kubernetes 1.36, the version of the Go modules, needs containerd 2, which Debian 12 does not have.
 if has_conda && has_apt; then

@@ -5,10 +5,10 @@ mod leader;
 
 use e2e::lab::LabOptions;
 
-use crate::options::{Area, Part, with_default_timing};
+use crate::options::{Area, Part};
 
 pub(crate) const AREA: Area =
-    Area { name: "addresses", parts: PARTS, lab: || with_default_timing(LabOptions::default()), tools: &[] };
+    Area { name: "addresses", parts: PARTS, lab: || LabOptions::default().with_default_timing(), tools: &[] };
 
 const PARTS: &[Part] = &[
     Part { name: "create", what: "1,000 Services created at full speed", measure: create::at_full_speed },

@@ -14,14 +14,13 @@ use e2e::platform::api_server::layer2_spec;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
-use crate::options::{Area, Part, with_default_timing};
+use crate::options::{Area, Part};
 use crate::report::{Report, millis};
 
 const POWER_CUT: &str = "api_server_power_cut_ms";
 const KILLED: &str = "api_server_killed_ms";
 
-pub(crate) const AREA: Area =
-    Area { name: "api-server", parts: PARTS, lab: || with_default_timing(LabOptions::with_api_servers()), tools: &[] };
+pub(crate) const AREA: Area = Area { name: "api-server", parts: PARTS, lab: LabOptions::with_api_servers, tools: &[] };
 
 const PARTS: &[Part] = &[
     Part {

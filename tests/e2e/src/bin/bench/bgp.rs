@@ -19,11 +19,11 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::layer2::count;
-use crate::options::{Area, Part, with_default_timing};
+use crate::options::{Area, Part};
 use crate::report::Report;
 
 pub(crate) const AREA: Area =
-    Area { name: "bgp", parts: PARTS, lab: || with_default_timing(LabOptions::default()), tools: router::TOOLS };
+    Area { name: "bgp", parts: PARTS, lab: || LabOptions::default().with_default_timing(), tools: router::TOOLS };
 
 /// The thousands of Services come last, because they stay until the lab ends.
 const PARTS: &[Part] = &[

@@ -8,10 +8,10 @@ mod routes;
 use e2e::lab::LabOptions;
 use e2e::network::router;
 
-use crate::options::{Area, Part, with_default_timing};
+use crate::options::{Area, Part};
 
 pub(crate) const AREA: Area =
-    Area { name: "failover", parts: PARTS, lab: || with_default_timing(LabOptions::default()), tools: router::TOOLS };
+    Area { name: "failover", parts: PARTS, lab: || LabOptions::default().with_default_timing(), tools: router::TOOLS };
 
 const PARTS: &[Part] = &[
     Part { name: "pods", what: "a node with one of three pods loses its power", measure: pods::power_cuts },

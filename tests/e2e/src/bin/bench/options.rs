@@ -5,17 +5,16 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use e2e::cluster::control_plane::Grace;
 use e2e::lab::LabOptions;
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{addresses, api_server, backlog, bgp, cut_off, fast_failover, large, latency, layer2, many};
+use crate::{addresses, api_server, backlog, bgp, control_plane, cut_off, fast_failover, large, latency, layer2, many};
 
 /// The rounds of a run whose figures are published.
 pub(crate) const ROUNDS: usize = 5;
 
-const AREAS: [&Area; 9] = [
+const AREAS: [&Area; 10] = [
     &latency::AREA,
     &addresses::AREA,
     &backlog::AREA,
@@ -24,13 +23,9 @@ const AREAS: [&Area; 9] = [
     &bgp::AREA,
     &fast_failover::AREA,
     &api_server::AREA,
+    &control_plane::AREA,
     &cut_off::AREA,
 ];
-
-/// A lab in which kube-proxy and the node controller have Kubernetes' default timing.
-pub(crate) fn with_default_timing(lab: LabOptions) -> LabOptions {
-    LabOptions { proxy_sync_period: Duration::from_secs(1), grace: Grace(Duration::from_secs(50)), ..lab }
-}
 
 /// A lab for thousands of Services. Three kube-proxies that program them every second would use all CPU time.
 pub(crate) fn with_slow_proxies() -> LabOptions {

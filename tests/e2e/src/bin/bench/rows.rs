@@ -8,12 +8,13 @@ const FAILOVER: &[Target] = &[Median(450.0)];
 const ONE_SECOND: &[Target] = &[Worst(1_000.0)];
 
 /// The tables, by their names in the page.
-pub(crate) const TABLES: [(&str, &[Row]); 9] = [
+pub(crate) const TABLES: [(&str, &[Row]); 10] = [
     ("layer2", LAYER2),
     ("moves", MOVES),
     ("replies", REPLIES),
     ("bgp", BGP),
     ("fast-failover", FAST_FAILOVER),
+    ("control-plane", CONTROL_PLANE),
     ("api-server", API_SERVER),
     ("allocation", ALLOCATION),
     ("resources", RESOURCES),
@@ -88,6 +89,13 @@ const FAST_FAILOVER: &[Row] = &[
     ("`pods` off: failed connections", "off_dead_pod_failed", &[]),
     ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
     ("`routes` off: the same", "off_no_bfd_failover_ms", &[]),
+];
+
+const CONTROL_PLANE: &[Row] = &[
+    ("failed connections", "leaders_cut_failed", &[Median(150.0), Worst(300.0)]),
+    ("until every survivor's watches work again", "leaders_cut_watches_s", &[Worst(5.0)]),
+    ("until the conditions name the death", "leaders_cut_named_s", &[Worst(15.0)]),
+    ("until a Service that is created after the cut is `Announced`", "leaders_cut_announced_s", &[Worst(30.0)]),
 ];
 
 const API_SERVER: &[Row] = &[

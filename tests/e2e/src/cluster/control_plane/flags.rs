@@ -27,7 +27,8 @@ omitStages: [RequestReceived, ResponseStarted]
 rules: [{level: Metadata}]
 ";
 
-pub(super) const ETCD: &str = "http://127.0.0.1:2379";
+/// The URL of etcd, in the network namespace where it runs.
+pub(crate) const ETCD: &str = "http://127.0.0.1:2379";
 
 pub(super) fn etcd(site: &Site) -> Vec<String> {
     let peers = "http://127.0.0.1:2380";
@@ -120,6 +121,12 @@ pub(super) fn scheduler(kubeconfig: &Path) -> Vec<String> {
     ]
 }
 
-fn flag(name: &str, value: &Path) -> String {
+/// Adds `own` to `flags`, in place of those with the same names.
+pub(super) fn replace(mut flags: Vec<String>, own: Vec<String>) -> Vec<String> {
+    flags.retain(|flag| own.iter().all(|other| flag.split('=').next() != other.split('=').next()));
+    [flags, own].concat()
+}
+
+pub(super) fn flag(name: &str, value: &Path) -> String {
     format!("--{name}={}", value.display())
 }

@@ -1,44 +1,102 @@
-//! The flags for a lab whose nodes run API servers.
+//! The flags for a lab whose nodes run the control plane, as those of a small k3s or Talos cluster do.
 //!
-//! Only the nodes' servers are endpoints of `default/kubernetes`, so pods depend on them as in a real cluster. etcd and
-//! the lab's own server stay off the nodes. That server stands in for the local load balancer that k3s and Talos give
-//! their kubelets, and it lets tests watch the cluster while nodes fail.
+//! Each such node has an etcd member, an API server, a controller manager and a scheduler, with leader election and
+//! default timers. Only the nodes' servers are endpoints of `default/kubernetes`, so pods depend on them.
+//!
+//! The lab's own server stands in for the local load balancer that those distributions give their kubelets, and lets
+//! tests watch the cluster while nodes fail. It reaches etcd by Unix sockets, which close when a node loses power.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
 
 use anyhow::Result;
 
-use super::flags;
-use crate::network::{Host, api_address};
-use crate::system::site::Site;
+use super::flags::{self, Grace, flag};
+use crate::network::{API_PORT, Host};
+use crate::system::site::{Site, write};
 
 /// An address on the segment that is in the certificates of the nodes' API servers.
 pub const LAYER2_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 240);
 /// An address outside the segment that is in those certificates.
 pub const ROUTED_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 32, 240);
+/// The programs that elect a leader, each with a Lease of its name in `kube-system`.
+pub const ELECTED: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 
-/// Keeps the lab's own server out of the endpoints of `default/kubernetes`.
-pub(super) const NO_ENDPOINT: &str = "--endpoint-reconciler-type=none";
+/// Logs the start and the end of lbstack's watches.
+const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules: [{level: Metadata, verbs: [watch], userGroups: ['system:serviceaccounts:lbstack-system']}]
+";
 
-/// Makes etcd listen on the segment too. The last value of an etcd flag wins.
-pub(super) fn etcd_on_segment() -> String {
-    format!("--listen-client-urls={},{}", flags::ETCD, etcd_url())
+/// The audit log of a node's API server. Several servers cannot share one.
+#[must_use]
+pub fn audit_log(site: &Site, node: &str) -> PathBuf {
+    site.log(&format!("watches-{node}"))
+}
+
+/// The URL of a node's API server.
+#[must_use]
+pub fn api_url(host: &Host) -> String {
+    format!("https://{}:{API_PORT}", host.ipv4())
+}
+
+/// The flags that connect the lab's own server to the nodes' etcd, and keep it out of `default/kubernetes`.
+pub(super) fn own_server(site: &Site, members: &[Host]) -> Vec<String> {
+    let sockets: Vec<_> = members.iter().map(|host| etcd_socket(site, host)).collect();
+    vec![format!("--etcd-servers={}", sockets.join(",")), "--endpoint-reconciler-type=none".into()]
 }
 
 /// Issues the certificates of a node's API server and returns its flags.
-///
-/// # Errors
-/// A certificate cannot be written.
-pub fn api_server_flags(site: &Site, host: &Host) -> Result<Vec<String>> {
+pub(crate) fn api_server(site: &Site, host: &Host) -> Result<Vec<String>> {
     let addresses: [IpAddr; 4] = [host.ipv4().into(), host.ipv6().into(), LAYER2_ADDRESS.into(), ROUTED_ADDRESS.into()];
-    let mut flags = flags::api_server(site, &format!("apiserver-{}", host.name), &addresses)?;
-    // Several servers cannot share one audit log.
-    let replaced = ["--etcd-servers=", "--advertise-address=", "--audit-"];
-    flags.retain(|flag| !replaced.iter().any(|prefix| flag.starts_with(prefix)));
-    flags.extend([format!("--etcd-servers={}", etcd_url()), format!("--advertise-address={}", host.ipv4())]);
-    Ok(flags)
+    let policy = site.directory.join("audit-watches.yaml");
+    write(&policy, AUDIT_POLICY)?;
+    let own = vec![
+        format!("--advertise-address={}", host.ipv4()),
+        flag("audit-policy-file", &policy),
+        flag("audit-log-path", &audit_log(site, &host.name)),
+    ];
+    Ok(flags::replace(flags::api_server(site, &format!("apiserver-{}", host.name), &addresses)?, own))
 }
 
-fn etcd_url() -> String {
-    format!("http://{}:2379", api_address())
+/// The other programs of a node's control plane, with their flags.
+pub(crate) fn programs(
+    site: &Site,
+    host: &Host,
+    members: &[Host],
+    grace: Grace,
+) -> Result<[(&'static str, Vec<String>); 3]> {
+    let [manager, scheduler] = ELECTED.map(|program| {
+        let name = format!("{program}-{}", host.name);
+        site.identity(&name, &format!("system:{program}"), "lab")?;
+        site.set_server(&name, &api_url(host))
+    });
+    let with_defaults = |mut flags: Vec<String>| {
+        flags.retain(|flag| !flag.starts_with("--leader-elect") && !flag.starts_with("--node-monitor-period"));
+        flags
+    };
+    Ok([
+        ("etcd", etcd(site, host, members)),
+        (ELECTED[0], with_defaults(flags::controller_manager(site, &manager?, grace))),
+        (ELECTED[1], with_defaults(flags::scheduler(&scheduler?))),
+    ])
+}
+
+fn etcd(site: &Site, host: &Host, members: &[Host]) -> Vec<String> {
+    let peer = |host: &Host| format!("http://{}:2380", host.ipv4());
+    let cluster: Vec<_> = members.iter().map(|member| format!("{}={}", member.name, peer(member))).collect();
+    let own = vec![
+        format!("--name={}", host.name),
+        flag("data-dir", &site.directory.join(format!("etcd-{}", host.name))),
+        format!("--listen-client-urls={},{}", flags::ETCD, etcd_socket(site, host)),
+        format!("--listen-peer-urls={}", peer(host)),
+        format!("--initial-advertise-peer-urls={}", peer(host)),
+        format!("--initial-cluster={}", cluster.join(",")),
+    ];
+    flags::replace(flags::etcd(site), own)
+}
+
+fn etcd_socket(site: &Site, host: &Host) -> String {
+    format!("unix://{}/etcd-{}.sock", site.directory.display(), host.name)
 }

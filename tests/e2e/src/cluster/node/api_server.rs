@@ -1,16 +1,24 @@
 //! A kube-apiserver on a node. It starts when the node joins and dies with the node's power.
+//!
+//! The node's PID 1 runs the rest of the control plane, but not this server, because tests keep it down.
 
 use anyhow::{Context, Result, anyhow};
 
-use super::Node;
-use crate::cluster::control_plane::on_nodes;
+use super::{Node, config};
+use crate::cluster::control_plane::{Grace, on_nodes};
 use crate::faults::status;
+use crate::network::Host;
 use crate::system::process::Process;
 
 impl Node {
-    /// Gives the node an API server, from its next [`Node::join`] on.
-    pub(crate) fn install_api_server(&self) -> Result<()> {
-        let flags = on_nodes::api_server_flags(&self.site, &self.host)?;
+    /// Makes the node one of the control plane's `members`, from its next boot on. Its kube-proxy uses its own server.
+    pub(crate) fn install_control_plane(&self, members: &[Host], grace: Grace) -> Result<()> {
+        for (program, flags) in on_nodes::programs(&self.site, &self.host, members, grace)? {
+            let command = [vec![self.site.tools.path(program).display().to_string()], flags].concat();
+            config::write_command(&self.directory, program, &command)?;
+        }
+        self.site.set_server(&format!("proxy-{}", self.name()), &on_nodes::api_url(&self.host))?;
+        let flags = on_nodes::api_server(&self.site, &self.host)?;
         self.api_server_flags.set(flags).map_err(|_| anyhow!("node {} already has an API server", self.name()))
     }
 

@@ -16,6 +16,7 @@ use nix::mount::{MsFlags, mount};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, sethostname};
 
+use crate::cluster::control_plane::on_nodes::ELECTED;
 use crate::system::sandbox::mount_fresh;
 
 /// The file that lets kubelet and kube-proxy start.
@@ -68,12 +69,13 @@ fn boot(node: &Specification) -> Result<std::convert::Infallible> {
     mount_private()?;
     let mut programs = HashMap::new();
     start(node, "containerd", &mut programs)?;
+    start_if_configured(node, "etcd", &mut programs)?;
     while !node.directory.join(GO).exists() {
         supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));
     }
     start(node, "kubelet", &mut programs)?;
-    start_if_configured(node, "flanneld", &mut programs)?;
+    ELECTED.iter().chain(&["flanneld"]).try_for_each(|name| start_if_configured(node, name, &mut programs))?;
     while node.directory.join(DELAY_KUBE_PROXY).exists() {
         supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));

@@ -11,7 +11,7 @@ pub struct NodeOptions {
     pub labels: BTreeMap<String, String>,
     /// Taints that apply from the start.
     pub taints: Vec<Taint>,
-    /// Whether the node runs an API server. Only the nodes that a lab starts with can.
+    /// Whether the node runs an API server and the rest of the control plane. Only the nodes that a lab starts with can.
     pub runs_api_server: bool,
 }
 

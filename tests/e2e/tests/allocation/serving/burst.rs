@@ -123,14 +123,26 @@ impl<'p> Burst<'p> {
 async fn create(client: kube::Client, namespace: &'static str, stop: Arc<AtomicBool>) -> Result<usize> {
     let api: Api<Service> = Api::namespaced(client, namespace);
     let service = plain(json!({}), &[("lbstack.dev/address-pool", namespace)]);
-    let (mut count, parameters) = (0, PostParams::default());
+    let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let numbers = count..count + CONCURRENCY;
         let next = numbers.map(|number| typed(&service, namespace, &format!("web-{number}")));
         let next = next.collect::<Result<Vec<_>>>()?;
-        try_join_all(next.iter().map(|service| api.create(&parameters, service))).await.context("creating Services")?;
+        try_join_all(next.iter().map(|service| create_one(&api, service))).await.context("creating Services")?;
         count += CONCURRENCY;
         tokio::time::sleep(PAUSE).await;
     }
     Ok(count)
+}
+
+/// A request that is open while the API server is frozen runs into the server's own deadline, with an unknown result.
+async fn create_one(api: &Api<Service>, service: &Service) -> kube::Result<()> {
+    let create = async || api.create(&PostParams::default(), service).await.map(drop);
+    match create().await {
+        Err(kube::Error::Api(status)) if status.code == 504 => match create().await {
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+            repeated => repeated,
+        },
+        created => created,
+    }
 }

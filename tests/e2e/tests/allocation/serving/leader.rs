@@ -1,5 +1,5 @@
-//! Leader failures while Services are being created: SIGKILL, SIGTERM, and a stall until another replica leads. Each
-//! Service must get an address, and no address may be allocated twice.
+//! Leader failures while Services are being created: SIGKILL, SIGTERM, a stall until another replica leads, and a frozen
+//! API server. Each Service must get an address, and no address may be allocated twice.
 //!
 //! The audit log identifies each writer by the pod that its token is bound to.
 
@@ -9,9 +9,11 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use e2e::faults::status;
 use e2e::lab::Lab;
 use e2e::observers::audit::Entry;
 use e2e::platform::leader::{Ended, Leader};
+use e2e::platform::served::Served;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -129,4 +131,41 @@ pub(super) fn stalled(lab: &Lab) -> Result<()> {
     sleep(Duration::from_secs(3));
     none_after(&platform, &first, next.at, &burst)?;
     burst.finish()
+}
+
+pub(super) fn frozen_api_server(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let served = Served::shared(&platform)?;
+    let containers = || {
+        let ids = "--output=jsonpath={.items[*].status.containerStatuses[*].containerID}";
+        lab.kubectl(&["get", "pods", "-n", SYSTEM, ids])
+    };
+    let (before, owner) = (containers()?, served.wait_owner()?);
+    let burst = Burst::start(&platform, "frozen-server")?;
+    let leader = platform.leader()?;
+    let unknown = status::unknown("the API server is frozen");
+    lab.control_plane().api_server().pause()?;
+    for _ in 0..12 {
+        sleep(Duration::from_secs(5));
+        served.answers()?;
+        ensure!(served.owner()? == owner, "the address has left {owner}");
+    }
+    lab.control_plane().api_server().resume()?;
+    platform.wait_successor(&leader)?;
+    burst.finish()?;
+    drop(unknown);
+    lab.settle()?;
+    ensure!(containers()? == before, "a container has restarted");
+    ensure!(served.wait_owner()? == owner, "the address has left {owner}");
+    ensure!(platform.operator_metric("lbstack_operator_leading")? == 1.0, "the former leader still claims to lead");
+    // The former leader can lead again.
+    let successor = platform.leader()?;
+    if successor.pod != leader.pod {
+        lab.kubectl(&["taint", "nodes", "--all", "no-new-replica:NoSchedule"])?;
+        platform.end_leader(Signal::SIGTERM)?;
+        ensure!(platform.wait_successor(&successor)?.pod == leader.pod, "{} did not take over", leader.pod);
+        lab.kubectl(&["taint", "nodes", "--all", "no-new-replica-"])?;
+    }
+    Burst::start(&platform, "second-term")?.finish()?;
+    served.ensure_addresses_unchanged()
 }

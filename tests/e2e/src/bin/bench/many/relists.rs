@@ -5,9 +5,8 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::node::NodeOptions;
-use e2e::platform::{NAMESPACE as SYSTEM, Platform, memory_kibibytes, resident_mebibytes, workload};
+use e2e::platform::{Platform, memory_kibibytes, resident_mebibytes, workload};
 use e2e::wait::until;
-use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -22,6 +21,9 @@ const IMAGES: usize = 50;
 /// The speaker's own memory metrics.
 const RESIDENT: &str = "process_resident_memory_bytes";
 const PEAK: &str = "process_resident_memory_peak_bytes";
+const SERVICE_EVENTS: &str = "lbstack_k8s_client_updates_total{kind=\"Service\"}";
+const SLICE_EVENTS: &str = "lbstack_k8s_client_updates_total{kind=\"EndpointSlice\"}";
+const SERVICES: f64 = 10_000.0;
 
 pub(super) fn ten_thousand(platform: &Platform<'_>, _rounds: usize, report: &mut Report) -> Result<()> {
     prepare(platform)?;
@@ -63,20 +65,19 @@ fn prepare(platform: &Platform<'_>) -> Result<()> {
 /// Restarts the API server. That expires every resource version and forces a relist.
 fn relist(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
-    let mark = lab.observers().audit().mark()?;
+    let events = || anyhow::Ok([all(platform, SERVICE_EVENTS)?, all(platform, SLICE_EVENTS)?].concat());
+    let before = events()?;
     lab.control_plane().api_server().stop()?;
     lab.control_plane().api_server().start_again(lab.site())?;
     platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;
-    let account = format!("system:serviceaccount:{SYSTEM}:lbstack-speaker");
-    // Listing takes long after the last write, and the speakers release its memory a few seconds later.
     until("the speakers to have listed everything", TIMEOUT, || {
-        let entries = lab.observers().audit().since(mark)?;
-        let lists = entries.iter().filter(|entry| entry.user == account && entry.verb == "list");
-        let last = lists.map(|entry| entry.at).max().context("they have listed nothing")?;
-        let quiet = Timestamp::now().duration_since(last);
-        ensure!(quiet.unsigned_abs() > QUIET_PERIOD * 2, "the last page was requested {quiet:#} ago");
+        let listed: Vec<_> = events()?.iter().zip(&before).map(|(now, before)| now - before).collect();
+        ensure!(listed.iter().all(|count| *count >= SERVICES), "they have listed {listed:?} Services and slices");
         Ok(())
-    })
+    })?;
+    // The speakers release the memory of a list a few seconds later.
+    std::thread::sleep(QUIET_PERIOD * 2);
+    Ok(())
 }
 
 /// Returns each speaker's value of a metric.
