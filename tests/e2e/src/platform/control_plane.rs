@@ -55,6 +55,10 @@ impl Platform<'_> {
     pub fn cut_power_of_all_leaders(&self) -> Result<Cost> {
         let (lab, served) = (self.lab, Served::shared(self)?);
         let node = &served.wait_owner()?;
+        // After an earlier cut, all connections would still lead to the survivors' servers.
+        self.roll_out_speakers()?;
+        self.replace_leader()?;
+        self.replace_leader()?;
         self.move_leader_to(node)?;
         lab.move_leaders_to(node)?;
         self.wait_marking_possible()?;
@@ -98,11 +102,16 @@ impl Platform<'_> {
                 return Ok(());
             }
             pods.is_empty().then(|| taint("lab:PreferNoSchedule")).transpose()?;
-            self.end_leader(Signal::SIGTERM)?;
-            self.wait_successor(&leader)?;
-            self.wait_operators()?;
+            self.replace_leader()?;
             pods.is_empty().then(|| taint("lab-")).transpose()?;
         }
+    }
+
+    fn replace_leader(&self) -> Result<()> {
+        let leader = self.end_leader(Signal::SIGTERM)?.leader;
+        self.wait_successor(&leader)?;
+        self.lab.kubectl(&["wait", "--for=delete", "pod", "-n", NAMESPACE, &leader.pod])?;
+        self.wait_operators()
     }
 
     fn is_endpoint_ready(&self, node: &str) -> Result<bool> {
