@@ -47,11 +47,11 @@ where
     })
 }
 
-/// Whether the kind does not exist yet, because the stack controller has not installed its CRD.
+/// Whether the kind is not served yet: the stack controller has not installed its CRD, or the server is filling its cache.
 fn is_not_served(error: &watcher::Error) -> bool {
     use watcher::Error::{InitialListFailed, WatchStartFailed};
     matches!(
         error,
-        InitialListFailed(kube::Error::Api(status)) | WatchStartFailed(kube::Error::Api(status)) if status.code == 404
+        InitialListFailed(kube::Error::Api(status)) | WatchStartFailed(kube::Error::Api(status)) if [404, 429].contains(&status.code)
     )
 }

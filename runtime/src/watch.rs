@@ -11,6 +11,7 @@ use futures::{StreamExt as _, future};
 use kube::runtime::watcher::{Config, Error, Event, InitialListStrategy, watcher};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 
 use crate::backoff::after_errors;
 use crate::client::Timeouts;
@@ -18,6 +19,9 @@ use crate::client::Timeouts;
 /// The API server ends each watch request after this time, and the watcher resumes it.
 const WATCH_SECONDS: u32 = 80;
 const _: () = assert!((WATCH_SECONDS as u64) < Timeouts::IN_CLUSTER.read.as_secs());
+/// The longest silence in a streaming list. A list whose final bookmark never comes looks like an idle watch, and would
+/// block its reader for the whole request. The server itself waits up to 3 s for its cache.
+const STALL: Duration = Duration::from_secs(5);
 /// Objects per page. A page is decoded whole, so this bounds the peak memory even if every object has the maximum size.
 const PAGE_SIZE: u32 = 50;
 
@@ -40,23 +44,35 @@ where
     let is_streaming = config.initial_list_strategy == InitialListStrategy::StreamingList;
     let paged =
         watcher(api.clone(), Config { initial_list_strategy: InitialListStrategy::ListWatch, ..config.clone() });
-    let mut is_listing = false;
-    let streamed = watcher(api, config).take_while(move |event| future::ready(keeps_streaming(event, &mut is_listing)));
+    let streamed = stream::unfold((watcher(api, config).boxed(), List::Requested), |(mut events, list)| async move {
+        let event = if list == List::Done { events.next().await } else { timeout(STALL, events.next()).await.ok()? }?;
+        let list = list.after(&event)?;
+        Some((event, (events, list)))
+    });
     let events = stream::iter(is_streaming.then_some(streamed)).flatten().chain(paged);
     let is_broken = |event: &Result<_, _>| matches!(event, Err(Error::WatchFailed(kube::Error::ReadEvents(_))));
     after_errors(events, max_backoff).filter(move |event| future::ready(!is_broken(event))).boxed()
 }
 
-/// False once the server refuses a streaming list, or such a list does not complete.
-fn keeps_streaming<K>(event: &Result<Event<K>, Error>, is_listing: &mut bool) -> bool {
-    match event {
-        Ok(Event::Init) => !std::mem::replace(is_listing, true),
-        Ok(event) => {
-            *is_listing = matches!(event, Event::InitApply(_));
-            true
+/// The progress of a streaming list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum List {
+    Requested,
+    Started,
+    Done,
+}
+
+impl List {
+    /// `None` if the server refuses streaming lists, or this one cannot complete.
+    fn after<K>(self, event: &Result<Event<K>, Error>) -> Option<Self> {
+        match event {
+            Ok(Event::Init) | Err(_) if self == Self::Started => None,
+            Ok(Event::Init | Event::InitApply(_)) => Some(Self::Started),
+            Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)) => Some(Self::Done),
+            Err(Error::WatchStartFailed(kube::Error::Api(status))) if [400, 422, 500].contains(&status.code) => None,
+            Err(Error::WatchError(status)) if status.code == 410 => Some(Self::Requested),
+            Err(_) => Some(self),
         }
-        Err(Error::WatchStartFailed(kube::Error::Api(status))) if [400, 422, 500].contains(&status.code) => false,
-        Err(_) => !*is_listing,
     }
 }
 

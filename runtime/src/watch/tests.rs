@@ -7,6 +7,9 @@ use serde_json::{Value, json};
 
 use super::*;
 
+/// In place of a status code: the server never answers.
+const STALLS: u16 = 0;
+
 fn node(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "resourceVersion": "1"}})
 }
@@ -23,7 +26,12 @@ async fn first_list(responses: Vec<(u16, Vec<Value>)>) -> Vec<String> {
         let is_streaming = request.uri().to_string().contains("sendInitialEvents=true");
         let (code, lines) = if is_streaming { responses.next().unwrap() } else { page };
         let body = Body::from(lines.iter().flat_map(|line| format!("{line}\n").into_bytes()).collect::<Vec<_>>());
-        future::ready(Ok::<_, Infallible>(http::Response::builder().status(code).body(body).unwrap()))
+        async move {
+            if code == STALLS {
+                future::pending::<()>().await;
+            }
+            Ok::<_, Infallible>(http::Response::builder().status(code).body(body).unwrap())
+        }
     });
     let mut events = events(Api::<Node>::all(Client::new(server, "default")), config(), Duration::from_secs(1));
     let mut names = Vec::new();
@@ -47,6 +55,7 @@ async fn watch_uses_pages_only_if_a_streaming_list_cannot_complete() {
         ("supported", vec![whole.clone()], "streamed"),
         ("throttled", vec![(429, vec![status(429)]), whole], "streamed"),
         ("feature gate off", vec![(422, vec![status(422)])], "paged"),
+        ("stalled", vec![(STALLS, vec![])], "paged"),
         ("old etcd", vec![(200, vec![json!({"type": "ERROR", "object": status(500)})])], "paged"),
         ("longer than a watch request", vec![(200, vec![added])], "paged"),
         ("an object would be missing", vec![(200, vec![json!({"type": "ADDED", "object": 7}), end])], "paged"),
