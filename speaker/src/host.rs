@@ -5,6 +5,7 @@
 pub(crate) mod address_change;
 pub(crate) mod alarm;
 pub(crate) mod descriptors;
+pub(crate) mod health_ports;
 pub(crate) mod kube_proxy;
 pub(crate) mod links;
 pub(crate) mod multicast_listener;

@@ -45,6 +45,11 @@ fn target(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], links: &
     if !protocols.is_empty() && !nodes::add_unserved(facts, address, holders, links) {
         protocols.clear();
     }
+    if protocols.contains(&Protocol::Bgp) && holders.iter().any(|holder| holder.has_affinity()) {
+        let message = "sessionAffinity: ClientIP holds only if the routers choose the node by addresses and not by ports, \
+                       because each node keeps its own affinity; lbstack cannot see that setting";
+        links.push(Link::new("Affinity", State::Info, message));
+    }
     Target { address, ports, protocols }
 }
 

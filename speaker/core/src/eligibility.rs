@@ -3,6 +3,7 @@
 //! All of them come from the API server. Membership, carrier and hold-downs affect only layer 2, so they can never
 //! withdraw a route.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::view::{
 mod arrivals;
 mod withheld;
 
-pub use arrivals::{Arrivals, Arriving, PROGRAMMING_TIME};
+pub use arrivals::{Arrivals, Arriving, Health, HealthCheck, PROGRAMMING_TIME};
 pub use withheld::{Withheld, explain_node_address};
 
 /// An address with the Services that hold it.
@@ -109,9 +110,14 @@ impl<'a> Holding<'a> {
         self.local().any(|service| service.endpoints_for(self.address).terminating().contains(node))
     }
 
+    /// Whether the node is in the list of some `Local` Service.
+    pub(crate) fn is_listed(&self, node: &NodeName, lists: &BTreeMap<ServiceName, Vec<NodeName>>) -> bool {
+        self.local().any(|service| lists.get(&service.name).is_some_and(|nodes| nodes.contains(node)))
+    }
+
     /// The worst state among the node's endpoints of the `Local` Services.
     pub(crate) fn endpoint_state(&self, node: &NodeName, arriving: &Arriving) -> EndpointState {
-        if self.local().any(|service| arriving.get(&service.name).is_some_and(|nodes| nodes.contains(node))) {
+        if self.is_listed(node, arriving) {
             EndpointState::Arriving
         } else if self.is_terminating_on(node) {
             EndpointState::Terminating

@@ -55,6 +55,8 @@ pub struct View {
     pub answering: BTreeMap<IpAddr, NodeName>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
     pub arriving: BTreeMap<ServiceName, Vec<NodeName>>,
+    /// See [`crate::eligibility::Arrivals::departing`].
+    pub departing: BTreeMap<ServiceName, Vec<NodeName>>,
     /// Addresses that are never announced, because a node or gateway uses them.
     pub node_addresses: NodeAddresses,
 }
@@ -181,6 +183,8 @@ pub struct Service {
     pub always_announce: bool,
     /// Whether `spec.loadBalancerSourceRanges` limits its clients.
     pub has_source_ranges: bool,
+    /// `spec.healthCheckNodePort`.
+    pub health_check_port: Option<u16>,
 }
 
 impl Service {

@@ -21,6 +21,7 @@ use tokio::time::{self, Instant};
 use super::report::SessionReport;
 use crate::cluster::observe;
 use crate::cluster::snapshot::{Accepted, Snapshot};
+use crate::host::health_ports::HealthPorts;
 use crate::host::links::Links;
 
 mod passwords;
@@ -78,6 +79,7 @@ pub(crate) struct Advertiser {
     startup: Startup,
     drain: Drain,
     arrivals: Arrivals,
+    health_ports: HealthPorts,
 }
 
 impl Advertiser {
@@ -93,6 +95,7 @@ impl Advertiser {
             startup: Startup::default(),
             drain: Drain::default(),
             arrivals,
+            health_ports: HealthPorts::default(),
         }
     }
 
@@ -113,6 +116,10 @@ impl Advertiser {
                 Ok(()) = inputs.med.changed() => {}
                 Ok(()) = inputs.api_servers_not_ready.changed() => {}
                 () = self.passwords.changed() => {}
+                Some(results) = self.health_ports.next() => {
+                    let now = Instant::now().into_std();
+                    results.iter().for_each(|(check, health)| self.arrivals.handle_health(check, *health, now));
+                }
                 () = sleep_until(timeouts.into_iter().flatten().min().map(Instant::from_std)) => {}
             }
         }
@@ -125,6 +132,7 @@ impl Advertiser {
         let forwarding = self.forwarding(&snapshot, now);
         let services = if uses_bgp { observe::services(&snapshot) } else { Vec::new() };
         self.arrivals.handle_services(&services, now.into_std());
+        self.health_ports.set(self.arrivals.checks(), &snapshot.endpoints);
         let med = *self.inputs.med.borrow_and_update();
         // A starting speaker learns the other nodes' MED first. One that already announces continues meanwhile.
         let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));

@@ -367,6 +367,8 @@ fn restored_service(saved: SavedService) -> HeldService {
         in_use: saved.in_use,
         always_announce: saved.always_announce,
         has_source_ranges: saved.has_source_ranges,
+        // Only a new endpoint needs the port, and that comes with a newer Service from the API server.
+        health_check_port: None,
     };
     HeldService { service: Arc::new(service), class: saved.class.map(Into::into) }
 }

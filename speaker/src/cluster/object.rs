@@ -31,6 +31,7 @@ pub(crate) struct ServiceSpec {
     #[serde(default, rename = "type")]
     pub(crate) type_: Option<String>,
     pub(crate) external_traffic_policy: Option<String>,
+    pub(crate) health_check_node_port: Option<u16>,
     pub(crate) load_balancer_class: Option<String>,
     pub(crate) load_balancer_source_ranges: Option<Vec<IgnoredAny>>,
 }

@@ -33,6 +33,7 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
         members: BTreeMap::new(),
         answering: BTreeMap::new(),
         arriving: BTreeMap::new(),
+        departing: BTreeMap::new(),
         node_addresses: node_addresses(snapshot, node, links),
     }
 }

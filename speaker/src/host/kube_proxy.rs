@@ -90,7 +90,7 @@ pub(crate) async fn follow(
 }
 
 pub(crate) async fn check(address: SocketAddr) -> CheckResult {
-    match time::timeout(TIMEOUT, status_code(address)).await {
+    match time::timeout(TIMEOUT, async { status_code(TcpStream::connect(address).await?).await }).await {
         Ok(Ok(Some(200))) => CheckResult::Good,
         Ok(Ok(Some(503))) => CheckResult::Bad,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => CheckResult::Refused,
@@ -99,8 +99,7 @@ pub(crate) async fn check(address: SocketAddr) -> CheckResult {
 }
 
 /// The status code of `GET /healthz`. With HTTP/1.0 the server closes the connection after its response.
-async fn status_code(address: SocketAddr) -> io::Result<Option<u16>> {
-    let mut stream = TcpStream::connect(address).await?;
+pub(super) async fn status_code(mut stream: TcpStream) -> io::Result<Option<u16>> {
     stream.write_all(b"GET /healthz HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
     // "HTTP/1.1 200" is all that is needed.
     let mut start = [0; 12];

@@ -22,6 +22,7 @@ use crate::cluster::observe;
 use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::Snapshot;
 use crate::host::alarm::now;
+use crate::host::health_ports::HealthPorts;
 use crate::host::links::{Link, Links};
 use crate::host::preflight;
 use crate::host::settings::Host;
@@ -88,6 +89,7 @@ pub(crate) struct Announcer {
     inputs: Inputs,
     outputs: Outputs,
     log: EventLog,
+    health_ports: HealthPorts,
     /// The driver's current plan.
     plan: Arc<Plan>,
     /// The source of the observation whose outputs are being published.
@@ -108,7 +110,17 @@ struct Source {
 impl Announcer {
     pub(crate) fn new(node: NodeName, driver: Driver, inputs: Inputs, outputs: Outputs) -> Self {
         let (policy, log) = (policy::Announcer::new(node.clone(), now()), EventLog::new());
-        Self { node, policy, driver, inputs, outputs, log, plan: Arc::default(), source: None }
+        Self {
+            node,
+            policy,
+            driver,
+            inputs,
+            outputs,
+            log,
+            health_ports: HealthPorts::default(),
+            plan: Arc::default(),
+            source: None,
+        }
     }
 
     /// Runs for as long as the process does, unless one of the threads ends.
@@ -130,6 +142,9 @@ impl Announcer {
                     let (interface, event) = event.ok_or(ThreadEnded::Layer2)?;
                     self.policy.handle_event(&interface, &event, now());
                     self.log.event(&interface, &event, Instant::now());
+                }
+                Some(results) = self.health_ports.next() => {
+                    results.iter().for_each(|(check, health)| self.policy.handle_health(check, *health, now()));
                 }
                 () = changed_after(&mut inputs.snapshots, self.policy.throttled_until().into()) => self.observe(),
                 _ = inputs.links.changed() => self.observe(),
@@ -177,6 +192,8 @@ impl Announcer {
             is_drained: observe::is_drained(&snapshot, &self.node),
         };
         self.policy.handle_observation(observation, started_at.into_std());
+        let uses_layer2 = !configuration.l2_advertisements.is_empty();
+        self.health_ports.set(self.policy.health_checks().filter(|_| uses_layer2), &snapshot.endpoints);
         // Only snapshots wait for the throttle. Any other change, such as a death, is observed as it arrives.
         let changed_at = if is_new { snapshot.seen } else { started_at };
         self.source = Some(Source { snapshot, configuration, links, membership, changed_at, started_at });

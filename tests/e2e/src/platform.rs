@@ -16,6 +16,7 @@ pub mod invariants;
 pub mod leader;
 pub mod node_rules;
 pub mod plain;
+pub mod rolling;
 pub mod served;
 pub mod service;
 pub mod spec;

@@ -1,30 +1,73 @@
 //! Tracks the nodes on which an `externalTrafficPolicy: Local` Service has just gained an endpoint.
 //!
-//! kube-proxy learns of the endpoint when this speaker does, but writes its rules a moment later (`minSyncPeriod`, 1 s
-//! by default). Until then it drops traffic for the address. So for [`PROGRAMMING_TIME`], layer 2 and BGP prefer
-//! nodes that already had an endpoint. The endpoints that a Service has when it is first seen do not count as new.
+//! A node's service proxy drops the traffic for the address until it has written its rules. Until then, layer 2 and BGP
+//! prefer nodes that already had an endpoint. Every speaker asks the Service's `healthCheckNodePort` on the new node, and
+//! waits for [`PROGRAMMING_TIME`] if it cannot connect. Speakers get their answers at slightly different times, which a
+//! layer-2 handover and the overlap of routes cover.
 //!
-//! `Cluster` Services are not tracked, because any node forwards to any of their endpoints.
+//! The endpoints that a Service has when it is first seen do not count as new. `Cluster` Services are not tracked,
+//! because any node forwards to any of their endpoints.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::view::{NodeName, Service, ServiceName, TrafficPolicy};
+use crate::view::{Endpoints, NodeName, Service, ServiceName, TrafficPolicy};
 
 /// The time that kube-proxy may need: its default sync period, and the same again for the work itself.
 pub const PROGRAMMING_TIME: Duration = Duration::from_secs(2);
+/// The longest wait for a proxy that serves the port. A speaker that starts meanwhile knows of no arrival, so an endless
+/// wait would let the speakers disagree for ever.
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
 pub type Arriving = BTreeMap<ServiceName, Vec<NodeName>>;
+
+/// A request to a Service's `healthCheckNodePort` on one node.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HealthCheck {
+    /// The Service.
+    pub service: ServiceName,
+    /// The node with the new endpoint.
+    pub node: NodeName,
+    /// The port.
+    pub port: u16,
+}
+
+/// The result of a [`HealthCheck`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Health {
+    /// Status 200: the proxy forwards to an endpoint on its node.
+    Programmed,
+    /// The port is open, but the proxy answers 503 or not at all.
+    Pending,
+    /// No proxy serves the port, or a firewall hides it.
+    NotServed,
+}
+
+#[derive(Debug)]
+struct Arrival {
+    since: Instant,
+    proxy: Proxy,
+}
+
+/// What is known of the service proxy on the node of an [`Arrival`].
+#[derive(Debug, Clone, Copy)]
+enum Proxy {
+    Unknown,
+    Pending,
+    Programmed { at: Instant },
+}
 
 /// The recent endpoints of all `Local` Services.
 #[derive(Debug, Default)]
 pub struct Arrivals {
     /// The `Local` Services of the last call.
     known: BTreeMap<ServiceName, Arc<Service>>,
-    /// The nodes on which each of them has just gained an endpoint, and when.
-    new: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
+    /// The nodes on which each of them has just gained an endpoint.
+    new: BTreeMap<ServiceName, BTreeMap<NodeName, Arrival>>,
+    /// The nodes of [`Arrivals::departing`], and until when they count.
+    departing: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
     /// This node, and for how much longer the endpoints of all other nodes count as new.
     overlap: Option<(NodeName, Duration)>,
 }
@@ -39,50 +82,109 @@ impl Arrivals {
 
     /// Takes the complete list of Services.
     pub fn handle_services(&mut self, services: &[Arc<Service>], now: Instant) {
-        self.new.retain(|_, new| {
-            new.retain(|node, since| now < *since + wait(self.overlap.as_ref(), node));
-            !new.is_empty()
-        });
-        let local = || services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local);
-        for service in local() {
-            let Some(before) = self.known.get(&service.name).filter(|before| !Arc::ptr_eq(before, service)) else {
-                continue;
-            };
-            let new = self.new.entry(service.name.clone()).or_default();
-            let arrived = nodes(service).filter(|node| !nodes(before).any(|had| had == *node));
-            new.extend(arrived.map(|node| (node.clone(), now)));
-            // If all nodes are new, they expire together. Otherwise the address would move as each one expires.
-            if let Some(first) =
-                new.values().min().copied().filter(|_| nodes(service).all(|node| new.contains_key(node)))
-            {
-                new.values_mut().for_each(|since| *since = first);
+        let local = services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local);
+        let current = local.clone().map(|service| (service.name.clone(), Arc::clone(service))).collect();
+        let previous = std::mem::replace(&mut self.known, current);
+        self.expire(now);
+        for service in local {
+            if let Some(before) = previous.get(&service.name).filter(|before| !Arc::ptr_eq(before, service)) {
+                self.compare(before, service, now);
             }
         }
-        self.known = local().map(|service| (service.name.clone(), Arc::clone(service))).collect();
+    }
+
+    /// Takes the result of one of the [`Arrivals::checks`].
+    pub fn handle_health(&mut self, check: &HealthCheck, health: Health, now: Instant) {
+        let arrival = self.new.get_mut(&check.service).and_then(|new| new.get_mut(&check.node));
+        let Some((arrival, service)) = arrival.zip(self.known.get(&check.service)) else { return };
+        // kube-proxy programs each family by itself, and the check asks only one of them.
+        let has_family = |is_ipv6| service.addresses.iter().any(|address| address.is_ipv6() == is_ipv6);
+        let at = if has_family(false) && has_family(true) { now.max(arrival.since + PROGRAMMING_TIME) } else { now };
+        arrival.proxy = match (arrival.proxy, health) {
+            (known @ Proxy::Programmed { .. }, _) | (known, Health::NotServed) => known,
+            (_, Health::Pending) => Proxy::Pending,
+            (_, Health::Programmed) => Proxy::Programmed { at },
+        };
     }
 
     /// When [`Arrivals::handle_services`] must be called again even if nothing has changed.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.new.values().flatten().map(|(node, since)| *since + wait(self.overlap.as_ref(), node)).min()
+        let ends = self.new.values().flatten().map(|(node, arrival)| arrival.ends(self.overlap.as_ref(), node));
+        ends.chain(self.departing.values().flat_map(BTreeMap::values).copied()).min()
+    }
+
+    /// The requests to repeat for as long as they are listed here.
+    pub fn checks(&self) -> impl Iterator<Item = HealthCheck> {
+        let all =
+            self.new.iter().flat_map(|(service, new)| new.iter().map(move |(node, it)| (service, node, it.proxy)));
+        all.filter(|(.., proxy)| !matches!(proxy, Proxy::Programmed { .. })).filter_map(|(service, node, _)| {
+            let port = self.known.get(service)?.health_check_port?;
+            Some(HealthCheck { service: service.clone(), node: node.clone(), port })
+        })
     }
 
     /// The nodes that have just gained an endpoint.
     #[must_use]
     pub fn nodes(&self) -> Arriving {
-        self.new.iter().map(|(service, new)| (service.clone(), new.keys().cloned().collect())).collect()
+        names(&self.new)
+    }
+
+    /// The nodes whose endpoints have just started to terminate, while another node's endpoint was new. A rolling update
+    /// does that at each step. A node counts for at most [`PROGRAMMING_TIME`], because its pods will soon exit.
+    #[must_use]
+    pub fn departing(&self) -> BTreeMap<ServiceName, Vec<NodeName>> {
+        names(&self.departing)
+    }
+
+    fn expire(&mut self, now: Instant) {
+        self.new.retain(|name, new| {
+            let exists = |node: &NodeName| self.known.get(name).is_some_and(|it| families(it).any(|it| it.on(node)));
+            new.retain(|node, arrival| exists(node) && now < arrival.ends(self.overlap.as_ref(), node));
+            !new.is_empty()
+        });
+        self.departing.retain(|name, departing| {
+            departing.retain(|_, until| now < *until);
+            !departing.is_empty() && self.new.contains_key(name)
+        });
+    }
+
+    fn compare(&mut self, before: &Service, service: &Service, now: Instant) {
+        let gained = |nodes: fn(&Endpoints) -> &[NodeName]| {
+            let is_new = move |node: &&NodeName| families(before).all(|had| nodes(had).binary_search(node).is_err());
+            families(service).flat_map(nodes).filter(is_new).cloned()
+        };
+        let new = self.new.entry(service.name.clone()).or_default();
+        new.extend(gained(Endpoints::nodes).map(|node| (node, Arrival { since: now, proxy: Proxy::Unknown })));
+        let Some(first) = new.values().map(|arrival| arrival.since).min() else { return };
+        // If all nodes are new, their timers end together. Otherwise the address would move as each one ends.
+        if families(service).flat_map(Endpoints::nodes).all(|node| new.contains_key(node)) {
+            new.values_mut().for_each(|arrival| arrival.since = first);
+        }
+        let departing = gained(Endpoints::terminating).map(|node| (node, now + PROGRAMMING_TIME));
+        self.departing.entry(service.name.clone()).or_default().extend(departing);
     }
 }
 
-/// How long a new endpoint on this node counts as new.
-fn wait(overlap: Option<&(NodeName, Duration)>, node: &NodeName) -> Duration {
-    PROGRAMMING_TIME + overlap.filter(|(own, _)| own != node).map_or(Duration::ZERO, |(_, overlap)| *overlap)
+impl Arrival {
+    /// When the endpoint on this node stops counting as new.
+    fn ends(&self, overlap: Option<&(NodeName, Duration)>, node: &NodeName) -> Instant {
+        let programmed = match self.proxy {
+            Proxy::Unknown => self.since + PROGRAMMING_TIME,
+            Proxy::Pending => self.since + LONGEST_WAIT,
+            Proxy::Programmed { at } => at,
+        };
+        programmed + overlap.filter(|(own, _)| own != node).map_or(Duration::ZERO, |(_, overlap)| *overlap)
+    }
 }
 
-/// The nodes with a usable endpoint of either address family.
-fn nodes(service: &Service) -> impl Iterator<Item = &NodeName> {
-    let endpoints = [Some(&service.endpoints), service.endpoints_v6.as_ref()].into_iter().flatten();
-    endpoints.flat_map(|endpoints| endpoints.nodes())
+/// The endpoints of each address family.
+fn families(service: &Service) -> impl Iterator<Item = &Endpoints> {
+    [&service.endpoints].into_iter().chain(&service.endpoints_v6)
+}
+
+fn names<T>(all: &BTreeMap<ServiceName, BTreeMap<NodeName, T>>) -> BTreeMap<ServiceName, Vec<NodeName>> {
+    all.iter().map(|(service, nodes)| (service.clone(), nodes.keys().cloned().collect())).collect()
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use super::membership::MembershipState;
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::api_server;
-use crate::eligibility::Arrivals;
+use crate::eligibility::{Arrivals, Health, HealthCheck};
 use crate::mac::Mac;
 use crate::view::{InterfaceName, KubeProxy, MemberRecord, NodeName, SegmentId, Speakers, View};
 
@@ -51,7 +51,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members`, `answering` and `arriving`.
+    /// The cluster. The announcer fills in `members`, `answering`, `arriving` and `departing`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -242,6 +242,16 @@ impl Announcer {
         }
     }
 
+    /// Takes the result of one of the [`Announcer::health_checks`].
+    pub fn handle_health(&mut self, check: &HealthCheck, health: Health, now: Instant) {
+        self.arrivals.handle_health(check, health, now);
+    }
+
+    /// The requests to repeat until the next observation.
+    pub fn health_checks(&self) -> impl Iterator<Item = HealthCheck> {
+        self.arrivals.checks()
+    }
+
     /// Takes the addresses that the previous speaker on this node owned. They count from the next observation on.
     pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>) {
         self.ownership.handle_inherited(addresses);
@@ -305,7 +315,7 @@ impl Announcer {
         view.members = self.members.handle_observation(members, now);
         self.availability.apply_hold_downs(view, membership, now);
         self.arrivals.handle_services(&view.services, now);
-        view.arriving = self.arrivals.nodes();
+        (view.arriving, view.departing) = (self.arrivals.nodes(), self.arrivals.departing());
         self.ownership.handle_view(view, membership, now);
         view.answering = self.ownership.current_owners(view);
     }

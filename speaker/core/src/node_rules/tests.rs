@@ -53,6 +53,7 @@ impl World {
                 in_use: false,
                 always_announce: false,
                 has_source_ranges: false,
+                health_check_port: None,
             },
             node_addresses: NodeAddresses::new(),
             layer2: Announcements::default(),

@@ -47,6 +47,7 @@ impl PartialEq for HeldService {
             && left.in_use == right.in_use
             && left.always_announce == right.always_announce
             && left.has_source_ranges == right.has_source_ranges
+            && left.health_check_port == right.health_check_port
     }
 }
 
@@ -79,6 +80,7 @@ impl Services {
             in_use,
             always_announce,
             has_source_ranges,
+            health_check_port,
             in_service,
         }) = facts
         else {
@@ -99,6 +101,7 @@ impl Services {
             in_use,
             always_announce,
             has_source_ranges,
+            health_check_port,
         };
         self.held.put(name, HeldService { service: Arc::new(service), class })
     }

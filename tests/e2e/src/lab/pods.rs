@@ -85,11 +85,13 @@ impl Lab {
         processes.iter().try_for_each(|process| process.signal(signal))
     }
 
-    /// Sends a signal to a component of one node, which is recognized by its kubeconfig.
-    pub(super) fn signal_on(&self, node: &Node, program: &str, signal: Signal) -> Result<()> {
-        let kubeconfig = format!("/kubeconfig/{program}-{}\0", node.name());
-        let arguments = |process: &PodProcess| fs::read_to_string(format!("/proc/{}/cmdline", process.pid));
-        let found = all().into_iter().find(|(process, _)| arguments(process).is_ok_and(|it| it.contains(&kubeconfig)));
+    /// Sends a signal to a component of one node.
+    pub(crate) fn signal_on(&self, node: &Node, program: &str, signal: Signal) -> Result<()> {
+        let netns = node.netns()?.run("readlink", &["/proc/self/ns/net"])?;
+        let found = all().into_iter().find(|(process, _)| {
+            let link = |name: &str| fs::read_link(format!("/proc/{}/{name}", process.pid)).unwrap_or_default();
+            link("exe").ends_with(program) && link("ns/net").as_os_str() == netns.trim()
+        });
         found.with_context(|| format!("{} does not run {program}", node.name()))?.0.signal(signal)
     }
 }

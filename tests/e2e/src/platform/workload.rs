@@ -38,6 +38,15 @@ pub fn deployment(namespace: &str, name: &str, replicas: u32) -> Value {
     })
 }
 
+/// Like [`deployment`], with one pod on each node.
+#[must_use]
+pub fn daemon_set(namespace: &str, name: &str) -> Value {
+    let mut set = deployment(namespace, name, 0);
+    set["kind"] = json!("DaemonSet");
+    set["spec"] = json!({"selector": set["spec"]["selector"], "template": set["spec"]["template"]});
+    set
+}
+
 /// A Service of `type: LoadBalancer` on port 80 for the pods of [`deployment`] of that name.
 #[must_use]
 pub fn service(namespace: &str, name: &str) -> Value {

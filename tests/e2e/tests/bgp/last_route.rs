@@ -1,5 +1,6 @@
 //! An address keeps a working route through drains, rolling updates and dead connections.
 
+use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -11,22 +12,25 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example};
 use e2e::platform::served::NAMESPACE as SERVED;
-use e2e::platform::workload;
+use e2e::platform::served::probes::{Probes, url};
+use e2e::platform::{rolling, workload};
 use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, peer};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, merged, only_rehashed_failed, peer, web};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::drained_node_keeps_its_route_until_another_node_has_a_session", drain_without_session),
-    ("long::new_local_endpoint_waits_for_kube_proxy_and_the_old_route_stays_meanwhile", rolling_update),
+    ("long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile", rolling_update),
+    ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
+    ("long::session_affinity_holds_with_a_hash_by_addresses_and_why_says_so", affinity),
     ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence", hold_time_zero),
 ];
 
 /// Longer than the 5 s after which a drain withdraws.
 const DRAIN: Duration = Duration::from_secs(7);
-/// The time that kube-proxy gets for a new endpoint.
+/// The time that kube-proxy gets for a new endpoint if the speakers cannot ask it.
 const PROGRAMMING_TIME: SignedDuration = SignedDuration::from_secs(2);
 
 /// Creates the `Local` Service `local` with an endpoint on each of these nodes; returns its address.
@@ -75,6 +79,8 @@ fn rolling_update(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
 
+    let port = lab.get_json(&["service", "-n", SERVED, "local"])?["spec"]["healthCheckNodePort"].take();
+    let _hidden = Firewall::close_port(&lab.node("b")?.netns()?, serde_json::from_value(port)?)?;
     let (mut slice, since) = (workload::endpoints(SERVED, "local", &["a", "b"]), Timestamp::now());
     slice["endpoints"][0]["conditions"] = json!({"ready": false, "serving": true, "terminating": true});
     lab.apply(&slice.to_string())?;
@@ -83,6 +89,38 @@ fn rolling_update(lab: &Lab) -> Result<()> {
     let (first, _) = changes.first().context("the route did not change")?;
     ensure!(first.duration_since(since) >= PROGRAMMING_TIME, "the endpoint came at {since}: {changes:?}");
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the route was gone: {changes:?}");
+    Ok(())
+}
+
+fn paused_proxy(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    let mut router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
+    let client = router.add_client()?;
+    cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({}))]}))?;
+    let address = cluster.platform.serve_locally(rolling::pod_on("a"))?;
+    until("the first page", TIMEOUT, || client.pod_behind(&url(address.parse()?)))?;
+    let (probe, since) = (Probes::start(&client, &[address.parse()?])?, Timestamp::now());
+    cluster.platform.roll_to_paused_proxy("b")?;
+    let (reports, changes) = (probe.stop()?, router.route_changes(&address, since)?);
+    lab.log(&reports);
+    reports.iter().try_for_each(|(_, report)| only_rehashed_failed(report, &changes))
+}
+
+fn affinity(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    let mut router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
+    let client = router.add_client()?;
+    cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({}))]}))?;
+    let sticky = json!({"sessionAffinity": "ClientIP", "externalTrafficPolicy": "Local"});
+    let address = cluster.create("sticky", merged(web(), sticky))?;
+    let pods = || (0..20).map(|_| Ok(client.pod_behind(&url(address.parse()?))?.pod)).collect::<Result<BTreeSet<_>>>();
+    router.wait_route(&address, NODES)?;
+    until("a hash by ports to reach every pod", TIMEOUT, || (pods()?.len() == 3).then_some(()).context("it does not"))?;
+    until("the note", TIMEOUT, || {
+        cluster.platform.shows(&["why", &address], &["sessionAffinity: ClientIP holds only"])
+    })?;
+    router.netns().run("sysctl", &["net.ipv4.fib_multipath_hash_policy=0"])?;
+    ensure!(pods()?.len() == 1, "the client still reaches several pods");
     Ok(())
 }
 

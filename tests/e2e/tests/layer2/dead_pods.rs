@@ -52,7 +52,7 @@ impl<'lab> Shop<'lab> {
         let shop = Self { lab, platform: crate::installed(lab)?, since: lab.observers().audit().mark()? };
         lab.apply(&workload::manifest(&[
             workload::namespace(SHOP),
-            daemon_set("web"),
+            workload::daemon_set(SHOP, "web"),
             workload::service(SHOP, "web"),
         ]))?;
         shop.platform.replace_spec(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": true}}))?;
@@ -142,13 +142,6 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-fn daemon_set(name: &str) -> Value {
-    let mut set = workload::deployment(SHOP, name, 0);
-    set["kind"] = json!("DaemonSet");
-    set["spec"] = json!({"selector": set["spec"]["selector"], "template": set["spec"]["template"]});
-    set
-}
-
 /// A pod of `app` that no controller owns.
 fn bare_pod(app: &str, node: &str) -> Value {
     let mut spec = workload::deployment(SHOP, app, 1)["spec"]["template"]["spec"].take();
@@ -200,7 +193,7 @@ fn leader_dies(lab: &Lab) -> Result<()> {
     }
     let mut objects = vec![annotated_service("included", "true"), workload::service(SHOP, "unowned")];
     objects.extend(["included", "unowned"].into_iter().flat_map(|app| [bare_pod(app, &dead), bare_pod(app, &standby)]));
-    objects.extend([daemon_set("exempt"), annotated_service("exempt", "false")]);
+    objects.extend([workload::daemon_set(SHOP, "exempt"), annotated_service("exempt", "false")]);
     let mut single = workload::deployment(SHOP, "single", 1);
     single["spec"]["template"]["spec"]["nodeName"] = json!(dead);
     objects.extend([single, workload::service(SHOP, "single")]);

@@ -1,67 +1,102 @@
-//! With `externalTrafficPolicy: Local`, the address follows the Service's only pod from node to node.
+//! With `externalTrafficPolicy: Local`, the address follows the Service's pods from node to node.
 
+use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::observers::probe::report::Failure;
+use e2e::platform::rolling::{NAMESPACE, pod_on, with_pre_stop};
 use e2e::platform::served::probes::{Probes, flush_conntrack, url};
-use e2e::platform::{DEFAULT_TIMEOUT, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
 use e2e::wait::until;
-use serde_json::json;
+use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection", no_new_connection_fails)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection", no_new_connection_fails),
+    ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
+    ("long::rollout_of_a_daemon_set_moves_the_address_twice", daemon_set),
+];
 
-const NAMESPACE: &str = "rolling";
 const ROLLOUTS: usize = 4;
 /// Longer than an address counts as new. A takeover of a new address probes first, which can take as long as the old
 /// pod's shutdown.
 const SETTLED: Duration = Duration::from_secs(11);
 
+fn serve(platform: &Platform<'_>, pods: Value) -> Result<IpAddr> {
+    let address = platform.serve_locally(pods)?.parse()?;
+    until("the first page", DEFAULT_TIMEOUT, || platform.lab.client().pod_behind(&url(address)))?;
+    sleep(SETTLED);
+    Ok(address)
+}
+
+fn roll_out(lab: &Lab, workload: &str) -> Result<()> {
+    lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, workload])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, workload, "--timeout=60s"]).map(drop)
+}
+
+fn only_open_connections_failed(lab: &Lab, probe: Probes, moves: usize) -> Result<()> {
+    let report = probe.stop()?;
+    lab.log(format_args!("{moves} moves: {report}"));
+    let attempts = report.iter().flat_map(|(_, report)| report.attempts());
+    let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err()).collect();
+    let cut =
+        failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::Truncated))).count();
+    ensure!(cut == failures.len() && cut <= moves, "connections failed that were not open during a move: {failures:?}");
+    Ok(())
+}
+
 fn no_new_connection_fails(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    let (mut pod, mut service) = (workload::deployment(NAMESPACE, "web", 1), workload::service(NAMESPACE, "web"));
+    let mut pod = with_pre_stop(workload::deployment(NAMESPACE, "web", 1), 5);
     pod["spec"]["strategy"] = json!({"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}});
-    let spec = &mut pod["spec"]["template"]["spec"];
-    spec["terminationGracePeriodSeconds"] = json!(30);
-    // As docs/layer2.md recommends.
-    spec["containers"][0]["lifecycle"] = json!({"preStop": {"sleep": {"seconds": 5}}});
-    service["spec"]["externalTrafficPolicy"] = json!("Local");
-    lab.apply(&workload::manifest(&[workload::namespace(NAMESPACE), pod, service]))?;
-    let address = until("an address", DEFAULT_TIMEOUT, || {
-        platform.addresses(NAMESPACE, "web")?.first().context("none")?.parse().context("an address")
-    })?;
-    let client = lab.client();
-    until("the first page", DEFAULT_TIMEOUT, || client.pod_behind(&url(address)))?;
-    sleep(SETTLED);
-    let probe = Probes::start(&client, &[address])?;
+    let address = serve(&platform, pod)?;
+    let probe = Probes::start(&lab.client(), &[address])?;
     let mut moves = 0;
     for _ in 0..ROLLOUTS {
         let before = platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
-        lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "deployment/web"])?;
-        lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
-        until("the old pod to be gone", DEFAULT_TIMEOUT, || {
-            let pods = lab.get_json(&["pods", "-n", NAMESPACE])?;
-            let count = pods["items"].as_array().map_or(0, Vec::len);
-            ensure!(count == 1, "{count} pods");
-            Ok(())
-        })?;
+        roll_out(lab, "deployment/web")?;
+        platform.wait_old_pod_gone()?;
         if platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)? != before {
             moves += 1;
             // The address returns within seconds, and the single client reuses its source ports.
             flush_conntrack(&*lab.node(&before)?, address)?;
         }
     }
-    let report = probe.stop()?;
-    lab.log(format_args!("{ROLLOUTS} rollouts, {moves} moves: {report}"));
     ensure!(moves > 0, "the pod never moved to another node");
-    let attempts = report.iter().flat_map(|(_, report)| report.attempts());
-    let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err()).collect();
-    let cut =
-        failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::Truncated))).count();
-    ensure!(cut == failures.len() && cut <= moves, "connections failed that were not open during a move: {failures:?}");
+    only_open_connections_failed(lab, probe, moves)
+}
+
+fn paused_proxy(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let probe = Probes::start(&lab.client(), &[serve(&platform, pod_on("a"))?])?;
+    platform.roll_to_paused_proxy("b")?;
+    only_open_connections_failed(lab, probe, 1)
+}
+
+/// The controller picks the order of the nodes at random, and only some orders tempt an address to a third node.
+fn daemon_set(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let address = serve(&platform, with_pre_stop(workload::daemon_set(NAMESPACE, "web"), 2))?;
+    let owner = platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
+    let takeovers = || -> Result<f64> {
+        let pages =
+            lab.all_nodes().into_iter().map(|it| lab.client().curl(&format!("{}:7947/metrics", it.host().ipv4())));
+        let metrics = pages.collect::<Result<String>>()?;
+        let series = metrics.lines().filter(|line| line.starts_with("lbstack_speaker_takeovers_total"));
+        Ok(series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
+    };
+    for rollout in 1..=10 {
+        let before = takeovers()?;
+        roll_out(lab, "daemonset/web")?;
+        until(&format!("the address to return to {owner}"), DEFAULT_TIMEOUT, || {
+            ensure!(platform.owner(&address.to_string())? == owner, "another node has it");
+            Ok(())
+        })?;
+        let moves = takeovers()? - before;
+        ensure!(moves == 2.0, "rollout {rollout} moved the address {moves} times");
+    }
     Ok(())
 }

@@ -43,8 +43,16 @@ struct SpecView {
     #[serde(rename = "externalIPs")]
     external_ips: Vec<String>,
     external_traffic_policy: Option<String>,
+    session_affinity: Option<Affinity>,
     ports: Vec<PortView>,
     selector: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Affinity {
+    ClientIP,
+    #[serde(other)]
+    None,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -90,6 +98,11 @@ impl ServiceView {
     /// Its ports.
     pub fn ports(&self) -> impl Iterator<Item = ServicePort> {
         self.spec.ports.iter().map(port)
+    }
+
+    /// Whether it has `sessionAffinity: ClientIP`.
+    pub fn has_affinity(&self) -> bool {
+        self.spec.session_affinity == Some(Affinity::ClientIP)
     }
 
     /// Extracts the facts for the allocator.

@@ -1,6 +1,6 @@
 use super::*;
 use crate::testing::epoch;
-use crate::view::{Endpoints, Labels};
+use crate::view::{EndpointConditions, Labels};
 
 fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> [Arc<Service>; 1] {
     [Arc::new(Service {
@@ -14,6 +14,7 @@ fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> [Arc<Service>; 1] {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        health_check_port: Some(30_000),
     })]
 }
 
@@ -65,4 +66,55 @@ fn cluster_services_are_not_tracked() {
         arrivals.handle_services(&service(TrafficPolicy::Cluster, nodes), start);
     }
     assert_eq!(arriving(&arrivals).len(), 0);
+}
+
+/// How long the endpoint on `b` stays new if its health port gives these answers, at these milliseconds.
+fn new_for(addresses: &[&str], answers: &[(u64, Health)]) -> Duration {
+    let (mut arrivals, start) = (Arrivals::default(), epoch());
+    arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), start);
+    let mut services = service(TrafficPolicy::Local, &["a", "b"]);
+    Arc::make_mut(&mut services[0]).addresses = addresses.iter().map(|address| address.parse().unwrap()).collect();
+    arrivals.handle_services(&services, start);
+    for (millis, health) in answers {
+        let now = start + Duration::from_millis(*millis);
+        arrivals.handle_services(&services, now);
+        let check = arrivals.checks().next().unwrap();
+        assert_eq!((check.node.as_str(), check.port), ("b", 30_000));
+        arrivals.handle_health(&check, *health, now);
+    }
+    arrivals.poll_timeout().unwrap() - start
+}
+
+#[test]
+fn health_port_replaces_the_timer_once_it_is_served() {
+    use Health::{NotServed, Pending, Programmed};
+    let ipv4 = &["192.0.2.1"];
+    assert_eq!(new_for(ipv4, &[(200, Programmed)]), Duration::from_millis(200));
+    assert_eq!(new_for(ipv4, &[(700, Pending), (3_000, NotServed), (7_000, Programmed)]), Duration::from_secs(7));
+    assert_eq!(new_for(ipv4, &[(700, Pending)]), LONGEST_WAIT);
+    assert_eq!(new_for(ipv4, &[(200, NotServed)]), PROGRAMMING_TIME);
+    assert_eq!(new_for(&["192.0.2.1", "2001:db8::1"], &[(200, Programmed)]), PROGRAMMING_TIME);
+}
+
+#[test]
+fn node_departs_only_during_an_arrival_and_only_briefly() {
+    let (mut arrivals, start) = (Arrivals::default(), epoch());
+    let mut departing = |ready: &str, terminating: &str, now| {
+        let endpoint = |node: char| {
+            (
+                Some(node.to_string().as_str().into()),
+                EndpointConditions { ready: Some(ready.contains(node)), serving: Some(true) },
+            )
+        };
+        let mut services = service(TrafficPolicy::Local, &[]);
+        Arc::make_mut(&mut services[0]).endpoints =
+            Endpoints::new(ready.chars().chain(terminating.chars()).map(endpoint));
+        arrivals.handle_services(&services, now);
+        Vec::from_iter(arrivals.checks()).iter().for_each(|check| arrivals.handle_health(check, Health::Pending, now));
+        arrivals.departing().values().flatten().map(ToString::to_string).collect::<String>()
+    };
+    for (ready, terminating, wanted) in [("ab", "", ""), ("b", "a", ""), ("bc", "a", ""), ("c", "ab", "b")] {
+        assert_eq!(departing(ready, terminating, start), wanted);
+    }
+    assert_eq!(departing("c", "ab", start + PROGRAMMING_TIME), "");
 }

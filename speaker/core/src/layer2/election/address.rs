@@ -7,7 +7,7 @@ use super::candidates::{Cluster, Rules};
 use super::interfaces::{Answering, Coverage, Placement, Placements, Subnets};
 use super::node_set::NodeSet;
 use super::rendezvous::winner;
-use crate::eligibility::{Holding, Needs, Withheld};
+use crate::eligibility::{EndpointState, Holding, Needs, Withheld};
 use crate::view::{NodeAddresses, NodeName, Pool};
 
 /// The inputs of the election for one address.
@@ -45,7 +45,7 @@ impl<'a> Ballot<'a, '_> {
         if candidates.is_empty() && !placement.candidates(&base).0.is_empty() {
             return Err(Withheld::AllNodesExcluded);
         }
-        let steady = if local.is_some() { self.steady(&candidates) } else { candidates };
+        let steady = if local.is_some() { self.steady(&candidates, coverage) } else { candidates };
         let first = self.cluster.preferred(self.holding.address, &steady);
         // Off-subnet owners may be on different segments and not hear each other, so their addresses never stay.
         let current_owner = self.current_owner(&first).filter(|_| std::ptr::eq(answering, &raw const placement.near));
@@ -111,13 +111,23 @@ impl<'a> Ballot<'a, '_> {
     }
 
     /// The candidates whose `Local` endpoints are in the best state.
-    fn steady(&self, candidates: &NodeSet) -> NodeSet {
-        if self.holding.local().next().is_none() {
-            return candidates.clone();
+    ///
+    /// While the node that will win is still arriving, the departing nodes count too. The address would otherwise stop at
+    /// a third node, and each move resets connections. The wait is shorter than a handover, so a member of an earlier
+    /// release, which does not wait, leaves no gap.
+    fn steady(&self, candidates: &NodeSet, coverage: &Coverage<'_>) -> NodeSet {
+        let Self { holding, cluster, .. } = self;
+        let state = |node: usize| holding.endpoint_state(cluster.names[node], cluster.arriving);
+        let with = |wanted| candidates.iter().filter(|node| state(*node) == wanted).collect::<NodeSet>();
+        let best = candidates.iter().map(state).min().map(with).unwrap_or_default();
+        if cluster.departing.is_empty() {
+            return best;
         }
-        let state = |node: usize| self.holding.endpoint_state(self.cluster.names[node], self.cluster.arriving);
-        let best = candidates.iter().map(state).min();
-        candidates.iter().filter(|node| Some(state(*node)) == best).collect()
+        let soon = cluster.preferred(holding.address, &best.or(&with(EndpointState::Arriving)));
+        let is_awaited =
+            winner(&soon, holding.address, &cluster.tickets, &coverage.weights).is_some_and(|it| !best.contains(it));
+        let waits = |node: &usize| is_awaited && holding.is_listed(cluster.names[*node], cluster.departing);
+        best.or(&with(EndpointState::Terminating).iter().filter(waits).collect())
     }
 
     /// The reason, other than its interfaces, why this node is not a candidate.

@@ -41,6 +41,8 @@ pub(super) struct Cluster<'a> {
     pub(super) answering: &'a BTreeMap<IpAddr, NodeName>,
     /// The nodes on which a `Local` Service has just gained an endpoint.
     pub(super) arriving: &'a BTreeMap<ServiceName, Vec<NodeName>>,
+    /// See [`View::departing`].
+    pub(super) departing: &'a BTreeMap<ServiceName, Vec<NodeName>>,
     /// The nodes that defer every address.
     deferring: NodeSet,
     /// The nodes that defer only some addresses.
@@ -85,6 +87,7 @@ impl<'a> Cluster<'a> {
                 .collect(),
             answering: &view.answering,
             arriving: &view.arriving,
+            departing: &view.departing,
             names,
         }
     }

@@ -212,6 +212,7 @@ impl World {
             members: MemberTable::new("a".into()).handle_observation(&self.observation(), epoch()),
             answering: BTreeMap::new(),
             arriving: BTreeMap::new(),
+            departing: BTreeMap::new(),
             node_addresses: BTreeMap::new(),
         };
         AvailabilityTracker::default().apply_hold_downs(&mut view, self.membership.snapshot(), epoch());

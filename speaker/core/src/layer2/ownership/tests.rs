@@ -20,6 +20,7 @@ fn empty_view(addresses_stay: bool) -> View {
         members: BTreeMap::new(),
         answering: BTreeMap::new(),
         arriving: BTreeMap::new(),
+        departing: BTreeMap::new(),
         node_addresses: BTreeMap::new(),
     }
 }

@@ -66,6 +66,7 @@ impl Site {
             in_use: false,
             always_announce: false,
             has_source_ranges: false,
+            health_check_port: None,
         };
         Self {
             speakers: Speakers {
@@ -92,6 +93,7 @@ impl Site {
             members: BTreeMap::new(),
             answering: BTreeMap::new(),
             arriving: BTreeMap::new(),
+            departing: BTreeMap::new(),
             node_addresses: BTreeMap::new(),
         }
     }

@@ -62,6 +62,7 @@ fn view(liveness: Liveness, draining: bool) -> View {
         members: [("b".into(), Member { liveness, availability, record })].into(),
         answering: BTreeMap::new(),
         arriving: BTreeMap::new(),
+        departing: BTreeMap::new(),
         node_addresses: BTreeMap::new(),
     }
 }

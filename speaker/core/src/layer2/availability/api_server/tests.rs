@@ -20,6 +20,7 @@ fn view(connected: &[&str]) -> View {
         members: ["a", "b", "c"].map(member).into(),
         answering: BTreeMap::new(),
         arriving: BTreeMap::new(),
+        departing: BTreeMap::new(),
         node_addresses: BTreeMap::new(),
     }
 }

@@ -19,6 +19,7 @@ pub(super) struct Facts {
     pub(super) nodes: BTreeMap<NodeName, Node>,
     pub(super) members: BTreeMap<NodeName, Member>,
     pub(super) answering: BTreeMap<IpAddr, NodeName>,
+    pub(super) departing: BTreeMap<ServiceName, Vec<NodeName>>,
     pub(super) arriving: BTreeMap<ServiceName, Vec<NodeName>>,
 }
 
@@ -41,6 +42,7 @@ impl Facts {
             members: BTreeMap::new(),
             answering: BTreeMap::new(),
             arriving: BTreeMap::new(),
+            departing: BTreeMap::new(),
         };
         nodes.iter().enumerate().for_each(|(index, node)| facts.add_node(node, index));
         facts
@@ -88,6 +90,7 @@ impl Facts {
             members: self.members.clone(),
             answering: self.answering.clone(),
             arriving: self.arriving.clone(),
+            departing: self.departing.clone(),
             node_addresses: BTreeMap::new(),
         }
     }
@@ -163,6 +166,7 @@ pub(super) fn service(name: &str, addresses: &[&str], traffic_policy: TrafficPol
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        health_check_port: None,
     }
 }
 

@@ -40,3 +40,26 @@ fn starting_and_terminating_pods_do_not_move_a_cluster_policy_service() {
     facts.arriving.insert(ServiceName::new("web", "shop"), vec!["b".into()]);
     assert_eq!(facts.owner().as_deref(), Some(FIRST));
 }
+
+#[test]
+fn departing_owner_waits_only_for_an_arriving_node_that_will_win() {
+    let mut facts = Facts { services: with(&[]).services, ..Facts::new(&["a", "b", "c"]) };
+    let mut owner = |ready: &[&str], arriving: &[&str], departing: &[&str]| {
+        let names = |nodes: &[&str]| nodes.iter().map(|node| NodeName::from(*node)).collect::<Vec<_>>();
+        let endpoints = [(ready, READY), (arriving, READY), (departing, TERMINATING)].into_iter();
+        let endpoints = endpoints.flat_map(|(nodes, state)| names(nodes).into_iter().map(move |it| (Some(it), state)));
+        facts.services[0].endpoints = Endpoints::new(endpoints);
+        facts.arriving.insert(ServiceName::new("web", "shop"), names(arriving));
+        facts.departing.insert(ServiceName::new("web", "shop"), names(departing));
+        facts.owner().unwrap()
+    };
+    let mut rest = vec!["a", "b", "c"];
+    let [first, second, third] = [(); 3].map(|()| {
+        let winner = owner(&rest, &[], &[]);
+        rest.extract_if(.., |node| *node == winner).last().unwrap()
+    });
+    assert_eq!(owner(&[third], &[first], &[second]), second);
+    assert_eq!(owner(&[third], &[second], &[first]), first);
+    assert_eq!(owner(&[second], &[third], &[first]), second, "waiting would save no move");
+    assert_eq!(owner(&[second], &[first], &[third]), second, "the departing node was not the owner");
+}

@@ -157,6 +157,7 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
             members: speakers.iter().map(|node| (name(node), member(node))).collect(),
             answering: BTreeMap::new(),
             arriving: BTreeMap::new(),
+            departing: BTreeMap::new(),
             node_addresses: BTreeMap::new(),
         };
         announced.extend(elect(&view).announced().map(|address| (address, Way::Layer2.to_string())));
@@ -194,6 +195,7 @@ fn service((name, tier, address): (&str, &str, &str)) -> Arc<view::Service> {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        health_check_port: None,
     })
 }
 
