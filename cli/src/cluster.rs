@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
+use api_client::Timeouts;
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::api::{GetParams, ListParams};
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::Request;
 use kube::{Client, Config};
-use runtime::client::{self, Timeouts};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -44,10 +44,10 @@ impl ClusterArgs {
         // This fails only if a provider is installed already.
         _ = rustls::crypto::ring::default_provider().install_default();
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let config = runtime.block_on(self.config()).map_err(|error| anyhow!(client::redact(&error)))?;
+        let config = runtime.block_on(self.config()).map_err(|error| anyhow!(api_client::redact(&error)))?;
         let Some(config) = config else { return Ok(None) };
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
-        let client = runtime.block_on(async { client::new(config, Timeouts::REMOTE) });
+        let client = runtime.block_on(async { api_client::new(config, Timeouts::REMOTE) });
         let client = client.with_context(|| format!("cannot connect to {server}"))?;
         Ok(Some(Cluster { client, server, runtime }))
     }

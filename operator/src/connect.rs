@@ -2,10 +2,10 @@
 
 use crate::leader::Fence;
 use anyhow::{Context as _, anyhow};
+use api_client::Timeouts;
 use http::{HeaderMap, StatusCode, header};
 use kube::Client;
 use kube::config::{InferConfigError, KubeconfigError};
-use runtime::client::{self, Timeouts};
 use std::error::Error as _;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(crate) async fn client() -> anyhow::Result<Client> {
     let config =
         kube::Config::infer().await.map_err(|error| anyhow!("finding the API server: {}", describe(&error)))?;
     tracing::info!(server = %config.cluster_url, "using API server");
-    client::new(config, Timeouts::IN_CLUSTER).context("creating the Kubernetes client")
+    api_client::new(config, Timeouts::IN_CLUSTER).context("creating the Kubernetes client")
 }
 
 /// Wraps a client so that `fence` delays all writes after any response with HTTP 429.
@@ -43,7 +43,9 @@ fn retry_after(headers: &HeaderMap) -> Duration {
 
 fn describe(error: &InferConfigError) -> String {
     match error.source().and_then(|source| source.downcast_ref()) {
-        Some(error @ KubeconfigError::Parse(_)) => format!("KUBECONFIG or ~/.kube/config: {}", client::redact(error)),
+        Some(error @ KubeconfigError::Parse(_)) => {
+            format!("KUBECONFIG or ~/.kube/config: {}", api_client::redact(error))
+        }
         _ => error.to_string(),
     }
 }

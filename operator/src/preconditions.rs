@@ -6,12 +6,12 @@
 
 use crate::log_limit::LogLimit;
 use anyhow::{anyhow, bail};
+use api_client::error::chain;
 use crds::schema;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::Api;
-use runtime::error::chain;
 use std::time::Duration;
 use tokio::time::sleep;
 

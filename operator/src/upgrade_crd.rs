@@ -4,11 +4,11 @@
 
 use crate::connect;
 use anyhow::{Context as _, anyhow};
+use api_client::error::chain;
 use crds::schema;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
-use runtime::error::chain;
 
 /// Helm 4 applies the CRD again at each install, and fails on fields that another manager owns.
 const FIELD_MANAGER: &str = "helm";

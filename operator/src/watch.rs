@@ -5,14 +5,14 @@
 mod slim;
 mod store;
 
-pub(crate) use runtime::watch::config;
+pub(crate) use api_client::watch::config;
 pub(crate) use slim::Slim;
 pub(crate) use store::{Changes, Stores};
 
+use api_client::error::chain;
 use futures::{Stream, StreamExt as _};
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Resource};
-use runtime::error::chain;
 use serde::de::DeserializeOwned;
 use std::fmt::{Debug, Display};
 use std::time::Duration;
@@ -30,7 +30,7 @@ where
     K: Resource + Clone + Debug + Send + DeserializeOwned + 'static,
 {
     let mut has_warned = false;
-    runtime::watch::events(api, config, MAX_BACKOFF).filter_map(move |event| {
+    api_client::watch::events(api, config, MAX_BACKOFF).filter_map(move |event| {
         match &event {
             // A list that fails starts with this event too.
             Ok(Event::Init) => {}

@@ -1,5 +1,5 @@
-//! Process infrastructure that the operator and the speaker share: the Kubernetes client and its watches, logs, traces,
-//! metrics, health probes, signals, threads and memory tuning.
+//! Process infrastructure that the operator and the speaker share: logs, traces, metrics, health probes, signals,
+//! threads, memory tuning and backoff.
 //!
 //! This crate knows nothing about lbstack's resources or policy. A component uses it like this:
 //!
@@ -25,9 +25,7 @@
 //! ```
 
 pub mod backoff;
-pub mod client;
 pub mod deadline;
-pub mod error;
 pub mod health;
 pub mod hedge;
 pub mod http;
@@ -37,4 +35,3 @@ pub mod probe;
 pub mod signals;
 pub mod telemetry;
 pub mod threads;
-pub mod watch;

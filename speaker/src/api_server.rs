@@ -7,12 +7,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use std::{io, iter};
 
+use api_client::Timeouts;
 use crds::announcement::AnnouncementReason;
 use crds::speaker::Warning;
 use futures::StreamExt;
 use kube::client::Body;
 use kube::{Client, Config};
-use runtime::client::Timeouts;
 use rustls::CertificateError;
 use speaker_core::api_server::{CHECK_INTERVAL, CHECK_TIMEOUT, Monitor};
 use speaker_core::node_rules::LocalApiServer;
@@ -161,7 +161,7 @@ impl Checker {
 
     /// A client of `server` that expects `name` in its certificate.
     fn connect(&self, server: SocketAddr, name: &str) -> Result<Client, Failure> {
-        Ok(runtime::client::new(client::direct(&self.config, server, name)?, Timeouts::IN_CLUSTER)?)
+        Ok(api_client::new(client::direct(&self.config, server, name)?, Timeouts::IN_CLUSTER)?)
     }
 
     fn update(&self, change: impl FnOnce(&mut LocalServer)) {

@@ -28,10 +28,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use api_client::error::chain;
 pub use args::Args;
 use futures::future::LocalBoxFuture;
 use kube::{Api, Client};
-use runtime::error::chain;
 use runtime::health::{Health, Readiness};
 use runtime::http::{BindError, Endpoints};
 use runtime::telemetry::Identity;

@@ -1,6 +1,7 @@
 //! The requests for pods and EndpointSlices. The operator's only permission for pods is `patch` on `pods/status`.
 
 use crate::watch::Slim;
+use api_client::error::chain;
 use crds::names::field_manager;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use k8s_openapi::api::core::v1 as core;
@@ -10,7 +11,6 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{ApiResource, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
 use operator_core::dead_pods::{Pod, PodRef, REASON, SliceMark};
-use runtime::error::chain;
 use runtime::hedge::hedged;
 use serde_json::{Value, json};
 use std::time::Duration;

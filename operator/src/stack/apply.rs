@@ -7,6 +7,7 @@
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::watch::resource_of;
 use crate::stack::write::{WriteError, Writer};
+use api_client::error::chain;
 use crds::condition::Reason;
 use kube::api::DynamicObject;
 use kube::{Api, ResourceExt as _};
@@ -16,7 +17,6 @@ use operator_core::stack::children::plan::{Plan, StepName};
 use operator_core::stack::error::ValidationError;
 use operator_core::stack::object::{Child, Kind, ObjectId, Owner, is_leaving, is_taken_over};
 use operator_core::stack::status::observed::{ApplyResults, Run};
-use runtime::error::chain;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

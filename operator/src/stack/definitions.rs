@@ -5,13 +5,13 @@
 use crate::stack::cache::{Cache, Watched};
 use crate::stack::watch::resource_of;
 use crate::stack::write::{WriteError, Writer};
+use api_client::error::chain;
 use kube::Api;
 use kube::api::DynamicObject;
 use operator_core::stack::children::custom_resources::{self, CrdAction};
 use operator_core::stack::children::plan::StepName;
 use operator_core::stack::object::{Child, Kind, Ownership};
 use operator_core::stack::status::observed::{ApplyResults, Run};
-use runtime::error::chain;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,11 +5,11 @@
 
 use crate::context::Context;
 use crate::wake::Wake;
+use api_client::error::chain;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::Api;
 use kube::api::PostParams;
 use operator_core::stack::children::node_rules::{RESOURCE, VERB};
-use runtime::error::chain;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -5,12 +5,12 @@
 use crate::context::Context;
 use crate::wake::Wake;
 use crate::watch::Slim;
+use api_client::error::chain;
 use crds::names::label;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::Api;
 use kube::api::{ApiResource, ListParams};
 use operator_core::stack::status::obstacles::explain;
-use runtime::error::chain;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};

@@ -2,11 +2,11 @@
 //! telemetry.
 
 use crate::context::Context;
+use api_client::error::chain;
 use crds::names::{annotation, label};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use operator_core::stack::children::daemonset::OwnPod;
-use runtime::error::chain;
 use serde_json::json;
 
 /// The prefix of OpenTelemetry's environment variables.

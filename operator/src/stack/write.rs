@@ -5,6 +5,7 @@
 use crate::context::Context;
 use crate::leader::FenceError;
 use crate::stack::watch::resource_of;
+use api_client::error::chain;
 use crds::names::{field_manager, object};
 use k8s_openapi::ByteString;
 use kube::Api;
@@ -12,7 +13,6 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Po
 use operator_core::stack::children::custom_resources;
 use operator_core::stack::object::{Child, Kind, ObjectId};
 use rand::Rng as _;
-use runtime::error::chain;
 use serde_json::{Value, json};
 use std::future::Future;
 use tracing::Instrument as _;

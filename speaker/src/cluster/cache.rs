@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
-use runtime::error::chain;
+use api_client::error::chain;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::routes::Established;
 use speaker_core::view::{EndpointConditions, Endpoints, Labels, Node, NodeName, Service, ServiceName, TrafficPolicy};

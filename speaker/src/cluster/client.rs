@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use anyhow::Context;
+use api_client::Timeouts;
 use kube::{Client, Config};
-use runtime::client::Timeouts;
 use speaker_core::layer2::availability::MAX_READ_TIMEOUT;
 
 use crate::args::Args;
@@ -27,7 +27,7 @@ pub(crate) async fn new(args: &Args) -> anyhow::Result<(Client, Config)> {
 }
 
 fn build(config: Config) -> anyhow::Result<Client> {
-    runtime::client::new(config, Timeouts::IN_CLUSTER).context("cannot create the API server client")
+    api_client::new(config, Timeouts::IN_CLUSTER).context("cannot create the API server client")
 }
 
 /// The name by which the speaker reaches any API server of the cluster, and which all their certificates therefore have.

@@ -8,14 +8,14 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_client::error::chain;
+use api_client::watch::{Events, config};
 use crds::names::{label, object};
 use futures::StreamExt;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client, Resource};
 use runtime::deadline::sleep_until;
-use runtime::error::chain;
 use runtime::memory;
-use runtime::watch::{Events, config};
 use serde::de::DeserializeOwned;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
@@ -117,7 +117,7 @@ fn events<K>(api: Api<K>, config: watcher::Config) -> Events<K>
 where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    runtime::watch::events(api, config, MAX_BACKOFF)
+    api_client::watch::events(api, config, MAX_BACKOFF)
 }
 
 /// Applies watch events and schedules the next snapshot.

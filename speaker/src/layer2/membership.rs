@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use runtime::error::chain;
+use api_client::error::chain;
 pub(crate) use speaker_core::layer2::announcer::MembershipInput;
 use speaker_core::layer2::membership::crypto::{BootId, KEY_RETENTION, KeyId, Keyring};
 use speaker_core::layer2::membership::detector::STALL_THRESHOLD;

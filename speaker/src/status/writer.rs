@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_client::error::chain;
 use crds::announcement::AnnouncementReason;
 use crds::names::field_manager;
 use crds::speaker::SpeakerStatus;
@@ -15,7 +16,6 @@ use kube::{Api, Resource};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use runtime::deadline::sleep_until;
-use runtime::error::chain;
 use runtime::hedge::hedged;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;

@@ -78,7 +78,7 @@ pub(crate) fn watch(client: Client, namespace: &str) -> Updates {
             Ok(Event::InitDone) => Some(Ok(std::mem::take(&mut listed))),
             Ok(Event::Apply(secret)) => Some(Ok(secret.passwords())),
             Ok(Event::Delete(_)) => Some(Ok(Passwords::new())),
-            Err(error) => Some(Err(runtime::error::chain(&error))),
+            Err(error) => Some(Err(api_client::error::chain(&error))),
         })
     });
     updates.boxed()

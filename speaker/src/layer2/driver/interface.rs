@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use runtime::error::chain;
+use api_client::error::chain;
 use speaker_core::Mac;
 use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
 use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Wanted};

@@ -10,11 +10,11 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, future};
 use kube::runtime::watcher::{Config, Error, Event, InitialListStrategy, watcher};
 use kube::{Api, Resource};
+use runtime::backoff::after_errors;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
-use crate::backoff::after_errors;
-use crate::client::Timeouts;
+use crate::Timeouts;
 
 /// The API server ends each watch request after this time, and the watcher resumes it.
 const WATCH_SECONDS: u32 = 80;

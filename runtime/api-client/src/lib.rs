@@ -5,7 +5,9 @@
 //!
 //! The client repeats no request. kube's own retries would hide a failing server from the caller for minutes.
 
+pub mod error;
 mod utf8;
+pub mod watch;
 
 use std::time::Duration;
 
@@ -16,9 +18,8 @@ use hyper_util::rt::TokioExecutor;
 use kube::client::{Body, ClientBuilder, ConfigExt as _};
 use kube::config::KubeconfigError;
 use kube::{Client, Config};
+use runtime::hedge::hedged;
 use tower::{BoxError, ServiceBuilder, ServiceExt as _};
-
-use crate::hedge::hedged;
 
 /// The idle time before a keepalive probe, and the time between probes. Linux allows no less.
 const KEEPALIVE: Duration = Duration::from_secs(1);
