@@ -18,8 +18,8 @@ use crate::cluster::snapshot::{
 };
 use crate::host::links::Link;
 
-#[path = "../../tests/support/skip.rs"]
-mod skip;
+#[path = "../../tests/support/user_namespace.rs"]
+mod user_namespace;
 
 /// The releases whose speakers pass their sessions on.
 pub(crate) const RELEASES_WITH_BGP: [&str; 2] = ["0.2.0", "0.3.0"];
@@ -146,42 +146,15 @@ pub(crate) fn snapshot(nodes: &[&str]) -> Snapshot {
 }
 
 /// Runs a future on a new thread in a new network namespace. It must be the test's only statement with side effects.
-///
-/// That needs no root in a user namespace, which a process with threads cannot enter. The test therefore runs again in a
-/// new process.
 pub(crate) fn in_own_network<F, T>(test: F)
 where
     F: FnOnce() -> T + Send + 'static,
     T: Future<Output = ()>,
 {
-    if std::env::var_os(IN_USER_NAMESPACE).is_none() {
-        return repeat_in_user_namespace();
-    }
-    let thread = std::thread::spawn(|| {
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    user_namespace::in_own_network(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(test());
     });
-    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-}
-
-/// The variable that marks the process of [`repeat_in_user_namespace`].
-const IN_USER_NAMESPACE: &str = "LBSTACK_IN_USER_NAMESPACE";
-
-fn repeat_in_user_namespace() {
-    // The harness names each thread after its test.
-    let name = std::thread::current().name().unwrap().to_owned();
-    let mut unshare = std::process::Command::new("unshare");
-    unshare.args(["--map-root-user", "--net"]).arg(std::env::current_exe().unwrap());
-    let output = match unshare.args(["--exact", "--include-ignored", &name]).env(IN_USER_NAMESPACE, "1").output() {
-        Ok(output) => output,
-        Err(error) => return skip::skip(&format!("util-linux' `unshare` cannot be started: {error}")),
-    };
-    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    if stdout.is_empty() && stderr.starts_with("unshare:") {
-        return skip::skip(&format!("this system forbids user namespaces ({})", stderr.trim()));
-    }
-    assert!(output.status.success() && stdout.contains(" 1 passed"), "{stdout}{stderr}");
 }
 
 /// A netlink socket of this namespace.

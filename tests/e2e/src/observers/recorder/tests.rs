@@ -1,14 +1,17 @@
-//! The recorder on a real bridge, in network namespaces of its own (needs root).
+//! The recorder on a real bridge, in network namespaces of its own.
 
 use super::*;
 use std::net::IpAddr;
 
+#[path = "../../../../support/user_namespace.rs"]
+mod user_namespace;
+
 #[test]
 fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
-    assert!(nix::unistd::geteuid().is_root(), "needs root to make network namespaces");
-    // Use a separate thread, so that the namespace disappears when the thread exits.
-    std::thread::spawn(|| {
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    if let Err(error) = Command::new("ip").arg("-Version").output() {
+        return user_namespace::skip::skip(&format!("iproute2's `ip` cannot be started: {error}"));
+    }
+    user_namespace::in_own_network(|| {
         let hosts = ["lbrec-a", "lbrec-b"].map(Host::new);
         ip("link add br0 type bridge");
         ip("link set br0 up");
@@ -40,9 +43,7 @@ fn forwarded_unicast_answers_are_seen_once_and_other_traffic_is_not() {
         instants.dedup();
         assert_eq!(instants.len(), frames.len(), "a frame was recorded twice");
         assert_eq!(recorder.lost(), 0);
-    })
-    .join()
-    .unwrap();
+    });
 }
 
 #[test]
