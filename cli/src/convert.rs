@@ -101,8 +101,14 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
 /// The stack's manifest; `None` if the documents configure no load balancer.
 fn convert(objects: &[Object], unrelated: &BTreeSet<Arc<str>>, notes: &Notes) -> Option<Value> {
     let mut draft = Draft::new(notes);
-    for product in [metallb::convert, openelb::convert, cilium::convert, purelb::convert, kube_vip::convert] {
+    metallb::convert(objects, &mut draft);
+    let metallb_pools = draft.pool_count();
+    for product in [openelb::convert, cilium::convert, purelb::convert, kube_vip::convert] {
         product(objects, &mut draft);
+    }
+    // Only MetalLB honours the label that kubeadm and Talos put on control-plane nodes.
+    if draft.pool_count() > metallb_pools {
+        draft.set("speakers.ignoreExcludeLabel", true.into());
     }
     let configuration = objects.iter().filter(|object| from_cluster::is_configuration(object));
     let directories: BTreeSet<_> = configuration.map(|object| object.document.directory()).collect();

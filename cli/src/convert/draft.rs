@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crds::names::{GROUP, VERSION, annotation, label};
+use crds::names::{GROUP, VERSION, annotation};
 use gitops::substitute::has_variable;
 use operator_core::address::Family;
 use serde_json::{Map, Value, json};
@@ -151,6 +151,10 @@ impl Draft {
         self.spec["loadBalancerClass"].as_str().unwrap_or_default()
     }
 
+    pub(super) fn pool_count(&self) -> usize {
+        self.pools.len()
+    }
+
     pub(super) fn peer_count(&self) -> usize {
         self.list("bgpPeers").len()
     }
@@ -184,7 +188,6 @@ impl Draft {
         self.silence_unadvertised_pools();
         self.omit_lists_of_all_pools();
         self.check_peers();
-        self.check_control_plane();
         if self.pools.is_empty() && self.spec["apiServer"].is_null() {
             self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }
@@ -234,30 +237,6 @@ impl Draft {
                      its `exclude`, or set `autoAssign: false`",
                     pool.origin, pool.name
                 ));
-            }
-        }
-    }
-
-    /// kubeadm labels control-plane nodes so that they announce nothing, and only MetalLB honours that label too.
-    fn check_control_plane(&self) {
-        let selects_control_plane = |selector: &Value| {
-            let requires = |term: &Value| term["key"] == label::CONTROL_PLANE && term["operator"] == "Exists";
-            selector["matchLabels"].get(label::CONTROL_PLANE).is_some()
-                || selector["matchExpressions"].as_array().is_some_and(|terms| terms.iter().any(requires))
-        };
-        if self.spec["speakers"]["ignoreExcludeLabel"] == true {
-            return;
-        }
-        for list in ["bgpPeers", Protocol::Layer2.list(), Protocol::Bgp.list()] {
-            for entry in self.list(list) {
-                if entry["nodeSelectors"].as_array().is_some_and(|all| all.iter().any(selects_control_plane)) {
-                    self.notes.warn(format!(
-                        "spec.{list}[{}].nodeSelectors selects control-plane nodes; if they have the label {}, set \
-                         spec.speakers.ignoreExcludeLabel, or they announce nothing",
-                        entry["name"].as_str().unwrap_or_default(),
-                        label::EXCLUDE_FROM_LOAD_BALANCERS
-                    ));
-                }
             }
         }
     }

@@ -15,3 +15,4 @@ peers:
 routes:
   - {pool: everything, aggregationLength: 32, communities: ["64888:3000", "large:64888:1:7"]}
 must_warn: [192.168.88.1, lbipam.cilium.io/ips, "^enp[0-9]+s0$"]
+stack: {speakers: {ignoreExcludeLabel: true}}
