@@ -26,7 +26,7 @@ PART ?=
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := plan allocator latency addresses layer2 bgp failover control-plane api-server many backlog large simulation
+BENCH_AREAS := plan allocator latency addresses layer2 cilium bgp failover control-plane api-server many backlog large simulation
 # The areas and parts that measure the README's rows.
 HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts latency:address many:relists
 BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
@@ -40,15 +40,19 @@ RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 CURRENT_ROUTER_TESTS := bgp::examples:: bgp::sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
   rebooting_node --skip link_local_peer
 # The pod networks besides the lab's default, and the tests that also run on each of them.
-NETWORKS ?= flannel
+NETWORKS ?= flannel cilium
 NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deleting_a_speaker_pod pod_of_a_node_that_loses_power rolling:: \
-  frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules::
+  frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules:: \
+  reachability::healthy::
+# Cilium redirects packets before nftables sees them, so `gateways` cannot work. `lbstack status` says so.
+CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing
+CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path every_kind_of_service
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image e2e-busy e2e-all e2e-current-routers e2e-networks
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image e2e-busy e2e-all e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e crds docs lab sim soak
+.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
 
 help: ## List the recipes
@@ -73,6 +77,7 @@ tools: ## Fetch or build the programs that the lab runs (Kubernetes, Flux, conta
 
 fmt: ## Check the formatting
 	@$(CARGO) fmt --all --check
+	@! gofmt -d tests/e2e/tools | grep .
 
 shellcheck: ## Lint the shell scripts
 	@.ci/shellcheck
@@ -182,16 +187,30 @@ e2e-busy: image debug-image ## Run the lab test that saturates every CPU, alone
 
 e2e-all: image debug-image ## Run all other lab tests on the release image
 	@tests/e2e/tools/setup chromium:chromium
-	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy::
+	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy:: --skip conformance::
 
 e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.3 and BIRD 3.1
 	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS) $(CURRENT_ROUTER_TESTS)
 
-e2e-networks: image debug-image ## Run the main lab tests on the other pod networks; only one: NETWORKS=flannel
-	@for network in $(NETWORKS); do \
-	  echo "--- $$network"; \
-	  $(RELEASE_IMAGE) LBSTACK_NETWORK=$$network $(LAB_TESTS) $(NETWORK_TESTS); \
-	done
+e2e-networks: $(addprefix network-,$(NETWORKS)) ## Run the main lab tests on the other pod networks; only one: NETWORKS=cilium
+
+network-flannel: image debug-image
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS) $(NETWORK_TESTS)
+
+# The first test of each mode runs alone, because its agents compile the BPF programs for all later ones.
+network-cilium: image debug-image
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) agents_change_nothing
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 2 $(CILIUM_TESTS)
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) agents_change_nothing
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) --test-threads 2 $(CILIUM_DSR_TESTS)
+
+conformance: conformance-short ## Run Kubernetes' own LoadBalancer tests on layer 2 and BGP
+	@$(RELEASE_IMAGE) $(LAB_TESTS) conformance::load_balancer::long::rolling
+	@cd target/lab && grep -a '^conformance: ' conformance-*-rolling*.log
+
+conformance-short: image debug-image ## The same without the rolling updates, which take 17 minutes
+	@$(RELEASE_IMAGE) $(LAB_TESTS) conformance:: --skip rolling
+	@cd target/lab && grep -a '^conformance: ' conformance-*-{layer2,bgp}.log
 
 debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimized image that they run
 	@MAKEFLAGS= $(BUILD) --bin lbstack --bin lab --bin demo
@@ -239,6 +258,7 @@ measure-plan:
 
 # From 1.33 on, the API server counts all cluster IPs for each new Service, and 10,000 take a quarter of an hour to create.
 measure-many measure-backlog: export LBSTACK_KUBERNETES ?= 1.32.3
+measure-cilium: export LBSTACK_NETWORK = cilium
 measure-%:
 	@$(BENCH) $* $(PART)
 	@$(BENCH) show $*

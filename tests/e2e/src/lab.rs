@@ -25,6 +25,7 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 use tokio::runtime::Runtime;
 
+use crate::cluster::cilium::Cilium;
 use crate::cluster::control_plane::ControlPlane;
 use crate::cluster::image::Images;
 use crate::cluster::kubectl::Kubectl;
@@ -48,6 +49,7 @@ pub struct Lab {
     site: Arc<Site>,
     started: Instant,
     control_plane: ControlPlane,
+    cilium: Option<Cilium>,
     client: Plug,
     images: Images,
     /// The number of the most recently added node. Numbers, and therefore addresses, are never reused.
@@ -166,6 +168,12 @@ impl Lab {
     #[must_use]
     pub fn control_plane(&self) -> &ControlPlane {
         &self.control_plane
+    }
+
+    /// Cilium, if it is the pod network.
+    #[must_use]
+    pub fn cilium(&self) -> Option<&Cilium> {
+        self.cilium.as_ref()
     }
 
     /// A client of the API server with all rights (user `admin`).

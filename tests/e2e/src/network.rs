@@ -24,6 +24,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 pub use plan::{API_PORT, Host, MAX_NODES, PodRange, ROUTER_NUMBERS, api_address, api_address_v6, api_names, api_url};
+pub(crate) use pods::POD_RANGES;
 pub use pods::PodNetwork;
 
 use crate::system::command;
@@ -94,6 +95,11 @@ impl Plug {
         batch(Some(&host.name), std::iter::once("link set eth0 up".to_owned()).chain(host.settings()))?;
         flush_neighbor(&host)?;
         Ok(Self { host, netns })
+    }
+
+    /// See [`Netns::set_cgroup`].
+    pub(crate) fn set_cgroup(&mut self, cgroup: &std::path::Path) -> Result<()> {
+        self.netns.set_cgroup(cgroup)
     }
 
     /// Adds routes to the pods of all other nodes, for a pod network that has no agent to do so.

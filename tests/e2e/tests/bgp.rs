@@ -7,7 +7,7 @@ mod attributes;
 mod bfd;
 mod busy;
 mod changes;
-mod cluster;
+pub(crate) mod cluster;
 mod dead_pods;
 mod examples;
 mod failures;

@@ -1,10 +1,13 @@
 //! The lab tests. Each module is a suite, whose submodules are its areas. `docs/lab.md` explains how to run them.
 
+use e2e::network::PodNetwork;
 use e2e::platform::installed::installed;
 
 mod allocation;
 mod api_server;
 mod bgp;
+mod cilium;
+mod conformance;
 mod install;
 mod lab;
 mod large;
@@ -16,10 +19,11 @@ mod stack;
 mod upgrade;
 
 fn main() {
-    e2e::harness::main(&[
+    let mut suites = vec![
         allocation::SUITE,
         api_server::SUITE,
         bgp::SUITE,
+        conformance::SUITE,
         install::SUITE,
         lab::SUITE,
         large::SUITE,
@@ -29,5 +33,9 @@ fn main() {
         single_node::SUITE,
         stack::SUITE,
         upgrade::SUITE,
-    ]);
+    ];
+    if PodNetwork::selected().is_ok_and(PodNetwork::is_cilium) {
+        suites.push(cilium::SUITE);
+    }
+    e2e::harness::main(&suites);
 }

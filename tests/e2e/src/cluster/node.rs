@@ -127,9 +127,13 @@ impl Node {
             let _ = std::fs::remove_file(stale);
         }
         config::make_cgroups(&self.site, self.name())?;
-        let plug = Plug::insert(self.host.clone())?;
-        if self.site.tools.network == PodNetwork::Ptp {
-            plug.route_to_other_pods()?;
+        let mut plug = Plug::insert(self.host.clone())?;
+        match self.site.tools.network {
+            PodNetwork::Ptp => plug.route_to_other_pods()?,
+            PodNetwork::Flannel => {}
+            PodNetwork::Cilium | PodNetwork::CiliumDsr => {
+                plug.set_cgroup(&cgroup_v2(&self.site, self.name())?.join("system"))?
+            }
         }
         let machine = self.boot(plug.netns())?;
         let on = running.insert(Running { machine, api_server: None, plug, since: Timestamp::now() });
@@ -219,6 +223,11 @@ impl Node {
         Ok(command)
     }
 
+    /// The path under which the lab sees a file of the node's own mounts.
+    pub(crate) fn path(&self, file: &str) -> Result<PathBuf> {
+        Ok(format!("/proc/{}/root{file}", self.on(&self.lock())?.machine.pid()).into())
+    }
+
     /// Imports an image file.
     ///
     /// # Errors
@@ -296,6 +305,13 @@ impl Node {
 /// The name of the cgroup that holds this node's pods.
 fn cgroup(site: &Site, node: &str) -> String {
     format!("{}/{node}", site.cgroup())
+}
+
+/// The node's directory in the cgroup v2 hierarchy, which may be mounted beside those of v1.
+fn cgroup_v2(site: &Site, node: &str) -> Result<PathBuf> {
+    let mut roots = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].map(Path::new).into_iter();
+    let root = roots.find(|root| root.join("cgroup.controllers").exists()).context("Cilium needs cgroup v2")?;
+    Ok(root.join(cgroup(site, node)))
 }
 
 /// The directories of the cgroup `name`, one per hierarchy.

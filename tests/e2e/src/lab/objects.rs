@@ -102,10 +102,10 @@ impl Catalogue {
             return Ok(resource);
         }
         self.learn(&client.list_core_api_resources("v1").await?, "/api");
-        for group in client.list_api_groups().await?.groups {
-            let version = group.preferred_version.context("a group without a preferred version")?.group_version;
+        // A group lists its preferred version first, but that may lack some of its kinds.
+        for version in client.list_api_groups().await?.groups.into_iter().flat_map(|group| group.versions) {
             // An unavailable API group must not hide the others.
-            if let Ok(resources) = client.list_api_group_resources(&version).await {
+            if let Ok(resources) = client.list_api_group_resources(&version.group_version).await {
                 self.learn(&resources, "/apis");
             }
         }

@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use super::{Lab, registration};
+use crate::cluster::cilium;
 use crate::platform::{NAMESPACE, Platform, condition};
 use crate::wait::{DEFAULT_TIMEOUT, until};
 
@@ -17,13 +18,20 @@ impl Lab {
     /// A part does not settle. The error names it.
     pub fn settle(&self) -> Result<()> {
         let nodes = self.all_nodes();
+        for node in nodes.iter().filter(|_| self.cilium.is_some()) {
+            until(&format!("Cilium's programs on {}", node.name()), cilium::COMPILE_TIMEOUT, || {
+                node.path(cilium::LAST_PROGRAM)?.metadata().map_err(Into::into)
+            })?;
+        }
         nodes.iter().try_for_each(|node| self.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
         self.restore_api_servers()?;
         self.block_on(registration::wait_service_account(&self.kube(), DEFAULT_TIMEOUT))?;
         for node in &nodes {
             // kube-proxy is live before its first sync, so only a rule shows that it works.
             let connect = ["--silent", "--insecure", "--max-time", "1", "https://10.96.0.1/livez"];
-            until(&format!("kube-proxy on {}", node.name()), DEFAULT_TIMEOUT, || node.netns()?.run("curl", &connect))?;
+            until(&format!("the service proxy on {}", node.name()), DEFAULT_TIMEOUT, || {
+                node.netns()?.run("curl", &connect)
+            })?;
         }
         let platform = self.gitops.get().map(|gitops| Platform { lab: self, gitops });
         let Some(platform) = platform.filter(|platform| platform.stack().is_ok()) else { return Ok(()) };

@@ -13,6 +13,7 @@ use tokio::runtime::Runtime;
 
 use super::objects::Catalogue;
 use super::{Lab, LabOptions, log, registration};
+use crate::cluster::cilium::Cilium;
 use crate::cluster::control_plane::ControlPlane;
 use crate::cluster::image::Images;
 use crate::cluster::kubectl::{self, Kubectl};
@@ -41,6 +42,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
     }
     let control_plane = ControlPlane::start(site, options.grace, &members)?;
     log(started, "API server ready");
+    let cilium = Cilium::start(site)?;
     let runtime = Runtime::new().context("start the asynchronous runtime")?;
     let kube = runtime.block_on(kubectl::client(&site.admin_kubeconfig()))?;
     for (node, options) in nodes.iter().zip(&options.nodes) {
@@ -56,6 +58,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         site: Arc::clone(site),
         started,
         control_plane,
+        cilium,
         client,
         images,
         last_number: AtomicU8::new(u8::try_from(options.nodes.len()).context("too many nodes")?),

@@ -20,6 +20,7 @@ use crate::system::syscalls;
 pub struct Netns {
     name: String,
     file: Arc<File>,
+    cgroup_processes: Option<Arc<File>>,
 }
 
 impl Netns {
@@ -40,7 +41,15 @@ impl Netns {
     pub fn open(name: &str) -> Result<Self> {
         let path = Path::new("/run/netns").join(name);
         let file = File::open(&path).with_context(|| format!("open the network namespace {}", path.display()))?;
-        Ok(Self { name: name.to_owned(), file: Arc::new(file) })
+        Ok(Self { name: name.to_owned(), file: Arc::new(file), cgroup_processes: None })
+    }
+
+    /// Makes this handle start its commands in a cgroup, and creates that. Cilium translates only the sockets there.
+    pub(super) fn set_cgroup(&mut self, cgroup: &Path) -> Result<()> {
+        let file = std::fs::create_dir_all(cgroup)
+            .and_then(|()| File::options().write(true).open(cgroup.join("cgroup.procs")));
+        self.cgroup_processes = Some(Arc::new(file.with_context(|| format!("make the cgroup {}", cgroup.display()))?));
+        Ok(())
     }
 
     /// Removes the namespace's name. The kernel frees the namespace with its last process and handle.
@@ -68,6 +77,9 @@ impl Netns {
     /// Makes a prepared command run inside the namespace.
     pub fn enter(&self, command: &mut Command) {
         syscalls::enter_network(command, Arc::clone(&self.file));
+        if let Some(processes) = &self.cgroup_processes {
+            syscalls::enter_cgroup(command, Arc::clone(processes));
+        }
     }
 
     /// Runs a program inside the namespace and returns its standard output.

@@ -2,6 +2,9 @@
 
 use anyhow::{Result, bail};
 
+/// The ranges that contain the pod ranges of all nodes.
+pub(crate) const POD_RANGES: [&str; 2] = ["10.244.0.0/16", "fd00:10:244::/48"];
+
 /// The pod network of a lab, which `LBSTACK_NETWORK` selects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PodNetwork {
@@ -9,6 +12,10 @@ pub enum PodNetwork {
     Ptp,
     /// The network of k3s: Flannel with VXLAN, and kube-proxy in iptables mode.
     Flannel,
+    /// Cilium with VXLAN, and without kube-proxy.
+    Cilium,
+    /// Cilium with native routing and direct server return.
+    CiliumDsr,
 }
 
 impl PodNetwork {
@@ -20,8 +27,22 @@ impl PodNetwork {
         match std::env::var("LBSTACK_NETWORK").unwrap_or_default().as_str() {
             "" | "ptp" => Ok(Self::Ptp),
             "flannel" => Ok(Self::Flannel),
-            other => bail!("LBSTACK_NETWORK is {other}; set it to flannel, or unset it for ptp"),
+            "cilium" => Ok(Self::Cilium),
+            "cilium-dsr" => Ok(Self::CiliumDsr),
+            other => bail!("LBSTACK_NETWORK is {other}; set it to flannel, cilium or cilium-dsr, or unset it for ptp"),
         }
+    }
+
+    /// Whether Cilium runs, in either mode.
+    #[must_use]
+    pub fn is_cilium(self) -> bool {
+        matches!(self, Self::Cilium | Self::CiliumDsr)
+    }
+
+    /// The name of the program that implements Services.
+    #[must_use]
+    pub fn service_proxy(self) -> &'static str {
+        if self.is_cilium() { "cilium-agent" } else { "kube-proxy" }
     }
 
     /// The set in `tests/e2e/tools/sets` that has its programs.
@@ -29,6 +50,7 @@ impl PodNetwork {
         match self {
             Self::Ptp => None,
             Self::Flannel => Some("flannel"),
+            Self::Cilium | Self::CiliumDsr => Some("cilium"),
         }
     }
 }

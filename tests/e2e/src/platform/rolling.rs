@@ -50,7 +50,8 @@ impl Platform<'_> {
     /// # Errors
     /// The rollout does not end.
     pub fn roll_to_paused_proxy(&self, node: &str) -> Result<()> {
-        let signal = |signal| self.lab.signal_on(&*self.lab.node(node)?, "kube-proxy", signal);
+        let signal =
+            |signal| self.lab.signal_on(&*self.lab.node(node)?, self.lab.site().tools.network.service_proxy(), signal);
         signal(Signal::SIGSTOP)?;
         self.lab.apply(&pod_on(node).to_string())?;
         self.lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;

@@ -39,6 +39,12 @@ pub fn enter_network(command: &mut Command, namespace: Arc<File>) {
     unsafe { command.pre_exec(enter) };
 }
 
+/// Makes `command` start in the cgroup whose `cgroup.procs` is `processes`.
+pub fn enter_cgroup(command: &mut Command, processes: Arc<File>) {
+    // SAFETY: `write` is a bare system call.
+    unsafe { command.pre_exec(move || io::Write::write_all(&mut &*processes, b"0")) };
+}
+
 /// Makes `command` start in new namespaces of the given kinds.
 pub fn unshare_at_start(command: &mut Command, namespaces: CloneFlags) {
     // SAFETY: `unshare` is a bare system call.

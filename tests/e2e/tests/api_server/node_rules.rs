@@ -1,9 +1,9 @@
 //! The API server's address with `spec.nodeRules`, in a cluster whose own components depend on it.
 
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::Ipv4Addr;
 use std::thread::sleep;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use e2e::cluster::control_plane::on_nodes::{LAYER2_ADDRESS, ROUTED_ADDRESS};
 use e2e::faults::status;
 use e2e::harness::Test;
@@ -110,7 +110,7 @@ fn bound_first(lab: &Lab) -> Result<()> {
     first.run("ip", &["address", "add", &bound, "dev", "eth0"])?;
     depend_on(lab, LAYER2_ADDRESS)?;
     // The nodes start each component again when it ends.
-    for program in ["kubelet", "kube-proxy", "flanneld"] {
+    for program in ["kubelet", "kube-proxy", "flanneld", "cilium-agent"] {
         let _not_on_this_network = lab.signal_on_nodes(program, Signal::SIGKILL);
     }
     let prepared = switch_on(&platform, layer2_spec(LAYER2_ADDRESS))
@@ -145,6 +145,6 @@ fn dead_server(lab: &Lab) -> Result<()> {
 }
 
 fn connect(lab: &Lab, node: &str, address: Ipv4Addr, port: u16) -> Result<()> {
-    let connect = move || Ok(TcpStream::connect_timeout(&(address, port).into(), TOLERATED_OUTAGE)?);
-    lab.node(node)?.netns()?.within(connect).map(drop).with_context(|| format!("connecting from {node} to {address}"))
+    let (timeout, script) = (TOLERATED_OUTAGE.as_secs().to_string(), format!(": > /dev/tcp/{address}/{port}"));
+    lab.node(node)?.netns()?.run("timeout", &[&timeout, "bash", "-c", &script]).map(drop)
 }

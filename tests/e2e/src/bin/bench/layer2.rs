@@ -4,12 +4,14 @@
 //! Times come from a client that opens a new connection every 10 ms, or from kernel timestamps of frames.
 
 mod answers;
+mod cilium;
 mod faults;
 mod keepalived;
 mod load;
 mod moves;
 mod planned;
 mod power;
+mod reference;
 mod target;
 
 pub(crate) use planned::count;
@@ -19,6 +21,17 @@ use e2e::lab::LabOptions;
 use crate::options::{Area, Part};
 
 pub(crate) const AREA: Area = Area { name: "layer2", parts: PARTS, lab: LabOptions::default, tools: &[] };
+
+/// Needs `LBSTACK_NETWORK=cilium`.
+pub(crate) const ON_CILIUM: Area = Area {
+    name: "cilium",
+    parts: &[Part {
+        name: "power-cuts",
+        what: "the owner loses power, beside Cilium's L2 announcements",
+        measure: power::beside_cilium,
+    }],
+    ..AREA
+};
 
 /// Ordered from least to most disruptive.
 const PARTS: &[Part] = &[
@@ -37,7 +50,7 @@ const PARTS: &[Part] = &[
         measure: faults::on_running_nodes,
     },
     Part { name: "crashes", what: "the owner's speaker is killed while its node runs", measure: planned::crashes },
-    Part { name: "power-cuts", what: "the owner loses power, beside keepalived", measure: power::cuts },
+    Part { name: "power-cuts", what: "the owner loses power, beside keepalived", measure: power::beside_keepalived },
     Part { name: "two-deaths", what: "two of three nodes lose their power at once", measure: power::two_at_once },
     Part { name: "load", what: "many users, and nodes that die one by one", measure: load::while_nodes_die },
 ];

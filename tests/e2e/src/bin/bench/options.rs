@@ -14,11 +14,12 @@ use crate::{addresses, api_server, backlog, bgp, control_plane, cut_off, fast_fa
 /// The rounds of a run whose figures are published.
 pub(crate) const ROUNDS: usize = 5;
 
-const AREAS: [&Area; 10] = [
+const AREAS: [&Area; 11] = [
     &latency::AREA,
     &addresses::AREA,
     &backlog::AREA,
     &layer2::AREA,
+    &layer2::ON_CILIUM,
     &many::AREA,
     &bgp::AREA,
     &fast_failover::AREA,

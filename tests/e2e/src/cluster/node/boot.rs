@@ -80,7 +80,7 @@ fn boot(node: &Specification) -> Result<std::convert::Infallible> {
         supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));
     }
-    start(node, "kube-proxy", &mut programs)?;
+    ["kube-proxy", "cilium-agent"].iter().try_for_each(|name| start_if_configured(node, name, &mut programs))?;
     loop {
         supervise(node, &mut programs, None)?;
     }

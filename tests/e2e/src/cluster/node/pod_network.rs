@@ -3,15 +3,13 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde_json::{Value, json};
 
 use super::config::{write_command, write_json};
-use crate::network::{Host, PodNetwork};
+use crate::cluster::cilium;
+use crate::network::{Host, POD_RANGES, PodNetwork};
 use crate::system::site::{self, Site};
-
-/// The ranges that contain the pod ranges of all nodes.
-const CLUSTER_IPV4: &str = "10.244.0.0/16";
-const CLUSTER_IPV6: &str = "fd00:10:244::/48";
 
 /// The MTU of the segment, less VXLAN's headers.
 const VXLAN_MTU: u16 = 1_450;
@@ -54,6 +52,7 @@ pub(super) fn write(site: &Site, host: &Host, directory: &Path) -> Result<()> {
             flanneld(site, host, directory)?;
             kube_proxy(site, host, directory, "iptables")
         }
+        PodNetwork::Cilium | PodNetwork::CiliumDsr => cilium_agent(site, host, directory),
     }
 }
 
@@ -79,7 +78,7 @@ fn host_local(host: &Host) -> Result<Value> {
 fn flanneld(site: &Site, host: &Host, directory: &Path) -> Result<()> {
     let identity = site.identity(&format!("flannel-{}", host.name), "flannel", "system:masters")?;
     let network = json!({
-        "Network": CLUSTER_IPV4, "EnableIPv6": true, "IPv6Network": CLUSTER_IPV6, "Backend": {"Type": "vxlan"},
+        "Network": POD_RANGES[0], "EnableIPv6": true, "IPv6Network": POD_RANGES[1], "Backend": {"Type": "vxlan"},
     });
     let file = directory.join("flannel.json");
     write_json(&file, &network)?;
@@ -96,6 +95,31 @@ fn flanneld(site: &Site, host: &Host, directory: &Path) -> Result<()> {
     write_command(directory, "flanneld", &command)
 }
 
+/// The script `isolate` keeps the agent from changing the machine. The agent writes the CNI configuration itself.
+fn cilium_agent(site: &Site, host: &Host, directory: &Path) -> Result<()> {
+    let plugin = format!("#!/bin/sh\n{POD_SETTINGS}\nexec {}\n", site.tools.path("cilium-cni").display());
+    site::write_program(&directory.join("cni-bin/cilium-cni"), &plugin)?;
+    // The agent compiles its router addresses into its programs. With random ones, no compiled program could be reused.
+    let (pods, node_config) = (host.pods().context("the host is not a node")?, directory.join("node_config.h"));
+    let ipv4 = pods.ipv4().parse::<Ipv4Net>()?.addr().to_ipv6_mapped();
+    let [ipv4, ipv6] = [ipv4, pods.ipv6().parse::<Ipv6Net>()?.addr()]
+        .map(|network| (network.to_bits() + 1).to_be_bytes().map(|byte| format!("{byte:#x}")).join(", "));
+    site::write(&node_config, format!(" cilium.v4.internal.raw {ipv4}\n cilium.v6.internal.raw {ipv6}\n"))?;
+    let command = [
+        site.tools.path("cilium/bin/isolate"),
+        super::cgroup_v2(site, &host.name)?,
+        node_config,
+        site.tools.path("cilium-agent"),
+        "--config-dir".into(),
+        cilium::settings_directory(site),
+        "--k8s-kubeconfig-path".into(),
+        site.identity(&format!("proxy-{}", host.name), "cilium", "system:masters")?,
+        "--write-cni-conf-when-ready".into(),
+        directory.join("cni/05-cilium.conflist"),
+    ];
+    write_command(directory, "cilium-agent", &command.map(|word| word.display().to_string()))
+}
+
 fn kube_proxy(site: &Site, host: &Host, directory: &Path, mode: &str) -> Result<()> {
     let identity = site.identity(&format!("proxy-{}", host.name), "system:kube-proxy", "lab")?;
     let configuration = json!({
@@ -104,7 +128,7 @@ fn kube_proxy(site: &Site, host: &Host, directory: &Path, mode: &str) -> Result<
         "mode": mode,
         "hostnameOverride": host.name,
         "clientConnection": {"kubeconfig": identity},
-        "clusterCIDR": format!("{CLUSTER_IPV4},{CLUSTER_IPV6}"),
+        "clusterCIDR": POD_RANGES.join(","),
         "detectLocalMode": "ClusterCIDR",
         mode: {"minSyncPeriod": format!("{}ms", site.proxy_sync_period.as_millis())},
         // A namespace may not change these host-wide limits, and 0 leaves them unchanged.

@@ -1,5 +1,5 @@
-//! Power cuts of the owner while the endpoints are on surviving nodes. The same node is keepalived's master, so each cut
-//! gives a sample of both. A second part cuts two of three nodes at once.
+//! Power cuts of the owner while the endpoints are on surviving nodes. The same node owns a reference's address, so
+//! each cut gives a sample of both. A second part cuts two of three nodes at once.
 //!
 //! The figure is the longest outage, from its first failed attempt to the end of the next successful one.
 
@@ -9,39 +9,54 @@ use anyhow::{Context, Result, ensure};
 use e2e::observers::probe::report::Outage;
 use e2e::platform::served::probes::Reports;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
+use e2e::wait::until;
 
+use super::cilium::L2Announcements;
 use super::keepalived::Keepalived;
+use super::reference::{self, Reference};
 use super::target::{AFTERWARDS, Target};
 use crate::report::{Report, millis};
 
 /// An outage depends on when the last heartbeat was sent, so a median needs more samples than for other failures.
 const CUTS_PER_ROUND: usize = 4;
-/// One series for each address that the client probes.
-const SERIES: [&str; 3] = ["power_cut_ms", "power_cut_ipv6_ms", "keepalived_ms"];
 
-pub(crate) fn cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+pub(crate) fn beside_keepalived(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    let series = ["power_cut_ms", "power_cut_ipv6_ms", "keepalived_ms"];
+    cuts(platform, Keepalived::default(), series, rounds * CUTS_PER_ROUND, report)
+}
+
+pub(crate) fn beside_cilium(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    cuts(platform, L2Announcements, ["on_cilium_ms", "on_cilium_ipv6_ms", "cilium_l2_ms"], rounds, report)
+}
+
+/// `series` names the samples of lbstack's two addresses, and of the reference's.
+fn cuts(
+    platform: &Platform<'_>,
+    mut reference: impl Reference,
+    series: [&str; 3],
+    count: usize,
+    report: &mut Report,
+) -> Result<()> {
     let (lab, target) = (platform.lab, Target::deploy(platform)?);
     platform.end_hold_downs()?;
     let owner = target.served.wait_owner()?;
     target.keep_off(&owner)?;
-    let mut keepalived = Keepalived::start(lab, &owner)?;
-    let addresses = [target.served.addresses(), &[keepalived.address]].concat();
-    for _ in 0..rounds * CUTS_PER_ROUND {
+    reference::create_service(lab)?;
+    let addresses = [target.served.addresses(), &[reference::address()]].concat();
+    for _ in 0..count {
         target.served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
-        keepalived.wait_master(platform)?;
+        reference.move_to(platform, &owner)?;
         let probe = target.probe(&addresses)?;
-        keepalived.expect_end(&owner);
         lab.node(&owner)?.power_off()?;
         sleep(AFTERWARDS);
+        let answered = probe.answered();
+        until("every address to answer", DEFAULT_TIMEOUT, || {
+            (probe.answered() > answered).then_some(()).context("one is silent")
+        })?;
         let outages = outages(&probe.stop()?)?;
-        lab.log(format_args!("{SERIES:?}: {outages:.0?}"));
-        SERIES.iter().zip(outages).for_each(|(series, took)| report.sample(*series, took));
-
-        lab.node(&owner)?.power_on()?;
-        lab.wait_node(&owner, true, DEFAULT_TIMEOUT)?;
-        keepalived.start_on(&owner)?;
-        platform.wait_speakers()?;
-        platform.end_hold_downs()?;
+        lab.log(format_args!("{series:?}: {outages:.0?}"));
+        series.iter().zip(outages).for_each(|(series, took)| report.sample(*series, took));
+        lab.repair()?;
     }
     Ok(())
 }

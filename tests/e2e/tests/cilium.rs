@@ -1,0 +1,107 @@
+//! What only a lab with Cilium can show. `main.rs` leaves this suite out on other pod networks.
+
+use std::fs;
+use std::net::IpAddr;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
+use e2e::cluster::cilium::COMPILE_TIMEOUT;
+use e2e::harness::{Suite, Test};
+use e2e::lab::{Lab, LabOptions};
+use e2e::observers::checker::Span;
+use e2e::platform::served::probes::{Probes, url};
+use e2e::platform::service::{ALLOCATED, ANNOUNCED};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, workload};
+use e2e::system::command;
+use e2e::wait::until;
+use jiff::Timestamp;
+use serde_json::json;
+
+pub(crate) const SUITE: Suite = Suite { name: "cilium", areas: &[("cluster", TESTS)], lab: LabOptions::default };
+
+const TESTS: &[(&str, Test)] = &[
+    ("long::agents_change_nothing_outside_their_nodes", isolation),
+    ("long::services_keep_their_addresses_in_the_move_from_l2_announcements", move_in),
+];
+
+const APPS: &str = "apps";
+/// In the order of creation, which is not the order in which lbstack would allocate.
+const SERVICES: [&str; 3] = ["web", "mail", "dns"];
+const CILIUMS_OBJECTS: &str = "apiVersion: cilium.io/v2
+kind: CiliumLoadBalancerIPPool
+metadata: {name: lan}
+spec: {blocks: [{start: 192.168.33.200, stop: 192.168.33.239}]}
+---
+apiVersion: cilium.io/v2alpha1
+kind: CiliumL2AnnouncementPolicy
+metadata: {name: lan}
+spec: {loadBalancerIPs: true}
+";
+
+/// `make e2e-networks` runs this first, so that the other tests find the agents' programs compiled.
+fn isolation(lab: &Lab) -> Result<()> {
+    lab.apply(&workload::daemon_set("default", "web").to_string())?;
+    lab.kubectl(&["rollout", "status", "daemonset/web", &format!("--timeout={}s", COMPILE_TIMEOUT.as_secs())])?;
+    // This socket is in the node's network namespace, but not in its cgroup.
+    let connect = || Ok(std::net::TcpStream::connect_timeout(&"10.96.0.1:443".parse()?, Duration::from_secs(1))?);
+    ensure!(lab.node("a")?.netns()?.within(connect).is_err(), "an agent translates sockets outside its node's cgroup");
+    for agent in command::run("pgrep", &["-x", "cilium-agent"])?.lines() {
+        let root = format!("/proc/{agent}/root");
+        let sysctl = fs::File::options().write(true).open(format!("{root}/proc/sys/kernel/timer_migration"));
+        ensure!(sysctl.is_err(), "an agent can write the machine's sysctls");
+        for hidden in ["/sys/fs/cgroup", "/sys/fs/bpf"] {
+            ensure!(fs::read_dir(format!("{root}{hidden}"))?.count() == 0, "an agent sees the machine's {hidden}");
+        }
+    }
+    Ok(())
+}
+
+/// The steps of docs/cilium.md. The lab itself fails the test if an address changes.
+fn move_in(lab: &Lab) -> Result<()> {
+    let (platform, cilium) = (Platform::new(lab)?, lab.cilium().context("the lab runs no Cilium")?);
+    lab.kubectl(&["label", "nodes", "--all", &format!("{EXCLUDE_FROM_LOAD_BALANCERS}=")])?;
+    cilium.configure(lab.site(), &[("default-lb-service-ipam", "lbipam")])?;
+    let addresses = serve_with_cilium(&platform)?;
+    let (began, probes) = (Timestamp::now(), Probes::start(&lab.client(), &addresses)?);
+
+    let stack = command::output(lab.command("lbstack").args(["convert", "--from-cluster"]))?;
+    cilium.configure(lab.site(), &[("default-lb-service-ipam", "none")])?;
+    platform.install(&stack)?;
+    SERVICES.iter().try_for_each(|name| platform.wait_reason((APPS, name), ALLOCATED, "Allocated").map(drop))?;
+    let status = String::from_utf8(lab.command("lbstack").arg("status").output()?.stdout)?;
+    lab.log(&status);
+    ensure!(status.contains("CiliumL2AnnouncementPolicy lan"), "`status` does not name the second announcer");
+
+    lab.kubectl(&["delete", "CiliumL2AnnouncementPolicy,CiliumLoadBalancerIPPool", "lan"])?;
+    for (name, address) in SERVICES.iter().zip(&addresses) {
+        platform.wait_reason((APPS, name), ANNOUNCED, "Announced")?;
+        platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
+    }
+    lab.log("only lbstack answers");
+    // Both products answered until now.
+    lab.observers().declare(|declared| declared.partitions.push(Span { from: began, to: Timestamp::now() }));
+    lab.client().netns().run("ip", &["neigh", "flush", "all"])?;
+    sleep(2 * TOLERATED_OUTAGE);
+    let report = probes.stop()?;
+    lab.log(&report);
+    ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{report}");
+    platform.wait_not_degraded().map(drop)
+}
+
+fn serve_with_cilium(platform: &Platform<'_>) -> Result<Vec<IpAddr>> {
+    let lab = platform.lab;
+    lab.apply(CILIUMS_OBJECTS)?;
+    lab.apply(&workload::manifest(&[workload::namespace(APPS), workload::deployment(APPS, "web", 3)]))?;
+    lab.kubectl(&["rollout", "status", "-n", APPS, "deployment/web", "--timeout=60s"])?;
+    let serve = |name: &str| {
+        let mut service = workload::service(APPS, "web");
+        service["metadata"]["name"] = json!(name);
+        lab.apply(&service.to_string())?;
+        let address = platform.wait_address(APPS, name, DEFAULT_TIMEOUT)?.parse()?;
+        until("a page through Cilium's announcement", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address)))?;
+        Ok(address)
+    };
+    SERVICES.into_iter().map(serve).collect()
+}
