@@ -133,7 +133,9 @@ fn open(interface: &str) -> Result<Socket> {
     socket.set_nonblocking(true)?;
     while socket.recv(&mut []).is_ok() {}
     socket.set_nonblocking(false)?;
-    setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER)?;
+    // In a user namespace, the buffer is limited to `net.core.rmem_max`.
+    setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER)
+        .or_else(|_| socket.set_recv_buffer_size(RECEIVE_BUFFER))?;
     setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
     setsockopt(&socket, sockopt::RxqOvfl, &1)?;
     socket.set_read_timeout(Some(READ_TIMEOUT))?;
