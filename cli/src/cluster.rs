@@ -120,6 +120,18 @@ impl Cluster {
         Ok(objects)
     }
 
+    /// The objects of a namespace that match a label selector.
+    pub(crate) fn select(
+        &self,
+        api_version: &str,
+        plural: &str,
+        namespace: &str,
+        labels: &str,
+    ) -> anyhow::Result<Vec<Value>> {
+        let request = resource(api_version, plural, Some(namespace)).list(&ListParams::default().labels(labels))?;
+        Ok(self.wait(plural, self.client.request::<Page<Value>>(request))?.map(|page| page.items).unwrap_or_default())
+    }
+
     /// One object; `None` if it does not exist.
     pub(crate) fn get(
         &self,

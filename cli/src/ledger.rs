@@ -5,15 +5,13 @@ use std::net::IpAddr;
 
 use crds::names::object;
 use operator_core::address::input::request::is_ours;
+use operator_core::address::registry::ledger::HOLDERS;
 use operator_core::address::{Ledger, ServiceKey};
 use serde_json::json;
 
 use crate::cluster::ClusterArgs;
 use crate::live::{Installation, Source as _};
 use crate::output::{Format, list, table, warn};
-
-/// The key of the ConfigMap. It names no pool, so the operator's limit for one pool does not apply to its lines.
-const KEY: &str = "holders";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -37,10 +35,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     for facts in cluster.services()?.iter().map(|view| view.facts()).filter(|facts| is_ours(facts, live.class())) {
         facts.status.addresses.iter().for_each(|address| holders.entry(*address).or_default().push(facts.key.clone()));
     }
-    let lines: String = holders.iter().map(|(address, services)| format!("{address} {}\n", services[0])).collect();
-    let data = BTreeMap::from([(KEY.to_owned(), lines)]);
+    let lines = Vec::from_iter(
+        holders.iter().flat_map(|(address, services)| services.iter().map(move |it| format!("{address} {it}\n"))),
+    );
+    let data = BTreeMap::from([(HOLDERS.to_owned(), lines.concat())]);
     if args.output != Format::Table {
-        warn_of_limits(&holders, &data);
+        warn_of_limit(lines.len(), &data);
     }
     let manifest = json!({
         "apiVersion": "v1",
@@ -57,18 +57,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     args.output.print(&manifest, |_| table(&["ADDRESS", "SERVICE"], rows))
 }
 
-fn warn_of_limits(holders: &BTreeMap<IpAddr, Vec<ServiceKey>>, data: &BTreeMap<String, String>) {
-    for (address, services) in holders.iter().filter(|(_, services)| services.len() > 1) {
-        warn(&format!(
-            "{} share {address}, but the ledger gives it back only to the first; annotate each with lbstack.dev/loadBalancerIPs",
-            list(services)
-        ));
-    }
+fn warn_of_limit(lines: usize, data: &BTreeMap<String, String>) {
     let kept: usize = Ledger::read(data).0.write().values().map(|text| text.lines().count()).sum();
-    if kept < holders.len() {
+    if kept < lines {
         warn(&format!(
             "the operator keeps only the last {kept} of these {} lines; use reservations for the others",
-            holders.len()
+            lines
         ));
     }
 }

@@ -14,6 +14,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::leader::Leadership;
 use crate::platform::Platform;
 
 /// The namespace into which the manifests and the documentation install lbstack.
@@ -30,6 +31,8 @@ pub(crate) trait Source {
     fn config_map(&self, namespace: &str, name: &str) -> anyhow::Result<Option<Value>>;
     fn services(&self) -> anyhow::Result<Vec<ServiceView>>;
     fn platform(&self) -> Arc<Platform>;
+    fn select(&self, api_version: &str, plural: &str, namespace: &str, labels: &str) -> anyhow::Result<Vec<Value>>;
+    fn leadership(&self, namespace: &str) -> Leadership;
 }
 
 impl Source for Cluster {
@@ -51,6 +54,14 @@ impl Source for Cluster {
 
     fn platform(&self) -> Arc<Platform> {
         Arc::new(Platform::read(self))
+    }
+
+    fn select(&self, api_version: &str, plural: &str, namespace: &str, labels: &str) -> anyhow::Result<Vec<Value>> {
+        Cluster::select(self, api_version, plural, namespace, labels)
+    }
+
+    fn leadership(&self, namespace: &str) -> Leadership {
+        Leadership::read(self, namespace)
     }
 }
 

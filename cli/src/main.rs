@@ -15,6 +15,7 @@ mod convert;
 mod desired;
 mod finding;
 mod init;
+mod leader;
 mod ledger;
 mod live;
 mod manifests;

@@ -18,6 +18,7 @@ use operator_core::stack::configuration::approval;
 use serde::{Deserialize as _, Serialize};
 
 use crate::cluster::ClusterArgs;
+use crate::leader::Leadership;
 use crate::live::{DECLARED_DEAD, Installation, reports};
 use crate::output::Format;
 use crate::platform;
@@ -64,6 +65,9 @@ pub(crate) struct Status {
     /// If there is no stack, what that means for the speakers.
     #[serde(skip_serializing_if = "Option::is_none")]
     without_stack: Option<String>,
+    /// If no operator leads, what that means.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    without_operator: Option<String>,
     ready: bool,
     /// The operator has seen the latest version of the stack.
     is_current: bool,
@@ -84,6 +88,8 @@ pub(crate) struct Status {
     services: usize,
     served: Vec<Served>,
     waiting: Vec<Waiting>,
+    /// The Services that are announced and fail their probes.
+    unreachable: Vec<Waiting>,
 }
 
 #[derive(Debug, Serialize)]
@@ -121,7 +127,7 @@ struct Session {
     status: SessionStatus,
 }
 
-/// A Service that lacks an address, or whose address is not announced.
+/// A Service that lacks an address, is not announced or does not answer.
 #[derive(Debug, Serialize)]
 struct Waiting {
     service: String,
@@ -171,6 +177,17 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
         let addresses = service.observed_status().addresses;
         status.served.push(Served { service: service.key().to_string(), addresses });
         status.waiting.extend(waiting(service, &announcements));
+        let failed = service.observed_status().reachable.filter(|found| found.status == "False");
+        status.unreachable.extend(failed.map(|it| Waiting {
+            service: service.key().to_string(),
+            reason: it.reason,
+            message: it.message,
+        }));
+    }
+    match live.cluster.leadership(&live.namespace) {
+        Leadership::Leads => {}
+        Leadership::Vacant(message) => (status.ready, status.without_operator) = (false, Some(message)),
+        Leadership::Unknown(message) => status.notes.push(message),
     }
     Ok(status)
 }

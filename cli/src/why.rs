@@ -1,4 +1,4 @@
-//! `lbstack why`: follows an address from its pool to the nodes and peers that announce it.
+//! `lbstack why`: follows an address from its pool to the nodes and peers that announce it, and on to the pods.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -14,6 +14,7 @@ use serde::Deserialize as _;
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
 use crate::cluster::ClusterArgs;
+use crate::leader::Leadership;
 use crate::live::Installation;
 use crate::output::{Format, Tone, list, safe};
 use crate::platform;
@@ -23,6 +24,7 @@ mod blame;
 mod chain;
 mod connect;
 mod nodes;
+mod pods;
 mod trace;
 mod warnings;
 
@@ -110,10 +112,22 @@ pub(crate) fn explain(
     slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
     let facts =
         Facts { content: &content, speakers: speakers.collect(), announcements, ledger: live.ledger()?, slow_failover };
-    let mut chain = match subject.parse::<IpAddr>() {
-        Ok(address) => trace::address(&facts, address, &services),
-        Err(_) => trace::service(&facts, find(&services, subject, namespace, default_namespace)?),
+    let (mut chain, holders) = if let Ok(address) = subject.parse::<IpAddr>() {
+        let holders = Vec::from_iter(services.iter().filter(|it| it.observed_status().addresses.contains(&address)));
+        (trace::address(&facts, address, &holders), holders)
+    } else {
+        let service = find(&services, subject, namespace, default_namespace)?;
+        (trace::service(&facts, service), vec![service])
     };
+    let holders = holders.into_iter().filter(|_| !chain.targets.is_empty());
+    let behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, holder)).collect();
+    chain.fails_behind_node = behind_node.iter().any(|link| link.state == State::Broken);
+    chain.links.extend(behind_node);
+    match live.cluster.leadership(&live.namespace) {
+        Leadership::Leads => {}
+        Leadership::Vacant(message) => chain.links.insert(0, Link::new("Operator", State::Warning, message)),
+        Leadership::Unknown(message) => chain.links.push(Link::new("Operator", State::Info, message)),
+    }
     if connect {
         connect::check(&facts, &mut chain);
     }
@@ -156,6 +170,7 @@ fn text(chain: &Chain) -> String {
     let state = match (chain.announced, chain.reachable) {
         (false, _) => Tone::Bad.paint("is not announced"),
         (true, Some(false)) => Tone::Bad.paint("is announced, but this machine cannot connect"),
+        (true, _) if chain.fails_behind_node => Tone::Bad.paint("is announced, but does not answer"),
         (true, _) if has_warning => Tone::Warning.paint("is announced, with warnings"),
         (true, _) => Tone::Good.paint("is announced"),
     };

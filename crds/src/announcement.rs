@@ -174,6 +174,11 @@ reasons! {
          gateways";
     AwaitingTurn = "AwaitingTurn", Info, "the session keeps its old settings until the new ones work on other nodes",
         "if this stays, the stack's condition PeersEstablished names the node on which they fail";
+    NodeNotForwarding = "NodeNotForwarding", Warning, "a Service fails through one node and answers through another",
+        "on that node, check IP forwarding, the firewall's forward chain, rp_filter, bridge-nf-call-iptables on a bridged \
+         interface, and the pod network; restart its service proxy if a firewall reload has flushed its rules";
+    SessionDown = "SessionDown", Warning, "a BGP session that Ready does not require is down, so fewer paths remain",
+        "repair the session, or remove the peer; `lbstack status` shows each session's last error";
 }
 
 impl AnnouncementReason {

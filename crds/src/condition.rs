@@ -68,6 +68,8 @@ string_enum! {
         ServiceAnnounced = "lbstack.dev/Announced",
         /// Abnormal-true, on the stack and on a pool: a check found something that stops or weakens traffic.
         Degraded = "Degraded",
+        /// On a Service: whether it answers a probe through the node that announces it.
+        ServiceReachable = "lbstack.dev/Reachable",
     }
 }
 

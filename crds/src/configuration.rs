@@ -90,6 +90,9 @@ pub struct Content {
     /// The switch `nodeRules`. A speaker has rules only if the install allows that too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub node_rules: bool,
+    /// `reachabilityProbes` is false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_probes: bool,
     /// How this configuration reaches the speakers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rollout: Rollout,

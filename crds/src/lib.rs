@@ -17,6 +17,7 @@ pub mod ip_address_pool;
 pub mod l2_advertisement;
 pub mod names;
 pub mod range;
+pub mod reachability;
 pub mod resolve;
 pub mod schema;
 pub mod selector;

@@ -96,6 +96,8 @@ pub mod annotation {
     pub const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
     /// On a Service: `true` lets `fastFailover.pods` mark all its pods, and `false` exempts them.
     pub const FAST_FAILOVER: &str = "lbstack.dev/fast-failover";
+    /// On a Service: `false` turns its reachability probes off.
+    pub const REACHABILITY_PROBES: &str = "lbstack.dev/reachability-probes";
     /// MetalLB's current and former prefixes, in order of precedence. Both rank below [`PREFIX`].
     pub const METALLB_PREFIXES: [&str; 2] = ["metallb.io/", "metallb.universe.tf/"];
     /// Set by MetalLB, under its current or former prefix, on a Service whose address it allocated.

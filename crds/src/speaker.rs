@@ -13,6 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::announcement::AnnouncementReason;
+use crate::reachability::ProbeResult;
 
 /// Identifies the node of a speaker.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -101,6 +102,12 @@ pub struct SpeakerStatus {
     /// them, because all would report the same.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unserved: Vec<UnservedService>,
+    /// The results of the reachability probes that this speaker sends through other nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub probes: Vec<ProbeResult>,
+    /// The sysctls of this node that could explain a failed probe through it. By themselves they are no problem.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub suspect_settings: Vec<String>,
 }
 
 /// A Service that gets no traffic on one of its addresses.
@@ -179,7 +186,7 @@ impl Warning {
     }
 }
 
-fn parse_ranges(addresses: &str) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+pub(crate) fn parse_ranges(addresses: &str) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
     addresses.split(',').filter_map(|entry| crate::range::parse(entry).ok())
 }
 

@@ -113,6 +113,10 @@ pub struct LoadBalancerStackSpec {
     /// How a change reaches the speakers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<Rollout>,
+    /// Lets the speakers send TCP SYNs to each Service through each other's nodes, and report the result in the Service's
+    /// condition `lbstack.dev/Reachable`. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reachability_probes: Option<bool>,
 }
 
 /// How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others

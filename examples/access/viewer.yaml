@@ -1,5 +1,5 @@
-# Read-only access that is enough for `lbstack ui`, `status` and `why`, except for their platform checks. It includes no
-# Secret. Grant it with:
+# Read-only access that is enough for `lbstack ui`, `status` and `why`, except for their checks of the platform and of
+# pods. It includes no Secret. Grant it with:
 #
 #   kubectl create clusterrolebinding lbstack-viewer --clusterrole=lbstack-viewer --group=network-team
 apiVersion: rbac.authorization.k8s.io/v1
@@ -20,3 +20,7 @@ rules:
     resources: [configmaps]
     resourceNames: [lbstack-configuration, lbstack-ledger]
     verbs: [get, list, watch]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [lbstack-operator]
+    verbs: [get]

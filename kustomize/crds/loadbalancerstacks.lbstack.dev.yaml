@@ -1351,6 +1351,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              reachabilityProbes:
+                description: "Lets the speakers send TCP SYNs to each Service through each other's nodes, and report the result in the Service's condition `lbstack.dev/Reachable`. Default: true."
+                type: boolean
               readyPolicy:
                 description: "Which problems make the stack not Ready. `Lenient`: only failures of the load balancer itself. `Strict`: exhausted pools too. Default: `Lenient`."
                 enum:

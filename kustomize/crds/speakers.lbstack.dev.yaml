@@ -360,6 +360,35 @@ spec:
                   speaker's first report.
                 format: int64
                 type: integer
+              probes:
+                description: >-
+                  The results of the reachability probes that this speaker sends through other
+                  nodes.
+                items:
+                  description: What a speaker has found for one port of some addresses, through one node.
+                  properties:
+                    addresses:
+                      description: The addresses, in the format of `addressGroups[].addresses`.
+                      type: string
+                    node:
+                      description: The node to which the probes were sent.
+                      type: string
+                    port:
+                      description: The port, such as `443/TCP`.
+                      type: string
+                    reason:
+                      description: The result, as a reason of the condition `lbstack.dev/Reachable`.
+                      type: string
+                    suspectsPod:
+                      description: "Whether a pod is the likelier cause of a failure: its Service is `Local`, and others answer through the node."
+                      type: boolean
+                  required:
+                  - addresses
+                  - node
+                  - port
+                  - reason
+                  type: object
+                type: array
               reportOnly:
                 description: >-
                   Whether the speaker's last write left `member`, `nodeAddresses` and the
@@ -371,6 +400,13 @@ spec:
                   The number of BGP sessions, as `established/desired`. It is absent if the node
                   has no peers.
                 type: string
+              suspectSettings:
+                description: >-
+                  The sysctls of this node that could explain a failed probe through it. By
+                  themselves they are no problem.
+                items:
+                  type: string
+                type: array
               unserved:
                 description: >-
                   The first 200 Services that get no traffic on an address even if it is

@@ -7,7 +7,7 @@
 //!
 //! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
 //! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `api_server`,
-//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `node_rules`, `status`, `metrics`.
+//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `node_rules`, `reachability`, `status`, `metrics`.
 
 mod api_server;
 mod args;
@@ -20,6 +20,7 @@ mod layer2;
 mod med_counter;
 mod metrics;
 mod node_rules;
+mod reachability;
 mod status;
 #[cfg(test)]
 mod testing;
@@ -126,6 +127,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     };
     let layer2::Layer2 { announcer, membership, decisions, released } = layer2::start(&mut tasks, args, setup)?;
     let (links, reports) = (host.links.clone(), bgp.reports.clone());
+    let probe_results = reachability::start(&mut tasks, snapshots.clone(), links.clone(), decisions.clone());
     let inputs = node_rules::Inputs { snapshots, links, api_server, decisions: decisions.clone(), reports };
     let rule_warnings = node_rules::start(&mut tasks, args, inputs, rules_ready);
 
@@ -133,6 +135,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     tasks.spawn(
         status_writer(args, client, &metrics)
             .with_rule_warnings(rule_warnings)
+            .with_probe_results(probe_results)
             .run(decisions.clone(), bgp.reports.clone()),
     );
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());

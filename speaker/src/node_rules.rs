@@ -42,6 +42,9 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
+/// The kernel loads these on demand, but SELinux does not let a container cause that.
+const MODULES: &str = "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet, nft_fib_inet, nft_numgen and nft_fwd_netdev";
+
 /// The reasons that [`Warnings`] can have.
 pub(crate) const WARNINGS: [AnnouncementReason; 2] =
     [AnnouncementReason::NodeRulesNotApplied, AnnouncementReason::AsymmetricReturnPath];
@@ -179,7 +182,7 @@ fn refused(what: &str, linux: &str, error: &io::Error) -> Warning {
     let fix = if error.kind() == io::ErrorKind::PermissionDenied {
         "let the speaker pods keep the capability NET_ADMIN, or turn spec.nodeRules off".to_owned()
     } else {
-        format!("use Linux {linux} or newer with the nftables modules, or turn spec.nodeRules off")
+        format!("use Linux {linux} or newer and list {MODULES} in /etc/modules-load.d, or turn spec.nodeRules off")
     };
     Warning::new(AnnouncementReason::NodeRulesNotApplied, format!("the kernel refuses {what}: {error}")).with_fix(fix)
 }

@@ -29,6 +29,7 @@ mod groups;
 pub(crate) mod http;
 mod pace;
 pub(crate) mod reasons;
+mod undeclared;
 mod urgency;
 mod warnings;
 pub(crate) mod writer;
@@ -85,6 +86,8 @@ pub(crate) fn status(
         report_only: false,
         lost_nodes: names(&decision.lost_nodes),
         unserved: unserved(decision),
+        probes: Vec::new(),
+        suspect_settings: decision.suspect_settings.as_ref().unwrap_or(&present.suspect_settings).clone(),
     }
 }
 

@@ -111,6 +111,7 @@ pub(crate) fn service(name: &str, address: &str) -> HeldService {
             in_use: false,
             always_announce: false,
             has_source_ranges: false,
+            probing: Default::default(),
             health_check_port: None,
         }),
         class: None,

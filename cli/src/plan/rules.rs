@@ -53,7 +53,7 @@ const RULES: [Rule; 29] = [
     ),
     (
         &[Stack],
-        r"spec\.(interval|readyPolicy|rollout|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))",
+        r"spec\.(interval|readyPolicy|rollout|reachabilityProbes|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))",
         Harmless,
         "it moves no address and stops no announcement",
     ),

@@ -6,7 +6,7 @@ use crds::speaker::SessionState;
 use crds::stack_status::PoolStatus;
 use k8s_openapi::jiff::Timestamp;
 
-use super::{Node, Session, Status, is_ready};
+use super::{Node, Session, Status, Waiting, is_ready};
 use crate::output::{Tone, list, safe, table};
 use crate::platform::Severity;
 
@@ -25,8 +25,9 @@ pub(super) fn text(status: &Status, all: bool) -> String {
     nodes.sort_by_key(|node| node.ready && node.problems.is_empty());
     let mut sessions: Vec<_> = status.sessions.iter().collect();
     sessions.sort_by_key(|session| (session.status.state == SessionState::Established, &session.status.peer));
-    let waiting =
-        status.waiting.iter().map(|found| vec![found.service.clone(), found.reason.clone(), found.message.clone()]);
+    let services = |all: &[Waiting]| {
+        all.iter().map(|it| vec![it.service.clone(), it.reason.clone(), it.message.clone()]).collect()
+    };
     [
         heading(status),
         section(
@@ -38,13 +39,15 @@ pub(super) fn text(status: &Status, all: bool) -> String {
             &["PEER", "NODE", "ADDRESS", "STATE", "FOR", "PREFIXES", "BFD", "LAST ERROR"],
             sessions.into_iter().map(session_row).collect(),
         ),
-        section(&["WAITING SERVICE", "REASON", "MESSAGE"], waiting.collect()),
+        section(&["WAITING SERVICE", "REASON", "MESSAGE"], services(&status.waiting)),
+        section(&["UNREACHABLE SERVICE", "REASON", "MESSAGE"], services(&status.unreachable)),
     ]
     .concat()
 }
 
 fn heading(status: &Status) -> String {
-    let mut lines = Vec::new();
+    let mut lines =
+        Vec::from_iter(status.without_operator.iter().map(|message| ("Operator", Tone::Bad.paint(message))));
     match &status.stack {
         Some(name) => lines.push(("Stack", safe(&format!("{}/{name}", status.namespace)).into_owned())),
         None => {
@@ -53,8 +56,16 @@ fn heading(status: &Status) -> String {
         }
     }
     let ready = status.conditions.iter().find(|found| is_ready(found));
-    if status.stack.is_some() && !status.is_current {
-        lines.push(("Ready", Tone::Warning.paint("Unknown") + ": the operator has not seen this version of the stack"));
+    if let Some(ready) = ready.filter(|_| status.without_operator.is_some()) {
+        lines.push((
+            "Ready",
+            format!("{}; the last operator wrote {}", Tone::Warning.paint("Unknown"), safe(&ready.status)),
+        ));
+    } else if status.stack.is_some() && !status.is_current {
+        lines.push((
+            "Ready",
+            Tone::Warning.paint("Unknown") + ": the operator has not finished with this version of the stack",
+        ));
     } else if let Some(ready) = ready {
         let tone = if status.ready { Tone::Good } else { Tone::Bad };
         lines.push(("Ready", format!("{} ({})", tone.paint(&ready.status), safe(&ready.message))));
@@ -69,7 +80,12 @@ fn heading(status: &Status) -> String {
         (label, safe(&found.to_string()).into_owned())
     }));
     lines.extend(status.notes.iter().map(|note| ("Note", safe(note).into_owned())));
-    lines.push(("Services", format!("{} served, {} waiting", status.services, status.waiting.len())));
+    let unreachable = if status.unreachable.is_empty() {
+        String::new()
+    } else {
+        format!(", {} unreachable", status.unreachable.len())
+    };
+    lines.push(("Services", format!("{} served, {} waiting{unreachable}", status.services, status.waiting.len())));
     lines.into_iter().map(|(label, text)| format!("{:<11}{text}\n", format!("{label}:"))).collect()
 }
 

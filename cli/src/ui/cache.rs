@@ -11,6 +11,8 @@ use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
 use serde_json::{Value, json};
 
+use crate::cluster::Cluster;
+use crate::leader::Leadership;
 use crate::live::Source;
 use crate::platform::Platform;
 
@@ -24,27 +26,42 @@ pub(super) struct Cache {
     /// By plural and name.
     objects: BTreeMap<&'static str, BTreeMap<String, Arc<Value>>>,
     platform: Arc<Platform>,
+    leadership: Leadership,
+    /// Reads the endpoints and pods of one Service on demand. Watching all of them would cost too much.
+    pub(super) cluster: Option<Arc<Cluster>>,
 }
 
-/// An event of one watch, or a new reading of the platform.
+/// An event of one watch, or a new reading of the platform or the Lease.
 pub(super) enum Change {
     Service(Event<ServiceView>),
     /// With the plural of the resource.
     Object(&'static str, Event<DynamicObject>),
     Platform(Arc<Platform>),
+    Leadership(Leadership),
 }
 
 impl Change {
     /// Whether the cache now has everything from this change's stream.
     pub(super) fn completes_list(&self) -> bool {
-        matches!(self, Self::Service(Event::InitDone) | Self::Object(_, Event::InitDone) | Self::Platform(_))
+        matches!(
+            self,
+            Self::Service(Event::InitDone) | Self::Object(_, Event::InitDone) | Self::Platform(_) | Self::Leadership(_)
+        )
     }
 }
 
 impl Cache {
     pub(super) fn new(server: &str, namespace: &str) -> Self {
         let (server, namespace) = (server.to_owned(), namespace.to_owned());
-        Self { server, namespace, services: BTreeMap::new(), objects: BTreeMap::new(), platform: Arc::default() }
+        Self {
+            server,
+            namespace,
+            services: BTreeMap::new(),
+            objects: BTreeMap::new(),
+            platform: Arc::default(),
+            leadership: Leadership::default(),
+            cluster: None,
+        }
     }
 
     /// Each watch must list only once: a second list would not remove the objects that it lacks.
@@ -66,6 +83,7 @@ impl Cache {
                 }
             }
             Change::Platform(platform) => self.platform = platform,
+            Change::Leadership(leadership) => self.leadership = leadership,
         }
     }
 
@@ -93,5 +111,13 @@ impl Source for Cache {
 
     fn platform(&self) -> Arc<Platform> {
         Arc::clone(&self.platform)
+    }
+
+    fn select(&self, api_version: &str, plural: &str, namespace: &str, labels: &str) -> anyhow::Result<Vec<Value>> {
+        self.cluster.as_ref().context("the page has no connection")?.select(api_version, plural, namespace, labels)
+    }
+
+    fn leadership(&self, _: &str) -> Leadership {
+        self.leadership.clone()
     }
 }

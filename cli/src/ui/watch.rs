@@ -24,6 +24,7 @@ use tokio::time::{sleep, timeout};
 
 use super::cache::{Cache, Change};
 use crate::cluster::{Cluster, cause};
+use crate::leader::{Leadership, RENEWAL};
 use crate::live::Source as _;
 
 /// The API server ends each watch request after this time, so the watcher notices a dead connection soon after.
@@ -53,7 +54,8 @@ pub(super) enum Update {
 
 /// Starts to follow the cluster, beginning with an empty cache.
 pub(super) fn start(cluster: Arc<Cluster>, namespace: &str) -> Receiver<Update> {
-    let empty = Cache::new(&cluster.server, namespace);
+    let mut empty = Cache::new(&cluster.server, namespace);
+    empty.cluster = Some(Arc::clone(&cluster));
     let (sender, receiver) = channel(Update::Loading);
     tokio::spawn(async move {
         let api = Api::namespaced(cluster.client.clone(), &empty.namespace);
@@ -101,6 +103,7 @@ async fn follow(
 ) -> anyhow::Result<Infallible> {
     let mut watches = watches(&cluster.client, &cache.namespace);
     watches.push(poll_platform(Arc::clone(cluster)));
+    watches.push(poll_leadership(Arc::clone(cluster), cache.namespace.clone()));
     for watch in &mut watches {
         while let Some(change) = watch.try_next().await? {
             let is_listed = change.completes_list();
@@ -158,6 +161,21 @@ fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Cha
         }
     });
     readings.boxed()
+}
+
+/// Yields the first reading and each change. A watch would redraw the page at every renewal, and show nothing at expiry.
+fn poll_leadership(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
+    let read = move || cluster.leadership(&namespace);
+    let changes = stream::try_unfold((read, None), async |(read, known)| {
+        loop {
+            let leadership = spawn_blocking(read.clone()).await?;
+            if known.as_ref() != Some(&leadership) {
+                return Ok(Some((Change::Leadership(leadership.clone()), (read, Some(leadership)))));
+            }
+            sleep(if matches!(leadership, Leadership::Unknown(_)) { RETRY_FORBIDDEN } else { RENEWAL }).await;
+        }
+    });
+    changes.boxed()
 }
 
 /// A resource whose CRD is missing counts as empty, and is listed again until the operator has installed it.

@@ -41,6 +41,9 @@ pub(crate) struct Chain {
     /// Whether every connection of `--connect` succeeded; `None` if none was checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) reachable: Option<bool>,
+    /// Whether the endpoints, the pods or the probes show a fault.
+    #[serde(rename = "failsBehindNode", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) fails_behind_node: bool,
     pub(super) links: Vec<Link>,
     #[serde(skip)]
     pub(super) targets: Vec<Target>,
@@ -49,7 +52,7 @@ pub(crate) struct Chain {
 impl Chain {
     pub(super) fn new(subject: String, links: Vec<Link>, targets: Vec<Target>) -> Self {
         let announced = !targets.is_empty() && targets.iter().all(|target| !target.protocols.is_empty());
-        Self { subject, announced, reachable: None, links, targets }
+        Self { subject, announced, reachable: None, fails_behind_node: false, links, targets }
     }
 }
 

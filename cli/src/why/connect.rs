@@ -26,7 +26,11 @@ pub(super) fn check(facts: &Facts<'_>, chain: &mut Chain) {
             target.ports.iter().partition(|port| port.protocol == Transport::Tcp);
         let sockets: Vec<_> = tcp.iter().map(|port| SocketAddr::new(target.address, port.number)).collect();
         for (socket, result) in sockets.chunks(PARALLEL).flat_map(connect_all) {
-            links.push(link(facts, target, socket, result));
+            let mut link = link(facts, target, socket, result);
+            if chain.fails_behind_node && link.state == State::Broken {
+                link.fix = Some("fix the links above first".to_owned());
+            }
+            links.push(link);
         }
         links.extend(others.iter().map(|port| {
             let socket = SocketAddr::new(target.address, port.number);

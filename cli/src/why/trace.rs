@@ -11,6 +11,7 @@ use crds::names::LOAD_BALANCER_CLASS;
 use crds::speaker::Protocol;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
+use operator_core::address::registry::blocked::configured;
 use operator_core::address::status::allocation::Risk;
 use operator_core::reach::{self, Reach};
 use resolved::{Family, Labels};
@@ -26,15 +27,13 @@ pub(super) fn service(facts: &Facts<'_>, service: &ServiceView) -> Chain {
     Chain::new(format!("Service {}", service.key()), links, targets)
 }
 
-pub(super) fn address(facts: &Facts<'_>, address: IpAddr, services: &[ServiceView]) -> Chain {
-    let holders: Vec<_> =
-        services.iter().filter(|service| service.observed_status().addresses.contains(&address)).collect();
+pub(super) fn address(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView]) -> Chain {
     let mut links = Vec::new();
     if holders.is_empty() {
         links.extend(unheld(facts, address));
     }
     let served: Vec<_> =
-        holders.into_iter().filter(|holder| !allocation(facts, holder, &mut links).is_empty()).collect();
+        holders.iter().copied().filter(|holder| !allocation(facts, holder, &mut links).is_empty()).collect();
     let target = (!served.is_empty()).then(|| target(facts, address, &served, &mut links));
     Chain::new(address.to_string(), links, Vec::from_iter(target))
 }
@@ -197,6 +196,9 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
         info(format!("no Service holds it; it is the own address of node {node} and cannot fail over"))
     } else if let Some((node, _)) = node {
         info(format!("it is an address or gateway of node {node}, so no Service gets it"))
+    } else if let Some((setting, _)) = configured(facts.content).iter().find(|(_, blocked)| blocked.contains(&address))
+    {
+        info(format!("it {setting}, so no Service gets it"))
     } else if let Some(holder) = last_holder {
         info(format!("no Service holds it; {holder} held it last and gets it back first"))
     } else {

@@ -11,7 +11,13 @@ use super::nodes;
 use crate::platform::{Finding, Severity};
 
 /// The warnings of a node that cannot take over, which matter although another node announces the address.
-const OF_STANDBY: [AnnouncementReason; 2] = [AnnouncementReason::KubeProxyUnhealthy, AnnouncementReason::NoCarrier];
+const OF_STANDBY: [AnnouncementReason; 5] = [
+    AnnouncementReason::NodeNotForwarding,
+    AnnouncementReason::NoInterface,
+    AnnouncementReason::NodeNetworkUnavailable,
+    AnnouncementReason::KubeProxyUnhealthy,
+    AnnouncementReason::NoCarrier,
+];
 
 /// Adds the warnings about the address, about the peers that should get it, about the nodes that announce it, and
 /// about failover.

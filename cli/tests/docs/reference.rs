@@ -34,6 +34,11 @@ fn generated_docs_list_every_condition_and_reason() {
         let rows = reasons.map(|it| [format!("`{it}`"), sentence(it.meaning()), sentence(it.fix().unwrap_or(""))]);
         table(PAGE, name, ["reason", "meaning", "fix"], &Vec::from_iter(rows));
     }
+    let rows = crds::reachability::ReachableReason::ALL.iter();
+    let rows = rows.map(|it| {
+        [format!("`{it}`"), it.status().to_owned(), sentence(it.meaning()), sentence(it.fix().unwrap_or(""))]
+    });
+    table(PAGE, "reachable", ["reason", "status", "meaning", "fix"], &Vec::from_iter(rows));
     let source = read("operator/src/service/events.rs");
     let events = documented(&source).into_iter().filter_map(|(item, comment)| {
         Some([format!("`{}`", item.split('"').nth(1)?), sentence(comment.strip_prefix("Reason: ")?)])

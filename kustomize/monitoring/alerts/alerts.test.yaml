@@ -81,3 +81,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "No lbstack operator leads, or none is scraped. New Services get no address."}
+  - name: Services that fail their probes fire, and those that cannot be probed do not
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_services_reachable{status="False", reason="Refused"}', values: 2x5}
+      - {series: 'lbstack_services_reachable{status="False", reason="NoAnswer"}', values: 0x5}
+      - {series: 'lbstack_services_reachable{status="Unknown", reason="NotTCP"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: LbstackServiceUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: Refused}
+            exp_annotations:
+              summary: "Services that are announced but fail their probes (Refused): 2. `lbstack status` names them."

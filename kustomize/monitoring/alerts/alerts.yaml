@@ -28,6 +28,12 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: No node announces an address that a Service holds. The stack's condition Announced names it and the fix.
+        - alert: LbstackServiceUnreachable
+          expr: max by (reason) (lbstack_services_reachable{status="False"}) > 0
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "Services that are announced but fail their probes ({{ $labels.reason }}): {{ $value }}. `lbstack status` names them."
         - alert: LbstackDegraded
           expr: max by (reason, fix) (lbstack_stack_warning) == 1
           for: 5m

@@ -1,6 +1,7 @@
 //! Metrics of the Service controller.
 
 use super::add;
+use crds::reachability::ReachableReason;
 use operator_core::address::{Holdings, PoolCounters};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -35,6 +36,7 @@ pub(crate) struct Metrics {
     /// One family for each of [`POOL_GAUGES`].
     pools: [Family<Label, Gauge>; POOL_GAUGES.len()],
     waiting: Family<Label, Gauge>,
+    reachability: Family<[(&'static str, &'static str); 2], Gauge>,
     refusals: Family<Label, Counter>,
     pub(crate) updates: Counter,
     pub(crate) update_errors: Counter,
@@ -51,6 +53,7 @@ impl Metrics {
         Self {
             pools: POOL_GAUGES.map(|(name, help, _)| add(registry, name, help)),
             waiting: add(registry, "allocator_services_waiting", "Services that are waiting for a requested address"),
+            reachability: add(registry, "services_reachable", "Services by their condition `lbstack.dev/Reachable`"),
             refusals: add(registry, "allocator_refusals", "Events about refused address requests"),
             updates: add(registry, "k8s_client_updates", "Successful writes of Service statuses"),
             update_errors: add(registry, "k8s_client_update_errors", "Failed writes of Service statuses"),
@@ -61,6 +64,7 @@ impl Metrics {
 
     pub(super) fn reset_gauges(&self) {
         self.pools.iter().chain([&self.waiting]).for_each(Family::clear);
+        self.reachability.clear();
     }
 
     pub(crate) fn refused(&self, reason: &str) {
@@ -75,6 +79,14 @@ impl Metrics {
         self.waiting.clear();
         for (reason, count) in counts {
             self.waiting.get_or_create(&[("reason", reason.to_owned())]).set(count);
+        }
+    }
+
+    pub(crate) fn reachability(&self, reasons: impl Iterator<Item = ReachableReason>) {
+        let mut counts = BTreeMap::from_iter(ReachableReason::ALL.iter().map(|reason| (*reason, 0)));
+        reasons.for_each(|reason| *counts.entry(reason).or_default() += 1);
+        for (reason, count) in counts {
+            self.reachability.get_or_create(&[("status", reason.status()), ("reason", reason.as_str())]).set(count);
         }
     }
 

@@ -15,6 +15,7 @@ fn generated_docs_list_every_metric() {
     metrics.services.pools(&Holdings { pools, ..Holdings::default() });
     metrics.services.waiting(["NoFreeAddress"].into_iter());
     metrics.services.refused("NoFreeAddress");
+    metrics.services.reachability(std::iter::empty());
     metrics.stack.set_warnings(&[]);
     metrics.stack.set_conditions(&[condition(ConditionType::Ready, true, "Succeeded", "")]);
     metrics.dead_pods.count_skip(Skip::KubeletAnswers);

@@ -1,12 +1,13 @@
-//! Tracks what the live speakers announce, and schedules the writes of each Service's `Announced` condition.
+//! Tracks what the live speakers report, and schedules the writes of each Service's `Announced` and `Reachable`.
 
 use crate::service::burst;
-use crate::service::record::Records;
+use crate::service::record::{Record, Records};
 use crate::wake::Wake;
 use crds::SpeakerStatus;
 use crds::configuration::AcceptedPool;
 use operator_core::address::status::announced::announced_condition;
 use operator_core::address::status::debounce::{Debounce, Due};
+use operator_core::address::status::reachable::DesiredReachability;
 use operator_core::address::{Allocation, Announcements, ServiceKey};
 use operator_core::cluster::ByName;
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ pub(super) struct AnnouncementTracker {
     pub(super) serving: BTreeSet<String>,
     /// The active pools.
     pub(super) pools: Vec<AcceptedPool>,
+    pub(super) skips_probes: bool,
     /// The reports of the live speakers as of the last [`Self::refresh`].
     pub(super) current: Announcements,
     pub(super) scan_at: Wake,
@@ -75,6 +77,23 @@ impl AnnouncementTracker {
                 }
                 Due::At(at) => self.scan_at.at(Instant::from_std(at)),
             }
+            self.update_reachability(record, now);
+            if !record.reachable.is_met_by(record.observed.reachable.as_ref()) {
+                due.insert(key.clone());
+            }
+        }
+    }
+
+    fn update_reachability(&mut self, record: &mut Record, now: Instant) {
+        let Record { announced: Some(announced), observed, probed_ports, reachable, .. } = record else { return };
+        *reachable = if self.skips_probes || probed_ports.is_empty() {
+            DesiredReachability::Absent
+        } else {
+            let measured = self.current.reachability(&observed.addresses, probed_ports);
+            reachable.next(observed.reachable.as_ref(), announced.announced, measured, now.into_std())
+        };
+        if let DesiredReachability::KeptUntil(until) = reachable {
+            self.scan_at.at(Instant::from_std(*until));
         }
     }
 }

@@ -89,6 +89,7 @@ impl Controller {
         tracing::info!(number, pools, "allocating from the active configuration");
         self.sync.configuration = Some(number);
         self.allocator.configure(configuration);
+        self.announcements.skips_probes = configuration.content.skips_probes;
         self.announcements.pools.clone_from(&configuration.content.pools);
         self.announcements.schedule(self.next_scan);
         // Addresses allocated since the last snapshot may be in a range that was just removed. They keep draining only
@@ -106,6 +107,7 @@ impl Controller {
     }
 
     pub(super) fn load_ledger(&mut self, ledger: Ledger) {
+        self.ledger.handle_stored(&ledger);
         self.allocator.remember(ledger);
         self.sync.ledger = true;
     }
@@ -178,6 +180,11 @@ impl Controller {
         }
         record.version = version;
         record.observed = view.observed_status();
+        if std::mem::replace(&mut record.probed_ports, view.probed_ports()) != record.probed_ports
+            && record.announced.is_some()
+        {
+            self.announcements.schedule(self.next_scan);
+        }
         let facts = view.facts();
         let may_trace =
             is_from_watch && self.sync.is_done() && record.requested.is_none() && record.in_flight.is_none();
@@ -235,7 +242,7 @@ impl Controller {
             self.announcements.scan_at.0,
             self.first_reports.wake_at(),
             self.sync.wake_at(Instant::now()),
-            self.ledger.wake_at(self.allocator.ledger()),
+            self.ledger.wake_at(),
             self.allocator.next_deadline().map(|until| self.clock.instant_of(until)),
         ];
         deadlines.into_iter().flatten().fold(self.events.wake_at(), Instant::min)
@@ -296,7 +303,7 @@ impl Controller {
         if self.writer.pending() <= MAX_IN_FLIGHT / 4 && !self.writer.burst.is_on(Instant::now()) {
             self.events.flush(&self.records);
         }
-        self.ledger.save(self.allocator.ledger(), Instant::now());
+        self.ledger.save(&self.allocator, Instant::now());
     }
 
     /// Waits for the writes in flight, each of which has its own timeout. Then emits their events and saves the ledger,
@@ -306,7 +313,9 @@ impl Controller {
             self.handle_write(key, outcome);
         }
         self.events.flush(&self.records);
-        self.ledger.finish(self.allocator.ledger()).await;
+        if self.sync.is_done() {
+            self.ledger.finish(&self.allocator).await;
+        }
     }
 }
 
@@ -333,8 +342,8 @@ impl Driver for Controller {
         let reason_changed = record.allocation.as_ref().and_then(Allocation::waits_for) != waits_for;
         record.allocation = Some(allocation);
         if addresses_changed {
-            // The condition described the previous addresses.
-            record.announced = None;
+            // The conditions described the previous addresses.
+            (record.announced, record.reachable) = Default::default();
             self.announcements.schedule(self.next_scan);
         }
         self.due.insert(key);
@@ -349,7 +358,8 @@ impl Driver for Controller {
             self.events.push(key, &record.uid, events);
         }
         let Some(allocation) = &record.allocation else { return };
-        let desired = DesiredStatus::of(allocation, record.announced.as_ref(), &record.observed);
+        let desired = DesiredStatus::of(allocation, record.announced.as_ref(), &record.observed)
+            .with_reachability(&record.reachable);
         let Some(change) = desired.change(&record.observed, Timestamp::now()) else {
             record.requested = None;
             self.allocator.settled(key);

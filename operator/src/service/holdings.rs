@@ -5,6 +5,7 @@ use crate::metrics::Metrics;
 use crate::service::record::Records;
 use crate::wake::Wake;
 use crds::announcement::Severity;
+use operator_core::address::status::reachable::DesiredReachability;
 use operator_core::address::{Allocator, Announcements, Holdings};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -75,6 +76,9 @@ impl HoldingsPublisher {
         self.metrics.services.pools(&holdings);
         let reasons = records.values().filter_map(|record| record.allocation.as_ref()?.waits_for());
         self.metrics.services.waiting(reasons.map(|reason| reason.as_str()));
+        self.metrics.services.reachability(records.values().filter_map(|record| {
+            if let DesiredReachability::Is(reachability) = &record.reachable { Some(reachability.reason) } else { None }
+        }));
         self.links.holdings.send_if_modified(|published| {
             let changed = published.as_deref() != Some(&holdings);
             if changed {

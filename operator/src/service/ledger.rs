@@ -1,12 +1,12 @@
-//! Stores the ledger, which lists the addresses retained for their last holder, in the ConfigMap `lbstack-ledger`.
+//! Stores the ledger, which lists the present or last holder of each address, in the ConfigMap `lbstack-ledger`.
 //!
 //! The ledger is read once, with a quorum read, before the first allocation. One task writes its latest state, at most
 //! once a second. The stack's CRD owns the ConfigMap, so it outlives every stack and is deleted with lbstack.
 //!
-//! A crash loses at most the last second. A Service that is deleted while no operator leads is not recorded, so it may
-//! get another address when it is recreated.
+//! A crash loses at most the releases of the last second.
 
 use crate::context::Context;
+use crate::wake::Wake;
 use crds::names::{field_manager, label, object};
 use crds::schema;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -14,9 +14,10 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Resource as _};
-use operator_core::address::Ledger;
+use operator_core::address::{Allocator, Ledger};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -25,41 +26,75 @@ use tokio::time::{Instant, sleep};
 /// The shortest time between two writes, and the pause after a failed one.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How long new holders are collected for one write. Only a restore from a backup needs them.
+const HOLDERS_BATCH: Duration = Duration::from_secs(10);
+
 type Data = BTreeMap<String, String>;
 
 /// Passes the latest state of the ledger to the task that writes it.
 pub(crate) struct LedgerWriter {
     newest: watch::Sender<Option<Data>>,
     writing: JoinHandle<()>,
-    saved_changes: u64,
+    /// The change counters of the retained and of the held addresses.
+    seen: (u64, u64),
+    saved: u64,
+    save_at: Wake,
     not_before: Instant,
+}
+
+/// Ignores the lines' numbers, which a new leader assigns again.
+fn digest(data: &Data) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for (key, lines) in data {
+        lines.lines().for_each(|line| (key, line.trim_end_matches(char::is_numeric)).hash(&mut hasher));
+    }
+    hasher.finish()
 }
 
 impl LedgerWriter {
     pub(crate) fn start(context: Context) -> Self {
         let (newest, changed) = watch::channel(None);
         let writing = tokio::spawn(write_all(context, changed));
-        Self { newest, writing, saved_changes: 0, not_before: Instant::now() }
+        Self {
+            newest,
+            writing,
+            seen: (0, 0),
+            saved: digest(&Data::new()),
+            save_at: Wake::default(),
+            not_before: Instant::now(),
+        }
+    }
+
+    /// Notes what the ConfigMap holds, so that a new leader does not write it again.
+    pub(crate) fn handle_stored(&mut self, ledger: &Ledger) {
+        self.saved = digest(&ledger.write());
     }
 
     /// When to call [`Self::save`], or `None` if there are no unsaved changes.
-    pub(crate) fn wake_at(&self, ledger: &Ledger) -> Option<Instant> {
-        (ledger.changes() != self.saved_changes).then_some(self.not_before)
+    pub(crate) const fn wake_at(&self) -> Option<Instant> {
+        self.save_at.0
     }
 
-    /// Queues a write if the ledger has changed and [`WRITE_INTERVAL`] has passed.
-    pub(crate) fn save(&mut self, ledger: &Ledger, now: Instant) {
-        if ledger.changes() != self.saved_changes && now >= self.not_before {
-            self.saved_changes = ledger.changes();
+    /// Schedules a write for each change, and queues it once it is due.
+    pub(crate) fn save(&mut self, allocator: &Allocator, now: Instant) {
+        let (retained, held) = std::mem::replace(&mut self.seen, (allocator.ledger().changes(), allocator.changes()));
+        self.save_at.at((retained != self.seen.0).then_some(self.not_before));
+        self.save_at.at((held != self.seen.1).then(|| now + HOLDERS_BATCH));
+        if self.save_at.take_due(now) {
             self.not_before = now + WRITE_INTERVAL;
-            self.newest.send_replace(Some(ledger.write()));
+            self.queue(allocator.ledger_data());
+        }
+    }
+
+    fn queue(&mut self, data: Data) {
+        if std::mem::replace(&mut self.saved, digest(&data)) != self.saved {
+            self.newest.send_replace(Some(data));
         }
     }
 
     /// Queues the remaining changes and waits for the write.
-    pub(crate) async fn finish(mut self, ledger: &Ledger) {
-        self.not_before = Instant::now();
-        self.save(ledger, Instant::now());
+    pub(crate) async fn finish(mut self, allocator: &Allocator) {
+        self.queue(allocator.ledger_data());
         drop(self.newest);
         if let Err(panic) = self.writing.await {
             tracing::error!(%panic, "the ledger writer panicked");

@@ -5,7 +5,8 @@ use crate::service::status::Change;
 use operator_core::address::input::view::ObservedStatus;
 use operator_core::address::status::announced::AnnouncedCondition;
 use operator_core::address::status::debounce::Debounce;
-use operator_core::address::{Allocation, ServiceKey, Yielded};
+use operator_core::address::status::reachable::DesiredReachability;
+use operator_core::address::{Allocation, ServiceKey, ServicePort, Yielded};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 use tracing::Span;
@@ -25,6 +26,8 @@ pub(super) struct Record {
     pub(super) announced: Option<AnnouncedCondition>,
     /// Delays a write of that condition.
     pub(super) debounce: Debounce,
+    pub(super) probed_ports: Box<[ServicePort]>,
+    pub(super) reachable: DesiredReachability,
     /// An address that the Service lost to another, until a write has reported it.
     pub(super) yielded: Option<Yielded>,
     pub(super) in_flight: Option<Write>,

@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::input::view::ObservedStatus;
 use operator_core::address::status::announced::AnnouncedCondition;
+use operator_core::address::status::reachable::DesiredReachability;
 use operator_core::address::{Allocation, ServiceKey};
 use serde_json::{Map, Value, json};
 use std::net::IpAddr;
@@ -20,6 +21,7 @@ pub(crate) struct DesiredStatus {
     pub(crate) addresses: Option<Vec<IpAddr>>,
     pub(crate) allocated: Desired,
     pub(crate) announced: Desired,
+    pub(crate) reachable: Desired,
 }
 
 /// The desired state of one condition.
@@ -69,7 +71,19 @@ impl DesiredStatus {
             },
             Some(_) => reported,
         };
-        Self { addresses, allocated, announced }
+        let is_obsolete =
+            announced == Desired::Absent || addresses.as_ref().is_some_and(|new| *new != observed.addresses);
+        Self { addresses, allocated, announced, reachable: if is_obsolete { Desired::Absent } else { Desired::Leave } }
+    }
+
+    /// Adds the result of the probes, unless the Service is about to lose the addresses that they tried.
+    pub(crate) fn with_reachability(self, desired: &DesiredReachability) -> Self {
+        let reachable = match (&self.reachable, desired) {
+            (Desired::Absent, _) | (_, DesiredReachability::Absent) => Desired::Absent,
+            (_, DesiredReachability::Is(reachability)) => Desired::Is(reachability.condition()),
+            (_, DesiredReachability::Undecided | DesiredReachability::KeptUntil(_)) => Desired::Leave,
+        };
+        Self { reachable, ..self }
     }
 
     /// Returns the difference to `observed`, or `None` if there is none.
@@ -86,6 +100,7 @@ impl DesiredStatus {
         };
         change.condition(ConditionType::ServiceAllocated, &self.allocated, observed.allocated.as_ref(), now);
         change.condition(ConditionType::ServiceAnnounced, &self.announced, observed.announced.as_ref(), now);
+        change.condition(ConditionType::ServiceReachable, &self.reachable, observed.reachable.as_ref(), now);
         let empty = change.addresses.is_none() && change.set.is_empty() && change.removed.is_empty();
         (!empty).then_some(change)
     }
@@ -103,7 +118,8 @@ impl Change {
         let is_same = |a: &Condition, b: &Condition| {
             a.type_ == b.type_ && a.status == b.status && a.reason == b.reason && a.message == b.message
         };
-        let present: Vec<&Condition> = [&observed.allocated, &observed.announced].into_iter().flatten().collect();
+        let present: Vec<&Condition> =
+            [&observed.allocated, &observed.announced, &observed.reachable].into_iter().flatten().collect();
         self.addresses.as_ref().is_none_or(|addresses| *addresses == observed.addresses)
             && self.set.iter().all(|desired| present.iter().any(|condition| is_same(desired, condition)))
             && !self.removed.iter().any(|type_| present.iter().any(|condition| condition.type_ == type_.as_str()))

@@ -98,6 +98,8 @@ struct ActiveStack {
     uid: String,
     debounce: Debouncer,
     is_working: bool,
+    /// The stack has been `Reconciling` since its creation.
+    is_first_install: bool,
     /// The number of the latest configuration that was Ready.
     proved: Option<u64>,
     source_due: Option<Instant>,
@@ -171,7 +173,7 @@ impl Reporter {
             holdings: outcome.holdings.as_deref(),
             policy: policy(stack, outcome),
             is_working: self.active.is_working,
-            is_unproved: !self.has_proved(outcome.active) && stack.status.observed_generation > Some(0),
+            is_unproved: !self.has_proved(outcome.active) && !self.active.is_first_install,
             awaits_new: self.active.is_working
                 && self.progress_since.is_none_or(|since| since + ANNOUNCE_GRACE > Instant::now()),
         };
@@ -195,11 +197,14 @@ impl Reporter {
     /// Determines whether a change is in progress, including one that the previous leader started.
     fn begin(&mut self, stack: &Stack, outcome: &Outcome<'_>) {
         let shown = stack.status.configuration.as_ref().map(|shown| shown.number);
+        let is_unseen = stack.status.observed_generation <= Some(0);
         if self.active.uid != stack.uid {
             let proved =
                 shown.filter(|_| report::ready(&stack.status) == Ready::True && !report::is_reconciling(&stack.status));
-            self.active = ActiveStack { uid: stack.uid.clone(), proved, ..ActiveStack::default() };
+            self.active =
+                ActiveStack { uid: stack.uid.clone(), proved, is_first_install: is_unseen, ..ActiveStack::default() };
         }
+        self.active.is_first_install &= is_unseen || report::is_reconciling(&stack.status);
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let is_undecided = report::ready(&stack.status) == Ready::Unknown;
         let is_changing =

@@ -8,6 +8,7 @@
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
 //! | [`node_rules`] | computes the node's nftables rules |
+//! | [`reachability`] | probes Services through other nodes |
 //!
 //! The crate has no async code, sockets, clock or locks, and depends on no crate of the project but `resolved`.
 //!
@@ -31,6 +32,7 @@ mod jitter;
 pub mod layer2;
 pub mod mac;
 pub mod node_rules;
+pub mod reachability;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod view;

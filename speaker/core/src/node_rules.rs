@@ -184,7 +184,7 @@ fn refuse_aggregates(table: &mut Table, input: &Input<'_>, aggregates: &BTreeSet
     let sets: BTreeSet<_> = aggregates.iter().map(insert).collect();
     for set in sets {
         for link in input.links {
-            let matches = [Match::ArrivedOn(link.index), Match::DestinationIn(set)];
+            let matches = [Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set)];
             table.append(Chain::Forward, Rule::new(matches, Action::Refuse));
         }
     }

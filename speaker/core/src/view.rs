@@ -16,6 +16,7 @@ mod med_counter;
 mod member;
 mod names;
 mod node_address;
+mod probing;
 mod speakers;
 
 pub(crate) use availability::HoldDownScope;
@@ -27,6 +28,7 @@ pub use med_counter::{MedCounter, MedState};
 pub use member::{Interface, KubeProxy, Liveness, Member, MemberRecord};
 pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
+pub use probing::{Port, Probing};
 pub use resolved::{
     AddressRange, AddressRangeError, BgpAdvertisement, Labels, Operator, Pool, PoolName, Requirement, Selector,
     any_matches,
@@ -139,6 +141,8 @@ pub struct Settings {
     pub api_server_extra_ports: Vec<u16>,
     /// `spec.nodeRules`.
     pub node_rules: bool,
+    /// `spec.reachabilityProbes` is false.
+    pub skips_probes: bool,
 }
 
 impl Settings {
@@ -185,6 +189,8 @@ pub struct Service {
     pub has_source_ranges: bool,
     /// `spec.healthCheckNodePort`.
     pub health_check_port: Option<u16>,
+    /// What reachability probes need to know.
+    pub probing: Probing,
 }
 
 impl Service {

@@ -18,7 +18,9 @@ use std::time::{Duration, SystemTime};
 use api_client::error::chain;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::routes::Established;
-use speaker_core::view::{EndpointConditions, Endpoints, Labels, Node, NodeName, Service, ServiceName, TrafficPolicy};
+use speaker_core::view::{
+    EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, TrafficPolicy,
+};
 use tokio::sync::watch;
 use tokio::task;
 use tokio::time::{self, Instant};
@@ -369,6 +371,8 @@ fn restored_service(saved: SavedService) -> HeldService {
         has_source_ranges: saved.has_source_ranges,
         // Only a new endpoint needs the port, and that comes with a newer Service from the API server.
         health_check_port: None,
+        // Without the API server, no result could be reported.
+        probing: Probing::default(),
     };
     HeldService { service: Arc::new(service), class: saved.class.map(Into::into) }
 }

@@ -33,7 +33,15 @@ pub(crate) struct ServiceSpec {
     pub(crate) external_traffic_policy: Option<String>,
     pub(crate) health_check_node_port: Option<u16>,
     pub(crate) load_balancer_class: Option<String>,
-    pub(crate) load_balancer_source_ranges: Option<Vec<IgnoredAny>>,
+    pub(crate) load_balancer_source_ranges: Option<Vec<String>>,
+    pub(crate) ports: Option<Vec<ServicePort>>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ServicePort {
+    pub(crate) port: u16,
+    pub(crate) protocol: String,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -224,7 +232,9 @@ impl<'de> Visitor<'de> for KnownAnnotations {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         while let Some(key) = map.next_key::<String>()? {
-            if key == annotation::ALWAYS_ANNOUNCE || annotation::METALLB_ALLOCATED.contains(&key.as_str()) {
+            if [annotation::ALWAYS_ANNOUNCE, annotation::REACHABILITY_PROBES].contains(&key.as_str())
+                || annotation::METALLB_ALLOCATED.contains(&key.as_str())
+            {
                 self.0.insert(key, map.next_value()?);
             } else {
                 map.next_value::<IgnoredAny>()?;

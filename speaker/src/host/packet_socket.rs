@@ -21,6 +21,7 @@ pub(crate) use filter::FRAME_CAPACITY;
 use tap::{Multicast, Tap};
 
 mod filter;
+pub(crate) mod probes;
 mod tap;
 
 /// A socket for the frames of one interface.

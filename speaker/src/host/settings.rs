@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
+use speaker_core::view::Interface;
+
 use super::links::Addresses;
 
 /// The protocol of a packet socket that listens for ARP, as `/proc/net/packet` writes it (linux/if_ether.h).
@@ -24,6 +26,15 @@ pub(crate) struct Host {
     pub(crate) settings: BTreeMap<String, Settings>,
     /// The indices of interfaces on which another process listens for ARP. Index 0 means all interfaces.
     pub(crate) listeners: BTreeSet<u32>,
+    /// The sysctls that can keep packets from an interface from reaching pods, by its name.
+    pub(crate) suspects: BTreeMap<String, Vec<String>>,
+}
+
+impl Host {
+    pub(crate) fn suspects_of(&self, interfaces: &[Interface]) -> Vec<String> {
+        let all = interfaces.iter().filter_map(|interface| self.suspects.get(interface.name.as_str())).flatten();
+        Vec::from_iter(BTreeSet::from_iter(all.cloned()))
+    }
 }
 
 /// The effective sysctls of one interface: the higher of its own value and that of `all` (ip-sysctl).
@@ -37,7 +48,22 @@ pub(crate) struct Settings {
 
 /// Reads the host state. It reads the sysctls of the given interfaces only, because some hosts have hundreds.
 pub(crate) fn read<'a>(addresses: Addresses, interfaces: impl Iterator<Item = &'a str>) -> Host {
-    Host { addresses, settings: settings(interfaces), listeners: listeners() }
+    let settings = settings(interfaces);
+    let suspects = settings.keys().map(|name| (name.clone(), suspects(name))).collect();
+    Host { addresses, settings, listeners: listeners(), suspects }
+}
+
+fn suspects(interface: &str) -> Vec<String> {
+    let mut bad =
+        vec![(format!("ipv4/conf/{interface}/forwarding"), "0"), ("ipv6/conf/all/forwarding".to_owned(), "0")];
+    // A bridge then handles a translated packet itself, and does not send it back through the port on which it arrived.
+    if fs::exists(format!("/sys/class/net/{interface}/bridge")).unwrap_or(false) {
+        bad.extend(["iptables", "ip6tables"].map(|tables| (format!("bridge/bridge-nf-call-{tables}"), "1")));
+    }
+    bad.retain(|(name, value)| {
+        fs::read_to_string(format!("/proc/sys/net/{name}")).is_ok_and(|text| text.trim() == *value)
+    });
+    bad.into_iter().map(|(name, value)| format!("net/{name} is {value}")).collect()
 }
 
 fn settings<'a>(interfaces: impl Iterator<Item = &'a str>) -> BTreeMap<String, Settings> {

@@ -15,11 +15,13 @@ const NFNL_MSG_BATCH_BEGIN: u16 = 16;
 const NFNL_MSG_BATCH_END: u16 = 17;
 
 const NLM_F_REQUEST: u16 = 0x1;
+const NLM_F_DUMP: u16 = 0x300;
 const NLM_F_CREATE: u16 = 0x400;
 const NLM_F_APPEND: u16 = 0x800;
 
 /// The messages, each with its flags.
 const NEWTABLE: (u16, u16) = (0, NLM_F_CREATE);
+const GETTABLE: (u16, u16) = (1, NLM_F_DUMP);
 const DELTABLE: (u16, u16) = (2, 0);
 const NEWCHAIN: (u16, u16) = (3, NLM_F_CREATE);
 const DELCHAIN: (u16, u16) = (5, 0);
@@ -71,6 +73,13 @@ const ELEMENTS_PER_MESSAGE: usize = 2_000;
 pub(super) enum TableFamily {
     Inet = 1,
     Netdev = 5,
+}
+
+/// The request for all tables of a family.
+pub(super) fn list_tables(family: TableFamily) -> Vec<u8> {
+    let mut writer = Writer::default();
+    writer.message((NFNL_SUBSYS_NFTABLES << 8 | GETTABLE.0, NLM_F_REQUEST | GETTABLE.1), (family as u8, 0), |_| {});
+    writer.into_bytes()
 }
 
 /// The changes to one table.

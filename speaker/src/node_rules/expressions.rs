@@ -20,7 +20,8 @@ const NFT_REG_VERDICT: u32 = 0;
 const NFT_REG_1: u32 = 1;
 const NFT_REG_2: u32 = 2;
 
-const NFT_META_IIF: u32 = 4;
+const NFT_META_PROTOCOL: u32 = 1;
+const NFT_META_IIFNAME: u32 = 6;
 const NFT_META_NFPROTO: u32 = 15;
 const NFT_META_L4PROTO: u32 = 16;
 const NFT_CT_STATE: u32 = 0;
@@ -88,7 +89,7 @@ const fn protocol(family: Family) -> Protocol {
 /// Appends the expressions of a rule to a list.
 pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule) -> &'a mut Writer {
     let mut program = Program(list);
-    rule.matches.iter().for_each(|condition| program.condition(*condition));
+    rule.matches.iter().for_each(|condition| program.condition(condition));
     program.action(rule.action);
     program.0
 }
@@ -108,19 +109,23 @@ pub(super) fn address_bytes(address: IpAddr) -> Vec<u8> {
 struct Program<'a>(&'a mut Writer);
 
 impl Program<'_> {
-    fn condition(&mut self, condition: Match) {
-        match condition {
+    fn condition(&mut self, condition: &Match) {
+        match *condition {
             Match::Destination(address) => self.destination(Family::of(address)).equals(&address_bytes(address)),
             Match::DestinationIn(set) => self.destination(set.family).lookup(set, 0),
             Match::DestinationNotIn(set) => self.destination(set.family).lookup(set, NFT_LOOKUP_F_INV),
             Match::DestinationRemote => self.destination_type().equals(&RTN_UNICAST.to_ne_bytes()),
             Match::FrameFrom(mac, set) => {
                 let protocol = protocol(set.family);
+                // Without this condition first, nft lists the source as a raw offset, and cannot load its own listing.
+                self.meta(NFT_META_PROTOCOL).equals(&protocol.ethertype.to_be_bytes());
+                self.payload(protocol.source).lookup(set, 0);
                 self.payload(ETHERNET_SOURCE).equals(&mac.0);
-                self.payload(ETHERTYPE).equals(&protocol.ethertype.to_be_bytes());
-                self.payload(protocol.source).lookup(set, 0)
+                self.payload(ETHERTYPE).equals(&protocol.ethertype.to_be_bytes())
             }
-            Match::ArrivedOn(index) => self.meta(NFT_META_IIF).equals(&index.to_ne_bytes()),
+            Match::ArrivedOn(ref name) => {
+                self.meta(NFT_META_IIFNAME).equals(format!("{:\0<16}", name.as_str()).as_bytes())
+            }
             Match::EchoRequest(family) => {
                 let Protocol { icmp, echo_request, .. } = protocol(family);
                 self.transport(icmp).payload(ICMP_TYPE).equals(&[echo_request])
@@ -143,7 +148,7 @@ impl Program<'_> {
             Action::Translate(address) => self.constant(NFT_REG_1, &address_bytes(address)).dnat(Family::of(address)),
             Action::LimitSegmentSize(size) => self.constant(NFT_REG_1, &size.to_be_bytes()).lower_mss(),
             Action::SendTo(neighbor, index) => {
-                self.constant(NFT_REG_1, &index.to_ne_bytes()).constant(NFT_REG_2, &address_bytes(neighbor));
+                self.number(index).constant(NFT_REG_2, &address_bytes(neighbor));
                 self.forward(Family::of(neighbor))
             }
         };
@@ -181,6 +186,12 @@ impl Program<'_> {
     /// `NFTA_IMMEDIATE_`: `DREG`, `DATA`.
     fn constant(&mut self, register: u32, bytes: &[u8]) -> &mut Self {
         self.add("immediate", |it| value(it.number(1, register), 2, bytes))
+    }
+
+    /// `NFTA_NG_`: `DREG`, `MODULUS`, `TYPE`, `OFFSET`. This counter always gives `value`. nft would list a constant as the
+    /// name of an interface, and refuse that listing at boot, before a VLAN exists.
+    fn number(&mut self, value: u32) -> &mut Self {
+        self.add("numgen", |it| it.number(1, NFT_REG_1).number(2, 1).number(3, 0).number(4, value))
     }
 
     /// `NFTA_BITWISE_`: `SREG`, `DREG`, `LEN`, `MASK`, `XOR`.

@@ -3,11 +3,12 @@
 
 use std::io::{self, Read};
 
+use crds::names::object::SPEAKER;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Socket, Type};
 use speaker_core::node_rules::Table;
 
-use super::batch::{Batch, TableFamily};
+use super::batch::{Batch, TableFamily, list_tables};
 
 /// The length of `struct nlmsghdr`. In an error message, the negated `errno` follows it.
 const HEADER: usize = 16;
@@ -18,16 +19,21 @@ pub(super) struct OwnedTable {
     name: String,
     /// The owning socket and the table's content, while the table exists.
     present: Option<(Socket, Table)>,
+    has_deleted_stale: bool,
 }
 
 impl OwnedTable {
     pub(super) fn new(family: TableFamily, name: &str) -> Self {
-        Self { family, name: name.to_owned(), present: None }
+        Self { family, name: name.to_owned(), present: None, has_deleted_stale: false }
     }
 
     /// Makes the kernel's table equal to `wanted`, and deletes it if that has no chains. After an error, the table is
     /// unchanged. This call blocks.
     pub(super) fn apply(&mut self, wanted: Table) -> io::Result<()> {
+        if !self.has_deleted_stale {
+            delete_stale(self.family)?;
+            self.has_deleted_stale = true;
+        }
         let batch = || Batch::new(self.family, &self.name);
         match &mut self.present {
             _ if wanted.chains.is_empty() => self.present = None,
@@ -39,15 +45,36 @@ impl OwnedTable {
                 *present = wanted;
             }
             None => {
-                let socket =
-                    Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(libc::NETLINK_NETFILTER.into()))?;
-                socket.set_nonblocking(true)?;
+                let socket = open()?;
                 commit(&socket, batch().create(&wanted))?;
                 self.present = Some((socket, wanted));
             }
         }
         Ok(())
     }
+}
+
+/// Deletes the copies of speakers' tables that a saved ruleset has brought back. The kernel refuses to delete the table of
+/// a running speaker.
+fn delete_stale(family: TableFamily) -> io::Result<()> {
+    let (mut socket, mut listing) = (open()?, Vec::new());
+    socket.send(&list_tables(family))?;
+    let mut datagram = vec![0; 32 * 1_024];
+    while let Ok(length) = socket.read(&mut datagram) {
+        listing.extend_from_slice(&datagram[..length]);
+    }
+    // A name follows the zero byte of its attribute's type, and ends with another.
+    let texts = listing.split(|byte| *byte == 0).filter_map(|bytes| str::from_utf8(bytes).ok());
+    for name in texts.filter(|text| text.strip_prefix(SPEAKER).is_some_and(|rest| rest.starts_with('-'))) {
+        if commit(&socket, Batch::new(family, name).delete()).is_ok() {
+            tracing::info!(table = name, ?family, "deleted a stale copy of a speaker's nftables table");
+        }
+    }
+    Ok(())
+}
+
+fn open() -> io::Result<Socket> {
+    Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW.nonblocking(), Some(libc::NETLINK_NETFILTER.into()))
 }
 
 /// The kernel processes a batch within `send`. No message asks for an acknowledgement, so every reply is an error.

@@ -27,7 +27,7 @@ pub(super) enum Urgency {
     Election,
     /// Another configuration is active. The stack is not Ready until every speaker reports it.
     Configuration,
-    /// The [`OwnAddresses`] have changed, or a fact that other speakers read.
+    /// The [`OwnAddresses`] or the probe results have changed, or a fact that other speakers read.
     Announcement,
     /// Any other change, which many nodes may have to report at once.
     Routine,
@@ -65,7 +65,10 @@ pub(super) fn of(stored: &SpeakerStatus, wanted: &SpeakerStatus, own_addresses_c
         (Urgency::Leave, is_draining(wanted) && !is_draining(stored)),
         (Urgency::Election, stored.member != wanted.member || !has_same_members),
         (Urgency::Configuration, stored.configuration != wanted.configuration),
-        (Urgency::Announcement, own_addresses_changed || concerns_other_speakers(stored, wanted)),
+        (
+            Urgency::Announcement,
+            own_addresses_changed || stored.probes != wanted.probes || concerns_other_speakers(stored, wanted),
+        ),
         (Urgency::Routine, true),
     ];
     kinds.into_iter().filter_map(|(urgency, applies)| applies.then_some(urgency)).collect()

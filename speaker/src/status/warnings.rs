@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
 use crds::speaker::{KubeProxyHealth, SpeakerStatus, Warning};
+use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::Outcome;
 
 use crate::host::preflight::Finding;
@@ -17,7 +18,7 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
         Some(findings) => findings.iter().filter_map(of_finding).collect(),
         None => kept(present, &Vec::from_iter(PreflightReason::ALL.iter().copied().filter_map(of_preflight))).collect(),
     };
-    warnings.extend(off_subnet(decision).chain(of_carrier(decision)));
+    warnings.extend(off_subnet(decision).chain(of_carrier(decision)).chain(of_standby(decision)));
     warnings.extend_from_slice(&decision.api_server_warnings);
     let (own, note) = (&decision.announcements.own, AnnouncementReason::NodeAddress);
     warnings.extend((!own.is_empty()).then(|| Warning::new(note, note.meaning()).for_addresses(own)));
@@ -43,6 +44,25 @@ fn of_carrier(decision: &Decision) -> impl Iterator<Item = Warning> {
         let message = format!("the node cannot take over addresses on {interface}, which has no carrier");
         Warning::new(AnnouncementReason::NoCarrier, message)
     })
+}
+
+/// The reasons for which this node can no longer take over an address that another announces.
+fn of_standby(decision: &Decision) -> impl Iterator<Item = Warning> {
+    let addresses = &decision.announcements.addresses;
+    let lost =
+        decision.lost_interface_for.filter(|address| addresses.get(address).is_some_and(|it| it.owner.is_some()));
+    let interface = lost.map(|address| {
+        Warning::new(
+            AnnouncementReason::NoInterface,
+            format!("the node can no longer take over {address}, because its interface for that address is gone"),
+        )
+        .with_fix("restore the interface, or leave the node out of the advertisement's nodeSelectors")
+    });
+    let is_unavailable = addresses.values().any(|it| it.outcome.withheld() == Some(Withheld::NodeNetworkUnavailable));
+    let message = "the node takes over no address, because its condition NetworkUnavailable is True";
+    interface
+        .into_iter()
+        .chain(is_unavailable.then(|| Warning::new(AnnouncementReason::NodeNetworkUnavailable, message)))
 }
 
 /// The stored warnings with these reasons.

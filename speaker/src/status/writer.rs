@@ -23,13 +23,13 @@ use tokio::time::{self, Instant};
 
 use super::pace::Pace;
 use super::urgency::{self, OwnAddresses};
-use super::{bgp, set_preflight, status, warnings};
+use super::{bgp, set_preflight, status, undeclared, warnings};
 use crate::bgp::advertiser::{Report, Reports};
 use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::{Identity, PublishedSpeaker};
 use crate::host::preflight::Finding;
 use crate::layer2::announcer::Decision;
-use crate::node_rules;
+use crate::{node_rules, reachability};
 
 /// The timeout of each request.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -72,6 +72,7 @@ pub(crate) struct Writer {
     waiting_since: Option<Instant>,
     pace: Pace,
     rule_warnings: node_rules::Warnings,
+    probe_results: reachability::Results,
 }
 
 #[derive(Debug)]
@@ -100,11 +101,16 @@ impl Writer {
             waiting_since: None,
             pace: Pace::default(),
             rule_warnings: watch::channel(None).1,
+            probe_results: watch::channel(None).1,
         }
     }
 
     pub(crate) fn with_rule_warnings(self, rule_warnings: node_rules::Warnings) -> Self {
         Self { rule_warnings, ..self }
+    }
+
+    pub(crate) fn with_probe_results(self, probe_results: reachability::Results) -> Self {
+        Self { probe_results, ..self }
     }
 
     /// Writes for as long as the process runs.
@@ -124,6 +130,7 @@ impl Writer {
                         Ok(()) = decisions.changed() => {}
                         Ok(()) = reports.changed() => {}
                         Ok(()) = self.rule_warnings.changed() => {}
+                        Ok(()) = self.probe_results.changed() => {}
                         () = sleep_until(due) => {}
                     }
                 }
@@ -176,6 +183,7 @@ impl Writer {
         let kept = || warnings::kept(&known.status, &node_rules::WARNINGS).collect();
         wanted.warnings.extend(of_rules.unwrap_or_else(kept));
 
+        wanted.probes.clone_from(self.probe_results.borrow_and_update().as_ref().unwrap_or(&known.status.probes));
         let (own_addresses, now) = (OwnAddresses::new(decision, report), Instant::now());
         let since = *self.waiting_since.get_or_insert(now);
         let changes = urgency::of(&known.status, &wanted, own_addresses != self.reported);
@@ -204,9 +212,7 @@ impl Writer {
             // The claim holds only against the known version: in a rollout, a node has two speakers that write.
             status.report_only = true;
             match self.apply(node, &status, known.identity.version).await {
-                // The CRD of an earlier release refuses the field.
-                Err(WriteError::Refused(kube::Error::Api(refusal)))
-                    if refusal.is_conflict() || refusal.message.contains("reportOnly") => {}
+                Err(WriteError::Refused(kube::Error::Api(refusal))) if refusal.is_conflict() => {}
                 written => return written,
             }
         }
@@ -216,14 +222,23 @@ impl Writer {
 
     async fn apply(&self, node: &NodeName, status: &SpeakerStatus, version: Option<u64>) -> Result<Known, WriteError> {
         let resource_version = version.map(|version| version.to_string());
-        let patch = serde_json::json!({
+        let mut patch = serde_json::json!({
             "apiVersion": crds::Speaker::api_version(&()),
             "kind": crds::Speaker::kind(&()),
             "metadata": ObjectMeta { name: Some(node.to_string()), resource_version, ..ObjectMeta::default() },
             "status": status,
         });
         let params = PatchParams::apply(field_manager::SPEAKER).force();
-        with_timeout(self.api.patch_status(node.as_str(), &params, &Patch::Apply(&patch))).await.map(Known::from)
+        loop {
+            match with_timeout(self.api.patch_status(node.as_str(), &params, &Patch::Apply(&patch))).await {
+                Err(WriteError::Refused(kube::Error::Api(refusal)))
+                    if undeclared::remove(&mut patch, &refusal.message) => {}
+                // A field that the CRD lacks counts as written. It would otherwise cause a write every second.
+                written => {
+                    return written.map(|speaker| Known { identity: speaker.metadata.into(), status: status.clone() });
+                }
+            }
+        }
     }
 }
 

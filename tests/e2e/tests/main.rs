@@ -13,6 +13,7 @@ mod lab;
 mod large;
 mod layer2;
 mod node_rules;
+mod reachability;
 mod reconfiguration;
 mod single_node;
 mod stack;
@@ -29,6 +30,7 @@ fn main() {
         large::SUITE,
         layer2::SUITE,
         node_rules::SUITE,
+        reachability::SUITE,
         reconfiguration::SUITE,
         single_node::SUITE,
         stack::SUITE,

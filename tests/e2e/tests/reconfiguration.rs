@@ -22,6 +22,7 @@ const TESTS: &[(&str, Test)] = &[
         sharing::shared_and_separated,
     ),
     ("recreated_service_gets_its_address_back", recreate::address_returns),
+    ("long::backup_of_the_ledger_restores_every_address", recreate::restore),
     ("long::namespace_gets_no_more_addresses_than_its_quota", requests::quota),
     ("long::conflicting_annotations_are_reported_and_the_lbstack_prefix_wins", requests::disagreement),
     ("long::service_with_invalid_utf8_blocks_no_other_service", unreadable::blocks_no_other_service),

@@ -5,6 +5,7 @@ interface Status {
   namespace: string;
   stack: string | null;
   withoutStack?: string;
+  withoutOperator?: string;
   ready: boolean;
   isCurrent: boolean;
   revision: string | null;
@@ -17,6 +18,7 @@ interface Status {
   sessions: Session[];
   served: { service: string; addresses: string[] }[];
   waiting: { service: string; reason: string; message: string }[];
+  unreachable: Status["waiting"];
 }
 
 type AddressState = "held" | "draining" | "retained" | "reserved" | "blocked" | "excluded" | "free";
@@ -52,6 +54,7 @@ interface Session {
 interface Chain {
   subject: string;
   announced: boolean;
+  failsBehindNode?: boolean;
   links: ChainLink[];
 }
 

@@ -53,10 +53,11 @@ async function load(signal) {
   const response = await fetch(`api/why/${encodeURIComponent(subject())}`, { signal });
   if (response.status !== 200) return [el("p", { class: "muted" }, (await response.text()) || "Loading…")];
   /** @type {Chain} */
-  const { announced, links } = await response.json();
+  const { announced, failsBehindNode, links } = await response.json();
   const hasWarning = links.some((it) => it.state === "warning");
   const [tone, text] = hasWarning ? ["warning", "Announced, with warnings"] : ["good", "Announced"];
-  const badge = el("span", { class: `badge ${announced ? tone : "bad"}` }, announced ? text : "Not announced");
+  const failure = announced ? failsBehindNode && "Announced, but does not answer" : "Not announced";
+  const badge = el("span", { class: `badge ${failure ? "bad" : tone}` }, failure || text);
   return [badge, el("ol", {}, ...links.map(link))];
 }
 

@@ -47,7 +47,8 @@ function drawFacts({ server, namespace, stack, revision, served }) {
  * @param {Status} status
  * @returns {[string, string]}
  */
-function health({ stack, ready, isCurrent, conditions, nodes }) {
+function health({ stack, withoutOperator, ready, isCurrent, conditions, nodes }) {
+  if (withoutOperator) return ["bad", "No operator"];
   if (!stack) return ["bad", "No stack"];
   if (!isCurrent) return ["warning", "Unknown"];
   if (!ready) return ["bad", "Not ready"];

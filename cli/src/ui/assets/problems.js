@@ -27,9 +27,10 @@ export function drawProblems(status) {
  * @param {Status} status
  * @returns {Problem[]}
  */
-function ofStack({ withoutStack, ready, isCurrent, conditions }) {
+function ofStack({ withoutStack, withoutOperator, ready, isCurrent, conditions }) {
+  if (withoutOperator) return [{ tone: "bad", subject: "No operator", message: withoutOperator }];
   if (withoutStack) return [{ tone: "bad", subject: "No stack", message: withoutStack }];
-  const message = "The operator has not seen this version of the stack.";
+  const message = "The operator has not finished with this version of the stack.";
   /** @type {Problem[]} */
   const found = isCurrent ? [] : [{ tone: "warning", subject: "Stack", message }];
   const readiness = conditions.find((it) => it.type === "Ready");
@@ -88,8 +89,8 @@ function ofSessions({ sessions }) {
  * @param {Status} status
  * @returns {Problem[]}
  */
-function ofServices({ waiting }) {
-  return [...Map.groupBy(waiting, (it) => it.reason)].map(([reason, group]) => {
+function ofServices({ waiting, unreachable }) {
+  return [...Map.groupBy([...waiting, ...unreachable], (it) => it.reason)].map(([reason, group]) => {
     const others = group.length - MAX_NAMES;
     const more = others > 0 && button(`reason ${reason}`, `+${number(others)}`, () => showServices(reason));
     const shown = group.slice(0, MAX_NAMES).map((it) => whyLink("problem", it.service));

@@ -21,11 +21,11 @@ filter.addEventListener("input", () => {
 });
 
 /**
- * Parses the addresses of a status once. Waiting Services come first.
+ * Parses the addresses of a status once. Services with a problem come first.
  * @param {Status} status
  */
 export function index(status) {
-  const waiting = new Map(status.waiting.map((it) => [it.service, it]));
+  const waiting = new Map([...status.unreachable, ...status.waiting].map((it) => [it.service, it]));
   /** @type {Service[]} */
   const services = status.served.map(({ service: name, addresses }) => {
     return { name, addresses, numbers: addresses.map(parse), waiting: waiting.get(name) };

@@ -15,7 +15,7 @@ use self::settings::Settings;
 use super::input::facts::{ServiceFacts, StatusFacts, Turn};
 use super::input::request;
 use super::registry::Registry;
-use super::registry::blocked::{Blocker, possible_subnet_addresses, reported};
+use super::registry::blocked::{Blocker, configured, possible_subnet_addresses, reported};
 use super::registry::ledger::{Ledger, MACHINES};
 use super::registry::overwrites::Overwrites;
 use super::registry::pool_index::PoolIndex;
@@ -61,6 +61,9 @@ impl Allocator {
         } else {
             addresses.lay_out(PoolIndex::read(&configuration.content), &self.registry.records);
         }
+        let settings = configured(&configuration.content);
+        self.unblock(|source| matches!(source, Blocker::Setting(_)) && !settings.contains_key(source));
+        settings.into_iter().for_each(|(source, addresses)| self.block(source, addresses));
         self.decide_for_all();
     }
 
@@ -299,6 +302,14 @@ impl Allocator {
     #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.registry.addresses.ledger
+    }
+
+    /// The data of the ledger's ConfigMap: the retained addresses and the held ones.
+    #[must_use]
+    pub fn ledger_data(&self) -> BTreeMap<String, String> {
+        let holders =
+            self.registry.addresses.holders.iter().flat_map(|(address, keys)| keys.iter().map(|key| (*address, key)));
+        self.ledger().write_with(holders.filter(|(address, key)| self.held(key).any(|held| held == *address)))
     }
 
     /// The last observed state of a Service.

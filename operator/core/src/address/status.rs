@@ -1,8 +1,8 @@
 //! What the allocator and the speakers report.
 //!
-//! A Service gets its [`allocation`] and whether it is [`announced`], after a [`debounce`]. The stack gets the
-//! [`holdings`] of all pools. Both show the speakers' [`warnings`], and [`liveness`] says whose reports count. The
-//! command line draws a [`map`] of each pool.
+//! A Service gets its [`allocation`], whether it is [`announced`], after a [`debounce`], and whether it is [`reachable`].
+//! The stack gets the [`holdings`] of all pools. Both show the speakers' [`warnings`], and [`liveness`] says whose
+//! reports count. The command line draws a [`map`] of each pool.
 
 pub mod allocation;
 pub mod announced;
@@ -10,4 +10,5 @@ pub mod debounce;
 pub mod holdings;
 pub mod liveness;
 pub mod map;
+pub mod reachable;
 pub mod warnings;

@@ -62,6 +62,7 @@ fn a_new_announcing_node_and_a_withheld_address_emit_events() {
         exact: true,
         allocated: change.set.first().cloned(),
         announced: None,
+        reachable: None,
     };
     let condition = |announced, reason: &str, message: &str| AnnouncedCondition {
         announced,

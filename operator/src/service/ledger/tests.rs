@@ -55,13 +55,15 @@ fn context() -> (Context, Arc<Mutex<Server>>) {
     (stub::context(client, Fence::held_for_tests()), server)
 }
 
-/// A ledger after this number of changes.
-fn ledger(changes: u8) -> Ledger {
+/// An allocator whose ledger has had this number of changes.
+fn ledger(changes: u8) -> Allocator {
     let mut ledger = Ledger::default();
     for number in 1..=changes {
         ledger.retain_for("a", [192, 0, 2, number].into(), &ServiceKey::new("web", format!("shop-{number}")));
     }
-    ledger
+    let mut allocator = Allocator::default();
+    allocator.remember(ledger);
+    allocator
 }
 
 #[tokio::test(start_paused = true)]
@@ -78,7 +80,7 @@ async fn the_first_change_is_written_immediately_and_later_ones_once_a_second() 
     let writes = server.lock().unwrap().writes.clone();
     assert!(writes[0].0 - begun < Duration::from_millis(50), "{:?}", writes[0].0 - begun);
     assert!(writes.windows(2).all(|pair| pair[1].0 - pair[0].0 >= Duration::from_millis(900)), "{writes:?}");
-    assert_eq!(writes.last().unwrap().1, ledger(20).write(), "nothing is lost at the end");
+    assert_eq!(writes.last().unwrap().1, ledger(20).ledger_data(), "nothing is lost at the end");
     assert!(writes.len() <= 4, "{}", writes.len());
 }
 

@@ -40,6 +40,7 @@ fn after(change: &Change, before: &ObservedStatus) -> ObservedStatus {
         exact: true,
         allocated: find(ConditionType::ServiceAllocated, &before.allocated),
         announced: find(ConditionType::ServiceAnnounced, &before.announced),
+        reachable: find(ConditionType::ServiceReachable, &before.reachable),
     }
 }
 

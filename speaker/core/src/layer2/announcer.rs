@@ -24,7 +24,7 @@ use super::responder::{self, Members};
 use crate::api_server;
 use crate::eligibility::{Arrivals, Health, HealthCheck};
 use crate::mac::Mac;
-use crate::view::{InterfaceName, KubeProxy, MemberRecord, NodeName, SegmentId, Speakers, View};
+use crate::view::{InterfaceName, KubeProxy, Member, MemberRecord, NodeName, SegmentId, Speakers, View};
 
 mod kube_proxy;
 mod links;
@@ -128,6 +128,10 @@ pub struct Report {
     pub unreachable: Option<Vec<NodeName>>,
     /// Whether membership forbids answering on all of this node's segments.
     pub is_silent_everywhere: bool,
+    /// The members that the election used.
+    pub members: BTreeMap<NodeName, Member>,
+    /// An address for which this node had an interface and has none now. A node that never had one is not meant to answer.
+    pub lost_interface_for: Option<IpAddr>,
 }
 
 /// The layer-2 policy of one node. See the crate's documentation for the interface.
@@ -160,6 +164,7 @@ struct Emitted {
     membership: Option<Arc<MembershipInput>>,
     plan: Option<Plan>,
     announcements: Option<Arc<Announcements>>,
+    lost_interface_for: Option<IpAddr>,
 }
 
 impl Announcer {
@@ -204,6 +209,7 @@ impl Announcer {
         self.update_plan(&observation, &elected, &silent_on, now);
 
         let announcements = self.ownership.report(view, &elected, reported);
+        self.emitted.lost_interface_for = links::lost_for(self.emitted.lost_interface_for, reported, &announcements);
         self.emitted.announcements = Some(Arc::clone(&announcements));
         self.outputs.push_back(Output::Report(Box::new(Report {
             explanations: explain(view, &announcements),
@@ -217,6 +223,8 @@ impl Announcer {
             elected,
             announcements,
             record,
+            members: observation.view.members,
+            lost_interface_for: self.emitted.lost_interface_for,
         })));
     }
 

@@ -99,7 +99,7 @@ impl<'a> ReturnPaths<'a> {
             // The kernel has already checked a reply against the other link's MTU, and drops it silently if it exceeds
             // that of the exit.
             let held = inet.set(Content::Held, family);
-            let matches = [Match::ArrivedOn(exit.index), Match::DestinationIn(held), Match::TcpSyn];
+            let matches = [Match::ArrivedOn(exit.interface.name.clone()), Match::DestinationIn(held), Match::TcpSyn];
             inet.append(
                 Chain::Prerouting,
                 Rule::new(matches, Action::LimitSegmentSize(segment_size(exit.mtu, family))),

@@ -123,7 +123,7 @@ impl Rule {
 }
 
 /// A condition of a rule.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Match {
     /// The packet goes to this address.
     Destination(IpAddr),
@@ -135,8 +135,8 @@ pub enum Match {
     DestinationRemote,
     /// The frame has no VLAN tag, and comes from this MAC address and from an address of this set.
     FrameFrom(Mac, Set),
-    /// The packet arrived on the interface with this index.
-    ArrivedOn(u32),
+    /// It arrived on this interface. A saved ruleset that used the index would not load before the interface exists.
+    ArrivedOn(InterfaceName),
     /// The packet is an echo request of ICMP or ICMPv6.
     EchoRequest(Family),
     /// The packet is a UDP datagram.

@@ -53,6 +53,7 @@ impl World {
                 in_use: false,
                 always_announce: false,
                 has_source_ranges: false,
+                probing: Default::default(),
                 health_check_port: None,
             },
             node_addresses: NodeAddresses::new(),
@@ -152,8 +153,9 @@ fn aggregate_is_refused_only_for_packets_from_outside() {
     assert_eq!(world.elements(Content::Aggregates(28)), [ip("198.51.100.0")]);
     let aggregates = Match::DestinationIn(Set { content: Content::Aggregates(28), family: Family::V4 });
     let rules = world.rules().inet.chains.remove(&Chain::Forward).unwrap();
-    let from: Vec<_> = rules.iter().filter(|rule| rule.matches.contains(&aggregates)).map(|it| it.matches[0]).collect();
-    assert_eq!(from, [Match::ArrivedOn(2), Match::ArrivedOn(3)]);
+    let from: Vec<_> =
+        rules.iter().filter(|rule| rule.matches.contains(&aggregates)).map(|it| it.matches[0].clone()).collect();
+    assert_eq!(from, [Match::ArrivedOn("eth0".into()), Match::ArrivedOn("eth1".into())]);
 }
 
 #[test]

@@ -52,6 +52,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
             api_server: content.api_server.as_ref().map(|it| ServiceName::new(&it.namespace, API_SERVER)),
             api_server_extra_ports: content.api_server.iter().flat_map(|it| &it.extra_ports).copied().collect(),
             node_rules: content.node_rules,
+            skips_probes: content.skips_probes,
         },
         l2_advertisements,
         bgp_advertisements: resolve::advertisements(&content)?,

@@ -12,7 +12,7 @@ use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
 use speaker_core::bgp::routes::Established;
-use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, TrafficPolicy};
+use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, Port, Probing, TrafficPolicy};
 
 use super::record;
 use crate::cluster::object::{Endpoint, NodeCondition, NodeObject, ServiceObject, SliceObject, SpeakerObject};
@@ -39,6 +39,7 @@ pub(crate) struct ServiceFacts {
     pub(crate) always_announce: bool,
     pub(crate) has_source_ranges: bool,
     pub(crate) health_check_port: Option<u16>,
+    pub(crate) probing: Probing,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
     pub(crate) in_service: bool,
 }
@@ -69,9 +70,28 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
         health_check_port: object.spec.health_check_node_port,
+        probing: probing(object),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),
     })
+}
+
+fn probing(ServiceObject { metadata, spec, status }: &ServiceObject) -> Probing {
+    if !crds::reachability::is_probed(metadata.annotations.as_ref()) {
+        return Probing::default();
+    }
+    let ports = spec.ports.iter().flatten().map(|it| match it.protocol.as_str() {
+        "UDP" => Port::Udp(it.port),
+        "SCTP" => Port::Sctp(it.port),
+        _ => Port::Tcp(it.port),
+    });
+    let ranges = spec.load_balancer_source_ranges.iter().flatten().filter_map(|range| range.trim().parse().ok());
+    let reachable = status.conditions.iter().find(|it| it.type_ == ConditionType::ServiceReachable.as_str());
+    Probing {
+        ports: Probing::select(ports),
+        source_ranges: ranges.collect(),
+        is_failing: reachable.is_some_and(|it| it.status == "False"),
+    }
 }
 
 /// The endpoints of a slice. `intern` returns the shared name of a node.

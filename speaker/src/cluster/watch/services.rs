@@ -48,6 +48,7 @@ impl PartialEq for HeldService {
             && left.always_announce == right.always_announce
             && left.has_source_ranges == right.has_source_ranges
             && left.health_check_port == right.health_check_port
+            && left.probing == right.probing
     }
 }
 
@@ -81,6 +82,7 @@ impl Services {
             always_announce,
             has_source_ranges,
             health_check_port,
+            probing,
             in_service,
         }) = facts
         else {
@@ -102,6 +104,7 @@ impl Services {
             always_announce,
             has_source_ranges,
             health_check_port,
+            probing,
         };
         self.held.put(name, HeldService { service: Arc::new(service), class })
     }

@@ -10,6 +10,8 @@
 use std::net::Ipv4Addr;
 
 use socket2::SockFilter;
+use speaker_core::bgp::Family;
+use speaker_core::reachability::SEQUENCE_TAG;
 
 /// The longest frame that is received: an Ethernet header and a standard payload. The options of a neighbor
 /// solicitation may fill it, and the checksum covers them all.
@@ -20,6 +22,7 @@ const LOAD_HALF: u16 = (libc::BPF_LD | libc::BPF_H | libc::BPF_ABS) as u16;
 const LOAD_WORD: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16;
 const JUMP_EQUAL: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
 const JUMP_EQUAL_X: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
+const JUMP_IF_ANY: u16 = (libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K) as u16;
 const JUMP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
 const TO_X: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
 const FROM_X: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
@@ -98,6 +101,22 @@ fn pass_if_among(addresses: &[Ipv4Addr]) -> impl Iterator<Item = SockFilter> {
             |(address, distance): (&Ipv4Addr, u8)| SockFilter::new(JUMP_EQUAL, distance, 0, (*address).into());
         chunk.iter().zip(to_pass).map(compare).chain([SockFilter::new(JUMP, 0, 0, 1), PASS])
     })
+}
+
+/// Passes the TCP segments with SYN or RST that acknowledge a reachability probe. Its socket has no link-layer header, and
+/// an answer has no IP options.
+pub(super) fn probe_answers(family: Family) -> [SockFilter; 8] {
+    let (protocol, tcp) = if family == Family::V4 { (9, 20) } else { (6, 40) };
+    [
+        SockFilter::new(LOAD_HALF, 0, 0, tcp + 8), // acknowledgement number
+        SockFilter::new(JUMP_EQUAL, 0, 5, SEQUENCE_TAG.into()),
+        SockFilter::new(LOAD_BYTE, 0, 0, protocol),
+        SockFilter::new(JUMP_EQUAL, 0, 3, libc::IPPROTO_TCP as u32),
+        SockFilter::new(LOAD_BYTE, 0, 0, tcp + 13), // flags
+        SockFilter::new(JUMP_IF_ANY, 0, 1, 0x06),
+        PASS,
+        DROP,
+    ]
 }
 
 /// Passes neighbor solicitations and advertisements (RFC 4861). The filter runs for every IPv6 frame, so the checks

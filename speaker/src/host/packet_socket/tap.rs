@@ -31,7 +31,7 @@ impl Tap {
     pub(super) fn open(index: u32, ethertype: libc::c_int, filter: &[SockFilter]) -> io::Result<Self> {
         let socket = open_unbound()?;
         socket.attach_filter(filter)?;
-        socket.bind(&link_layer_address(index, ethertype))?;
+        socket.bind(&link_layer_address(index, ethertype, Mac::ZERO))?;
         Ok(Self { socket: readable::register(socket)?, index })
     }
 
@@ -86,14 +86,16 @@ pub(super) fn open_unbound() -> io::Result<Socket> {
     Socket::new(Domain::PACKET, Type::RAW.nonblocking().cloexec(), Some(Protocol::from(0)))
 }
 
-/// The address that binds a packet socket to one EtherType on one interface.
-fn link_layer_address(index: u32, ethertype: libc::c_int) -> SockAddr {
+/// The address of one EtherType on one interface. Binding a socket to it ignores `mac`.
+pub(super) fn link_layer_address(index: u32, ethertype: libc::c_int, Mac(mac): Mac) -> SockAddr {
     let mut storage = SockAddrStorage::zeroed();
     // SAFETY: sockaddr_ll is a plain C structure for which all-zero is valid, and it is smaller than sockaddr_storage.
     let address = unsafe { storage.view_as::<libc::sockaddr_ll>() };
     address.sll_family = libc::AF_PACKET as libc::sa_family_t;
     address.sll_protocol = (ethertype as u16).to_be();
     address.sll_ifindex = interface(index);
+    address.sll_halen = 6;
+    address.sll_addr[..6].copy_from_slice(&mac);
     // SAFETY: the storage was just filled with a sockaddr_ll of exactly this length.
     unsafe { SockAddr::new(storage, size_of::<libc::sockaddr_ll>() as libc::socklen_t) }
 }

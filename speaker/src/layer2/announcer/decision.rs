@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::layer2::election::{Announcements, Unserved};
-use speaker_core::view::{InterfaceName, NodeName};
+use speaker_core::view::{InterfaceName, Member, NodeName};
 
 use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::PublishedSpeaker;
@@ -52,6 +52,11 @@ pub(crate) struct Decision {
     /// This node's `Speaker` as the API server shows it.
     pub(crate) own: Option<Arc<PublishedSpeaker>>,
     pub(crate) rank: Rank,
+    pub(crate) members: BTreeMap<NodeName, Member>,
+    /// An address for which this node has lost its interface.
+    pub(crate) lost_interface_for: Option<IpAddr>,
+    /// The sysctls that could explain a failed probe; `None` until they have been read.
+    pub(crate) suspect_settings: Option<Vec<String>>,
 }
 
 impl Decision {
@@ -77,6 +82,9 @@ impl Decision {
             gossip_disabled: None,
             own: None,
             rank: Rank::default(),
+            members: BTreeMap::new(),
+            lost_interface_for: None,
+            suspect_settings: None,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Compares what a client gets from each Service with what its condition `lbstack.dev/Announced` says.
+//! Compares what a client gets from each Service with what its conditions `Announced` and `Reachable` say.
 //!
 //! The client is new, so it has no cached neighbor. It connects from the segment if a host answers for the address
 //! there, and from every router that has a route to it.
@@ -17,7 +17,7 @@ use crate::lab::Lab;
 use crate::network::netns::Netns;
 use crate::network::{Host, ROUTER_NUMBERS};
 use crate::platform::condition;
-use crate::platform::service::ANNOUNCED;
+use crate::platform::service::{ANNOUNCED, REACHABLE};
 
 /// How many Services are compared. Tests with more create them alike.
 const MAX_SERVICES: usize = 16;
@@ -34,7 +34,9 @@ enum Reply {
     Timeout,
     /// A node has the address, and the Service has no ready endpoint.
     Refused,
+    /// Some connections succeed.
     Connected,
+    AlwaysConnected,
 }
 
 /// What a client sees of one address.
@@ -44,6 +46,16 @@ struct Seen {
     /// The MACs that answer for it on the segment.
     responders: Vec<String>,
     reply: Reply,
+}
+
+/// Marks an error about `Reachable`, which follows a change more slowly than `Announced`.
+#[derive(Debug)]
+pub(super) struct ProbesDisagree;
+
+impl std::fmt::Display for ProbesDisagree {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the probes and the client disagree")
+    }
 }
 
 /// Compares once, and returns the number of Services that were compared.
@@ -80,13 +92,31 @@ fn compare_service(lab: &Lab, routers: &[Netns], service: &Value) -> Result<()> 
     let seen = addresses.filter(is_visible).map(|address| look(lab, routers, address, port));
     let seen = seen.collect::<Result<Vec<_>>>()?;
     let macs = lab.all_nodes().iter().map(|node| (node.name().to_owned(), node.host().mac().to_lowercase())).collect();
+    let (reachable, _, probes) = condition(service, REACHABLE);
+    // An address can be announced and still not answer, if the Service says so.
+    let is_reported = status == "True" && reachable == "False" && seen.iter().all(|seen| seen.reply > Reply::NoPath);
     ensure!(
-        agrees((&status, &reason, &message), &seen, &macs),
+        is_reported || agrees((&status, &reason, &message), &seen, &macs),
         "Service {}/{} says Announced={status} ({reason}: {message}), but a client sees {seen:?}",
         metadata["namespace"].as_str().unwrap_or_default(),
         metadata["name"].as_str().unwrap_or_default(),
     );
+    // The client tries only one port, and a warning names a fault that lies before the node.
+    let is_comparable = port.is_some() && spec["ports"][1].is_null() && reason == "Announced";
+    if is_comparable && !probes_agree(&reachable, &seen) {
+        let name = &metadata["name"];
+        return Err(anyhow!("Service {name} says Reachable={reachable} ({probes}), but a client sees {seen:?}")
+            .context(ProbesDisagree));
+    }
     Ok(())
+}
+
+fn probes_agree(status: &str, seen: &[Seen]) -> bool {
+    match (status, seen.iter().map(|seen| seen.reply).min()) {
+        ("True", Some(worst)) => worst >= Reply::Connected,
+        ("False", Some(worst)) => worst < Reply::AlwaysConnected,
+        _ => true,
+    }
 }
 
 /// `macs` has the MAC of each node.
@@ -131,7 +161,9 @@ fn connect(target: SocketAddr) -> Reply {
     // A new thread is in the network namespace of its parent.
     thread::scope(|scope| {
         let attempts: Vec<_> = (0..CONNECTIONS).map(|_| scope.spawn(attempt)).collect();
-        attempts.into_iter().filter_map(|attempt| attempt.join().ok()).max().unwrap_or(Reply::Timeout)
+        let replies: Vec<_> = attempts.into_iter().filter_map(|attempt| attempt.join().ok()).collect();
+        let all = replies.iter().all(|reply| *reply == Reply::Connected).then_some(Reply::AlwaysConnected);
+        all.or(replies.into_iter().max()).unwrap_or(Reply::Timeout)
     })
 }
 

@@ -17,7 +17,7 @@ use anyhow::{Result, ensure};
 use crds::names::object::OPERATOR_LEASE;
 use jiff::{SignedDuration, Timestamp};
 
-use super::comparison::compare;
+use super::comparison::{ProbesDisagree, compare};
 use crate::lab::Lab;
 use crate::platform::NAMESPACE;
 use crate::wait::POLL;
@@ -26,6 +26,8 @@ use crate::wait::POLL;
 const TARGET: Duration = Duration::from_secs(5);
 /// When a wrong status fails the test. It allows for a busy machine, and for an address that moves during a comparison.
 const LIMIT: Duration = Duration::from_secs(10);
+/// The same for the condition `Reachable`.
+const PROBE_LIMIT: Duration = Duration::from_secs(30);
 /// A leader renews its Lease every 2 s.
 const LEASE_AGE: SignedDuration = SignedDuration::from_secs(3);
 
@@ -130,7 +132,7 @@ fn settle(change: &Change, waits_for_leader: bool) {
             }
             Err((_, None)) => Ok(format!("no operator leads, so the status cannot follow {what}")),
             // The leader may have taken over before this call began.
-            Err((error, Some(leadership))) if leadership.min(began - since) >= LIMIT => {
+            Err((error, Some(leadership))) if leadership.min(began - since) >= limit(&error) => {
                 Err(format!("{after:.1?} after {what}: {error:#}"))
             }
             Err(_) => {
@@ -144,6 +146,10 @@ fn settle(change: &Change, waits_for_leader: bool) {
             state.failures.extend(outcome.err());
         }
     }
+}
+
+fn limit(error: &anyhow::Error) -> Duration {
+    if error.is::<ProbesDisagree>() { PROBE_LIMIT } else { LIMIT }
 }
 
 /// How long the operator's leader has held the Lease; `None` without a leader. An unreadable Lease excuses nothing.

@@ -86,7 +86,10 @@ impl Lab {
     }
 
     /// Sends a signal to a component of one node.
-    pub(crate) fn signal_on(&self, node: &Node, program: &str, signal: Signal) -> Result<()> {
+    ///
+    /// # Errors
+    /// The node does not run the program.
+    pub fn signal_on(&self, node: &Node, program: &str, signal: Signal) -> Result<()> {
         let netns = node.netns()?.run("readlink", &["/proc/self/ns/net"])?;
         let found = all().into_iter().find(|(process, _)| {
             let link = |name: &str| fs::read_link(format!("/proc/{}/{name}", process.pid)).unwrap_or_default();

@@ -17,6 +17,8 @@ use crate::wait::until;
 pub const ALLOCATED: &str = "lbstack.dev/Allocated";
 /// The condition that names the nodes that announce them.
 pub const ANNOUNCED: &str = "lbstack.dev/Announced";
+/// The condition with the result of the speakers' probes.
+pub const REACHABLE: &str = "lbstack.dev/Reachable";
 /// The probe interval while waiting for the first response.
 const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -6,7 +6,7 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{self, Frr, Router};
 use e2e::platform::canary::Canary;
-use e2e::platform::service::ANNOUNCED;
+use e2e::platform::service::{ANNOUNCED, REACHABLE};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition, spec, workload};
 use e2e::system::tools::repository;
 use e2e::system::{command, site};
@@ -257,9 +257,10 @@ fn pod_security(lab: &Lab) -> Result<()> {
     let mut namespace = workload::namespace(NAMESPACE);
     namespace["metadata"]["labels"] = json!({LABEL: "baseline"});
     lab.apply(&namespace.to_string())?;
-    let output = failed_upgrade(lab, &json!({"stack": spec::usual()}), &["--wait", "--timeout=20s"])?;
-    ensure!(output.contains("LoadBalancerStack"), "{output}");
+    let output = failed_upgrade(lab, &json!({"stack": spec::usual()}), &["--wait", "--timeout=50s"])?;
     let fix = format!("{LABEL}=privileged");
+    ensure!(output.contains("LoadBalancerStack") && output.contains(&fix), "{output}");
+    platform.shows(&["status"], &["Ready:     Unknown (", &fix])?;
     until("the stack to name the label", DEFAULT_TIMEOUT, || {
         let ready = platform.condition("Ready")?;
         ensure!(ready.0 != "True" && ready.2.contains(&fix), "{ready:?}");
@@ -285,7 +286,13 @@ fn examples(lab: &Lab) -> Result<()> {
     ensure!(files.len() > 5, "only {files:?}");
     // The examples' Services select these pods.
     const SELECTED: [&str; 3] = ["web", "mail", "my-cool-application"];
-    lab.apply(&workload::manifest(&SELECTED.map(|app| workload::deployment("default", app, 1))))?;
+    for (app, port) in SELECTED.into_iter().zip([8080, 2525, 80]) {
+        let mut pods = workload::deployment("default", app, 1);
+        let container = &mut pods["spec"]["template"]["spec"]["containers"][0];
+        container["command"] = json!(["./podinfo", format!("--port={port}"), "--port-metrics=8443"]);
+        container["readinessProbe"]["httpGet"]["port"] = json!(port);
+        lab.apply(&pods.to_string())?;
+    }
     lab.kubectl(&[&["wait", "--for=condition=Available", "--timeout=60s", "deployment"], &SELECTED[..]].concat())?;
     let (own, copy) = (lab.node("a")?.host().ipv4().to_string(), lab.site().directory.join("example.yaml"));
     for file in files {
@@ -301,6 +308,13 @@ fn examples(lab: &Lab) -> Result<()> {
             platform.wait_settled(DEFAULT_TIMEOUT).with_context(|| path.clone())?;
         }
         std::thread::sleep(WARNING_DELAY);
+        until(&format!("the Services of {path} to pass their probes"), DEFAULT_TIMEOUT, || {
+            let services = lab.get_json(&["services", "-n", "default"])?;
+            let all =
+                Vec::from_iter(services["items"].as_array().into_iter().flatten().map(|it| condition(it, REACHABLE)));
+            ensure!(all.iter().all(|(status, reason, _)| status != "False" && reason != "NotProbed"), "{all:?}");
+            Ok(())
+        })?;
         platform.ensure_not_degraded().with_context(|| path.clone())?;
         let new: Vec<_> = warning_events(lab)?.into_iter().filter(|event| !before.contains(event)).collect();
         ensure!(new.is_empty(), "{path} causes the warnings {new:#?}");

@@ -16,9 +16,29 @@ use crate::node_rules::packets::Ping;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::rollout_loses_no_ping", rollout),
+    ("long::speaker_replaces_stale_copies_of_its_tables", stale_copies),
     ("long::node_is_as_before_after_a_kill_and_after_switching_off", nothing_left),
     ("long::missing_permission_degrades_the_stack_and_stops_no_announcement", missing_permission),
 ];
+
+/// An old nft saves a table without the flag that would end it together with the process that loads it.
+fn stale_copies(lab: &Lab) -> Result<()> {
+    let platform = prepare(lab)?;
+    let (node, pod) = (lab.node("a")?, platform.speaker_pod("a")?);
+    node.power_off()?;
+    node.boot_without_joining(&e2e::cluster::image::Images::default())?;
+    let saved = format!(
+        "table inet {pod} {{ chain stale {{}}; }}; table netdev lbstack-speaker-stale {{}}; table inet firewall {{}}"
+    );
+    node.netns()?.run("nft", &[&saved])?;
+    node.join()?;
+    until("the speaker to replace the copies, and only those", DEFAULT_TIMEOUT, || {
+        let rules = node.netns()?.run("nft", &["list", "ruleset"])?;
+        ensure!(rules.contains(&pod) && !rules.contains("stale") && rules.contains("inet firewall"), "{rules}");
+        Ok(())
+    })?;
+    lab.settle()
+}
 
 fn rollout(lab: &Lab) -> Result<()> {
     let platform = prepare(lab)?;

@@ -77,11 +77,24 @@ fn through_second_interface(platform: &Platform<'_>, router: &Netns, client: &Ne
     let text = why(lab)?;
     ensure!(!text.contains("AsymmetricReturnPath"), "{text}");
 
+    ensure_listing_loads_at_boot(lab)?;
+
     // The rules name an interface by its index, which changes when it is recreated.
     disconnect_nodes(lab)?;
     connect_nodes(lab, router)?;
     platform.replace_spec_and_wait(&stack(true, &["10.78.0.1", "fe80::1"]))?;
     addresses.iter().try_for_each(|address| Ping::start(client, *address)?.wait(true))
+}
+
+/// At boot, a host loads its saved ruleset before it creates its VLANs, so the host here has no `eth1`.
+fn ensure_listing_loads_at_boot(lab: &Lab) -> Result<()> {
+    let (listing, file) =
+        (lab.node("a")?.netns()?.run("nft", &["list", "ruleset"])?, lab.site().directory.join("saved.nft"));
+    let ours = listing.split_inclusive("\n}\n").filter(|table| table.contains(" lbstack-speaker-"));
+    let ours: String = ours.collect();
+    ensure!(ours.contains("fwd ip"), "{listing}");
+    std::fs::write(&file, ours)?;
+    lab.add_client("rebooted", 4)?.netns().run("nft", &["-f", &file.display().to_string()]).map(drop)
 }
 
 fn stack(node_rules: bool, gateways: &[&str]) -> Value {

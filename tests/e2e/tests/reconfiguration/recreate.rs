@@ -39,6 +39,27 @@ pub(super) fn address_returns(lab: &Lab) -> Result<()> {
     })
 }
 
+/// A backup tool restores objects without their status, UID and owners, and in the order of their names.
+pub(super) fn restore(lab: &Lab) -> Result<()> {
+    const SERVICES: [(&str, &str); 2] = [("zulu", "10.8.5.4"), ("alpha", "10.8.5.5")];
+    let platform = crate::installed(lab)?;
+    platform.replace_spec_and_wait(&json!({"pools": [{"name": POOL, "addresses": ["10.8.5.4-10.8.5.7"]}]}))?;
+    lab.apply(&workload::namespace(NAMESPACE).to_string())?;
+    SERVICES.iter().try_for_each(|(name, address)| create(&platform, name, address))?;
+    let mut backup = until("the ledger to list the holders", DEFAULT_TIMEOUT, || {
+        let ledger = lab.get_json(&["configmap", "-n", SYSTEM, "lbstack-ledger"])?;
+        ensure!(ledger["data"].to_string().contains("alpha"), "{ledger}");
+        Ok(ledger)
+    })?;
+    backup["metadata"] = json!({"name": "lbstack-ledger", "namespace": SYSTEM});
+    crate::api_server::without_operator(&platform, || {
+        SERVICES.iter().try_for_each(|(name, _)| platform.delete_service(NAMESPACE, name))?;
+        lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
+        lab.apply(&backup.to_string())
+    })?;
+    SERVICES.iter().rev().try_for_each(|(name, address)| create(&platform, name, address))
+}
+
 fn create(platform: &Platform<'_>, name: &str, wanted: &str) -> Result<()> {
     let mut service = plain(json!({}), &[("lbstack.dev/address-pool", POOL)]);
     service["metadata"]["name"] = json!(name);
@@ -60,5 +81,5 @@ fn release(platform: &Platform<'_>, name: &str, address: &str) -> Result<()> {
 }
 
 fn ledger(platform: &Platform<'_>) -> Result<String> {
-    Ok(platform.lab.get_json(&["configmap", "-n", SYSTEM, "lbstack-ledger"])?["data"].to_string())
+    Ok(platform.lab.get_json(&["configmap", "-n", SYSTEM, "lbstack-ledger"])?["data"][POOL].to_string())
 }

@@ -270,7 +270,7 @@ impl<'a> Chooser<'a> {
             // The ServiceLB of k3s leaves a node's address in the status of all its Services.
             Blocker::Status(other) if of_node.is_none() => *other != self.facts.key,
             Blocker::Status(other) | Blocker::ExternalIp(other) | Blocker::Exchange(other) => conflicts(other),
-            Blocker::Gateway(_) | Blocker::Subnet { .. } | Blocker::Supposed(_) => true,
+            Blocker::Gateway(_) | Blocker::Subnet { .. } | Blocker::Supposed(_) | Blocker::Setting(_) => true,
         }
     }
 }

@@ -1,12 +1,14 @@
 //! Takes a snapshot of the holders and of the pools' counters.
 
 use crate::address::registry::Registry;
+use crate::address::registry::blocked::Blocker;
 use crate::address::registry::ledger::UNKNOWN_POOL;
 use crate::address::registry::pool_index::Place;
 use crate::address::status::allocation::assigned;
 use crate::address::status::warnings::Warning;
 use crate::address::{Holdings, PoolCounters, ServiceKey};
 use crate::text::named;
+use crds::announcement::AnnouncementReason;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -34,6 +36,12 @@ pub(super) fn holdings(registry: &Registry) -> Holdings {
     for address in addresses.blocked.addresses() {
         holdings.hosts.extend(addresses.blocked.hosts(address..=address).map(|(_, host)| (address, host.clone())));
         let is_held = addresses.holders.contains_key(&address);
+        let settings =
+            addresses.blocked.blockers(address).filter(|source| is_held && matches!(source, Blocker::Setting(_)));
+        holdings.warnings.extend(settings.map(|setting| Warning {
+            addresses: vec![address..=address],
+            ..Warning::new(AnnouncementReason::AddressConflict, format!("a Service holds the address, which {setting}"))
+        }));
         holdings.node_addresses.extend(addresses.node_address(address).filter(|_| is_held).map(|_| address));
         let Some(pool) = pool_index.offering(address) else { continue };
         let Some(counters) = holdings.pools.get_mut(&pool.name) else { continue };

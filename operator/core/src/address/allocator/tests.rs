@@ -310,3 +310,25 @@ fn counters_report_held_free_and_draining_addresses() {
     assert_eq!((counters.assigned_v4, counters.available_v4, counters.draining), (2, 2, 2));
     assert_eq!(world.allocator.holdings().by_address[&ip("192.0.2.0")], [key("one")]);
 }
+
+#[test]
+fn address_of_a_peer_is_not_handed_out_until_the_peer_is_removed() {
+    let mut world = World::with(&[pool("a", &["192.0.2.1-192.0.2.3"])]);
+    let (peer_address, router_id) = (Some("192.0.2.1".to_owned()), Some("192.0.2.2".to_owned()));
+    let spec = crds::BGPPeerSpec { peer_address, router_id, ..crds::BGPPeerSpec::default() };
+    world.content.bgp_peers.push(crds::configuration::Accepted {
+        name: "router".to_owned(),
+        origin: world.content.pools[0].origin,
+        spec,
+    });
+    world.configure();
+    world.put(service("any", 1));
+    world.put(asking("named", 2, "192.0.2.1"));
+    world.run();
+    assert_eq!(world.addresses("any"), ["192.0.2.3"]);
+    assert!(world.message("named").contains("192.0.2.1 is the peerAddress of BGPPeer router"));
+    world.content.bgp_peers.clear();
+    world.configure();
+    world.run();
+    assert_eq!(world.addresses("named"), ["192.0.2.1"]);
+}

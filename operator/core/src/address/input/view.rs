@@ -60,6 +60,8 @@ enum Affinity {
 struct PortView {
     protocol: Option<String>,
     port: u16,
+    #[serde(rename = "targetPort", skip_serializing_if = "Option::is_none")]
+    target: Option<serde_json::Value>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -87,6 +89,8 @@ pub struct ObservedStatus {
     pub allocated: Option<Condition>,
     /// The condition `lbstack.dev/Announced`.
     pub announced: Option<Condition>,
+    /// The condition `lbstack.dev/Reachable`.
+    pub reachable: Option<Condition>,
 }
 
 impl ServiceView {
@@ -98,6 +102,21 @@ impl ServiceView {
     /// Its ports.
     pub fn ports(&self) -> impl Iterator<Item = ServicePort> {
         self.spec.ports.iter().map(port)
+    }
+
+    /// Its ports, unless its annotation turns probes off.
+    pub fn probed_ports(&self) -> Box<[ServicePort]> {
+        self.ports().filter(|_| crds::reachability::is_probed(self.metadata.annotations.as_ref())).collect()
+    }
+
+    /// The names or numbers of the pods' ports.
+    pub fn target_ports(&self) -> impl Iterator<Item = &serde_json::Value> {
+        self.spec.ports.iter().filter_map(|port| port.target.as_ref())
+    }
+
+    /// The labels of its pods.
+    pub const fn selector(&self) -> &BTreeMap<String, String> {
+        &self.spec.selector
     }
 
     /// Whether it has `sessionAffinity: ClientIP`.
@@ -148,6 +167,7 @@ impl ServiceView {
             exact: ingress.iter().all(is_as_we_write),
             allocated: ours(ConditionType::ServiceAllocated),
             announced: ours(ConditionType::ServiceAnnounced),
+            reachable: ours(ConditionType::ServiceReachable),
         }
     }
 

@@ -2,13 +2,15 @@
 //!
 //! These are the nodes' addresses and gateways, other Services' `externalIPs`, addresses in a Service's status that
 //! lbstack did not allocate, and the network and broadcast addresses of the nodes' subnets (RFC 1122 §3.2.1.3, RFC 4291
-//! §2.6.1). Until a node's speaker has reported, every possible network or broadcast address is blocked.
+//! §2.6.1). Until a node's speaker has reported, every possible network or broadcast address is blocked. So are the
+//! routers that the configuration names.
 //!
 //! An address is blocked while any source blocks it. Blocking never takes an address from its holder.
 //! `node_address.rs` has the exception for pools with `allowNodeAddresses`.
 
 use crate::address::{ServiceKey, take_out};
 use crds::SpeakerStatus;
+use crds::configuration::{Accepted, Content};
 use crds::speaker::NodeAddressRole;
 use ipnet::IpNet;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +47,8 @@ pub enum Blocker {
     Supposed(String),
     /// A Service has given up its own address in exchange for this one.
     Exchange(ServiceKey),
+    /// The configuration gives it another purpose, such as "peerAddress of BGPPeer router".
+    Setting(String),
 }
 
 impl Blocker {
@@ -62,7 +66,12 @@ impl Blocker {
     pub(crate) const fn service(&self) -> Option<&ServiceKey> {
         match self {
             Self::ExternalIp(service) | Self::Status(service) | Self::Exchange(service) => Some(service),
-            Self::Node(_) | Self::Interface { .. } | Self::Gateway(_) | Self::Subnet { .. } | Self::Supposed(_) => None,
+            Self::Node(_)
+            | Self::Interface { .. }
+            | Self::Gateway(_)
+            | Self::Subnet { .. }
+            | Self::Supposed(_)
+            | Self::Setting(_) => None,
         }
     }
 
@@ -70,7 +79,12 @@ impl Blocker {
     pub(crate) fn reporter(&self) -> Option<&str> {
         match self {
             Self::Interface { node, .. } | Self::Gateway(node) | Self::Subnet { node, .. } => Some(node),
-            Self::Node(_) | Self::ExternalIp(_) | Self::Status(_) | Self::Supposed(_) | Self::Exchange(_) => None,
+            Self::Node(_)
+            | Self::ExternalIp(_)
+            | Self::Status(_)
+            | Self::Supposed(_)
+            | Self::Exchange(_)
+            | Self::Setting(_) => None,
         }
     }
 }
@@ -82,6 +96,7 @@ impl fmt::Display for Blocker {
             Self::Interface { node, interface } => write!(f, "is an address of node {node} on {interface}"),
             Self::Gateway(node) => write!(f, "is a gateway of node {node}"),
             Self::Exchange(service) => write!(f, "is promised to {service} in an exchange of addresses"),
+            Self::Setting(setting) => write!(f, "is the {setting}"),
             Self::ExternalIp(service) => write!(f, "is an external IP of {service}"),
             Self::Status(service) => write!(f, "is in the status of {service} but was not allocated by lbstack"),
             Self::Subnet { node, network } => {
@@ -173,6 +188,34 @@ impl Blocked {
         let blocked = self.by_address.range(range);
         blocked.filter_map(|(address, sources)| Some((*address, sources.iter().find(|source| source.is_host())?)))
     }
+}
+
+/// The addresses that the configuration gives another purpose.
+#[must_use]
+pub fn configured(content: &Content) -> BTreeMap<Blocker, BTreeSet<IpAddr>> {
+    let of_peers = content.bgp_peers.iter().flat_map(|Accepted { name, spec, .. }| {
+        let fields = [
+            ("peerAddress", &spec.peer_address),
+            ("sourceAddress", &spec.source_address),
+            ("routerID", &spec.router_id),
+        ];
+        fields.map(|(field, address)| (format!("{field} of BGPPeer {name}"), address.as_slice()))
+    });
+    let gateways = content
+        .l2_advertisements
+        .iter()
+        .map(|it| (format!("gateway of L2Advertisement {}", it.name), &*it.spec.gateways));
+    // A source address or router ID is usually a node's own, which these pools are meant to hand out.
+    let of_nodes = content.pools.iter().filter(|pool| pool.spec.allow_node_addresses == Some(true));
+    let of_nodes: Vec<_> = of_nodes.flat_map(|pool| crds::resolve::ranges(&pool.spec.addresses)).collect();
+    let sources = of_peers.chain(gateways).map(|(setting, texts)| {
+        let addresses = texts.iter().filter_map(|text| text.parse().ok());
+        (
+            Blocker::Setting(setting),
+            addresses.filter(|address| !of_nodes.iter().any(|range| range.contains(*address))).collect(),
+        )
+    });
+    sources.collect()
 }
 
 /// The addresses that a speaker's status blocks: the ends of its subnets, its gateways and its interface addresses.

@@ -7,6 +7,9 @@
 //! The ledger is stored in a ConfigMap, with one key per pool and one line `address namespace/name number` per address,
 //! oldest first. The per-pool limit does not apply when reading, so that a user can write the addresses of a whole
 //! cluster into the ledger before rebuilding it.
+//!
+//! The ConfigMap also lists the held addresses, in the same form. They are read as retained, so a cluster that is restored
+//! without its Services' statuses gives each Service its address again.
 
 use crate::address::{ServiceKey, take_out};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +18,12 @@ use std::net::IpAddr;
 /// The pool name for an address whose pool is unknown: a draining address that only lbstack's field manager identifies
 /// as allocated, or an address that was released while there was no stack.
 pub(crate) const UNKNOWN_POOL: &str = "unknown-pool";
+/// The key of the held addresses in the ConfigMap.
+pub const HOLDERS: &str = "holders";
+
+/// The number of a held address. It is the newest, so a Service prefers it to any that it has released.
+const HELD: u32 = u32::MAX;
+
 /// The pseudo-namespace for addresses of deleted Nodes. No real namespace has a capital letter.
 pub(crate) const MACHINES: &str = "Node";
 /// Set in the position of a Node's address, so that it is allocated after all others.
@@ -40,12 +49,18 @@ pub struct Ledger {
 struct Entry {
     address: IpAddr,
     service: ServiceKey,
+    /// The other Services that shared the address. The first of them all to return gets it, and the rest join that one.
+    partners: Vec<ServiceKey>,
     pool: String,
 }
 
 impl Entry {
     fn line(&self, number: u64) -> String {
-        format!("{} {} {number}\n", self.address, self.service)
+        self.services().map(|service| format!("{} {service} {number}\n", self.address)).collect()
+    }
+
+    fn services(&self) -> impl Iterator<Item = &ServiceKey> {
+        [&self.service].into_iter().chain(&self.partners)
     }
 
     /// The position in the order of reuse: the oldest entry first, and the addresses of Nodes last.
@@ -61,7 +76,7 @@ impl Entry {
 impl Ledger {
     /// Retains an address that `service` released. Returns the entries that were dropped for it, with their positions.
     pub fn retain_for(&mut self, pool: &str, address: IpAddr, service: &ServiceKey) -> Vec<(IpAddr, u64)> {
-        self.add(pool, address, service);
+        self.add(Entry { address, service: service.clone(), partners: Vec::new(), pool: pool.to_owned() });
         // The unknown pool combines the addresses of several pools, so the per-pool limit does not apply.
         let is_limited = |numbers: &&BTreeSet<u64>| pool != UNKNOWN_POOL && numbers.len() > PER_POOL;
         let of_pool = self.by_pool.get(pool).filter(is_limited);
@@ -71,16 +86,15 @@ impl Ledger {
         forgotten
     }
 
-    fn add(&mut self, pool: &str, address: IpAddr, service: &ServiceKey) {
-        self.end_retention(address);
-        let entry = Entry { address, service: service.clone(), pool: pool.to_owned() };
+    fn add(&mut self, entry: Entry) {
+        self.end_retention(entry.address);
         let number = self.next;
         self.next += 1;
         self.changes += 1;
         self.bytes += entry.bytes();
-        self.by_address.insert(address, number);
-        self.by_service.entry(service.clone()).or_default().insert(number);
-        self.by_pool.entry(pool.to_owned()).or_default().insert(number);
+        self.by_address.insert(entry.address, number);
+        entry.services().for_each(|service| _ = self.by_service.entry(service.clone()).or_default().insert(number));
+        self.by_pool.entry(entry.pool.clone()).or_default().insert(number);
         self.entries.insert(number, entry);
     }
 
@@ -107,7 +121,7 @@ impl Ledger {
         self.changes += 1;
         if let Some(entry) = self.entries.remove(&number) {
             self.bytes -= entry.bytes();
-            take_out(&mut self.by_service, &entry.service, &number);
+            entry.services().for_each(|service| take_out(&mut self.by_service, service, &number));
             take_out(&mut self.by_pool, &entry.pool, &number);
         }
         true
@@ -139,11 +153,27 @@ impl Ledger {
     /// Serializes the ledger as the data of a ConfigMap.
     #[must_use]
     pub fn write(&self) -> BTreeMap<String, String> {
-        let text = |numbers: &BTreeSet<u64>| {
-            let lines = numbers.iter().filter_map(|number| Some(self.entries.get(number)?.line(*number)));
-            lines.collect::<String>()
-        };
-        self.by_pool.iter().map(|(pool, numbers)| (pool.clone(), text(numbers))).collect()
+        self.write_with([])
+    }
+
+    /// Like [`Self::write`], with the held addresses. They displace the oldest retained ones at the size limit.
+    pub(crate) fn write_with<'a>(
+        &self,
+        held: impl IntoIterator<Item = (IpAddr, &'a ServiceKey)>,
+    ) -> BTreeMap<String, String> {
+        let mut room = MAX_BYTES;
+        let mut fits = |bytes| room.checked_sub(bytes).inspect(|left| room = *left).is_some();
+        let held = held.into_iter().map(|(address, service)| format!("{address} {service} {HELD}\n"));
+        // A reader reserves 20 digits for each number.
+        let held: String = held.take_while(|line| fits(line.len() + 10)).collect();
+        let kept = self.entries.values().rev().take_while(|entry| fits(entry.bytes())).count();
+        let retained =
+            self.entries.iter().skip(self.entries.len() - kept).map(|(number, it)| (&*it.pool, it.line(*number)));
+        let mut data = BTreeMap::<_, String>::new();
+        for (key, lines) in retained.chain([(HOLDERS, held)]).filter(|(_, lines)| !lines.is_empty()) {
+            data.entry(key.to_owned()).or_default().push_str(&lines);
+        }
+        data
     }
 
     /// Parses the data of a ConfigMap. Also returns the malformed lines, each with its pool.
@@ -156,8 +186,10 @@ impl Ledger {
         // Restore the order of release across pools. The sort is stable, so lines without a number keep their order.
         read.sort_by_key(|((number, ..), _)| *number);
         let mut ledger = Self::default();
-        for ((_, address, service), pool) in read {
-            ledger.add(pool, address, &service);
+        for lines in read.chunk_by(|(a, key), (b, _)| (a.0, a.1) == (b.0, b.1) && *key == HOLDERS) {
+            let [((_, address, service), pool), others @ ..] = lines else { continue };
+            let partners = others.iter().map(|((.., partner), _)| partner.clone()).collect();
+            ledger.add(Entry { address: *address, service: service.clone(), partners, pool: (*pool).clone() });
         }
         ledger.fit_into_object();
         ledger.changes = 0;

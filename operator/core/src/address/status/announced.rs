@@ -6,7 +6,9 @@
 //! condition then says. Messages are stable while nothing changes.
 
 use super::liveness::Liveness;
+use super::reachable::{Probes, Reachability};
 use super::warnings::{self, Warning};
+use crate::address::input::facts::ServicePort;
 use crate::address::{AddressRange, Holdings, ServiceKey, Unannounced};
 use crate::text::named;
 use crds::SpeakerStatus;
@@ -34,6 +36,7 @@ pub struct Announcements {
     void: Vec<Group>,
     /// The reason why a Service gets no traffic on an address, and the message.
     unserved: BTreeMap<(ServiceKey, IpAddr), Why>,
+    probes: Probes,
 }
 
 /// The addresses that one node announces, or withholds for one reason.
@@ -120,6 +123,16 @@ impl Announcements {
         self.unserved.get(&(service.clone(), address)).map(|why| (why.reason.as_str(), why.message.as_str()))
     }
 
+    /// What the probes have found for a Service; `None` while they have no result.
+    #[must_use]
+    pub fn reachability(&self, addresses: &[IpAddr], ports: &[ServicePort]) -> Option<Reachability> {
+        let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
+        self.probes.measure(addresses, ports, |node, address| {
+            let mut groups = self.groups.iter().filter(|it| it.node == node && it.withheld.as_ref().is_none_or(is_own));
+            groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
+        })
+    }
+
     /// Names the dead speakers whose last reports announce an address.
     fn describe_void(&self, address: IpAddr) -> Option<String> {
         let announces = |it: &&Group| it.withheld.is_none() && warnings::overlaps(&it.ranges, &(address..=address));
@@ -133,7 +146,9 @@ impl Announcements {
     /// Reads the status of each live speaker, with its node name.
     pub fn of<'a>(speakers: impl IntoIterator<Item = (&'a str, &'a SpeakerStatus)>) -> Self {
         let speakers: Vec<_> = speakers.into_iter().collect();
-        let mut all = Self { warnings: warnings::collect(speakers.iter().copied()), ..Self::default() };
+        let probes = Probes::of(&speakers);
+        let warnings = [probes.warnings(&speakers), warnings::collect(speakers.iter().copied())].concat();
+        let mut all = Self { warnings, probes, ..Self::default() };
         for (node, status) in speakers {
             all.live_speakers += 1;
             all.configurations.extend(status.configuration.map(|number| (node.to_owned(), number)));

@@ -1,7 +1,7 @@
 //! The state of every address of a pool, as runs of equal state. A /64 with ten holders is about as small as a /28.
 
 use crate::address::input::request::is_ours;
-use crate::address::registry::blocked::reported;
+use crate::address::registry::blocked::{configured, reported};
 use crate::address::registry::pool::Pool;
 use crate::address::{AddressRange, Family, Ledger, ServiceFacts, offered_ranges};
 use crds::SpeakerStatus;
@@ -68,6 +68,7 @@ pub fn pool_maps<'a>(
     for pool in &content.pools {
         Pool::read(pool).reserved.into_keys().for_each(|address| mark(address, State::Reserved));
     }
+    configured(content).into_values().flatten().for_each(|address| mark(address, State::Blocked));
     for (node, status) in speakers {
         reported(node, status).into_values().flatten().for_each(|address| mark(address, State::Blocked));
     }

@@ -20,6 +20,7 @@ pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
     let mut warnings = observed.holdings.map(Holdings::degrading).unwrap_or_default();
     warnings.extend(stuck_rollout(observed.fleet));
     warnings.extend(missing_node_rules(observed));
+    warnings.extend(optional_sessions_down(observed));
     // A dead node comes first, because it often causes the other warnings.
     nodes_down(observed).into_iter().chain(warnings).collect()
 }
@@ -31,6 +32,12 @@ fn nodes_down(observed: &ObservedState<'_>) -> Option<Warning> {
         observed.fleet.down.iter().filter(|node| observed.acting.contains_key(*node)).cloned().collect();
     let message = "the Node is NotReady or the other speakers have declared it dead, so fewer nodes can take over";
     (!nodes.is_empty()).then(|| Warning { nodes, ..Warning::new(reason, message.to_owned()) })
+}
+
+/// A required session that is down makes the stack not `Ready`.
+fn optional_sessions_down(observed: &ObservedState<'_>) -> Option<Warning> {
+    let down = observed.sessions.down(true);
+    (!down.is_empty()).then(|| Warning::new(AnnouncementReason::SessionDown, listed_with(&down, "; ")))
 }
 
 /// New speaker pods do not start while the old ones still run. A node without any makes the stack not `Ready`.

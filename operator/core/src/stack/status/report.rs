@@ -74,7 +74,8 @@ pub fn status(
     let was_stalled = condition::get(&before.conditions, ConditionType::Stalled).is_some();
     let kstatus = debounce.show(&report.stack_state, ready(before), was_stalled, now.instant);
     let mut status = before.clone();
-    if kstatus.is_observed {
+    // While this field lags, kstatus ignores the conditions, and `helm --wait` would not say what it has waited for.
+    if kstatus.is_observed || kstatus.ready.is_some() {
         status.observed_generation = Some(report.generation);
     }
     status.conditions = conditions(before, report, &kstatus, now.wall);

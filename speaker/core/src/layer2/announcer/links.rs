@@ -1,8 +1,11 @@
 //! This node's interfaces: which ones may answer, and whether one has just come up.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use crate::eligibility::Withheld;
+use crate::layer2::election::Announcements;
 use crate::layer2::membership::segments::segment;
 use crate::view::{Configuration, Interface, SegmentId};
 
@@ -59,4 +62,14 @@ impl LinkUps {
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         self.recent_until
     }
+}
+
+/// See [`super::Report::lost_interface_for`]. `known` is the previous result.
+pub(super) fn lost_for(known: Option<IpAddr>, before: &Announcements, now: &Announcements) -> Option<IpAddr> {
+    let had_interface = |address| {
+        let reason = before.addresses.get(address).map(|decision| decision.outcome.withheld());
+        matches!(reason, Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)))
+    };
+    let lacking = now.addresses.iter().filter(|(_, it)| it.outcome.withheld() == Some(Withheld::NoInterface));
+    lacking.map(|(address, _)| address).find(|address| known == Some(**address) || had_interface(*address)).copied()
 }

@@ -364,3 +364,34 @@ fn the_address_of_a_node_that_went_before_the_ledger_was_read_is_given_once() {
         assert_eq!(world.addresses(name), address, "{name}");
     }
 }
+
+#[test]
+fn ledger_alone_restores_held_and_shared_addresses_in_any_order() {
+    let pools = [pool("a", &["192.0.2.0/29"])];
+    let services =
+        [service("zulu", 1), sharing("dns-tcp", 2, "dns", &[tcp(53)]), sharing("dns-udp", 3, "dns", &[udp(53)])];
+    let mut world = World::with(&pools);
+    services.iter().for_each(|facts| world.put(facts.clone()));
+    world.run();
+    for order in [[2, 1, 0], [1, 2, 0]] {
+        let mut restored = World::with(&pools);
+        restored.allocator.remember(crate::address::Ledger::read(&world.allocator.ledger_data()).0);
+        assert_eq!(create(&mut restored, &["new"]), ["192.0.2.2"]);
+        for facts in order.map(|index| &services[index]) {
+            restored.restart();
+            restored.put(facts.clone());
+            restored.run();
+            assert_eq!(restored.addresses(facts.key.name()), world.addresses(facts.key.name()));
+        }
+    }
+}
+
+#[test]
+fn held_addresses_displace_retained_ones_at_the_size_limit() {
+    let (mut ledger, holder) = (crate::address::Ledger::default(), key(&"x".repeat(63)));
+    ledger.retain_for("a", ip("192.0.2.1"), &key(&"y".repeat(163)));
+    let data = ledger.write_with((0..12_000_u32).map(|bits| (std::net::Ipv4Addr::from_bits(bits).into(), &holder)));
+    assert_eq!(Vec::from_iter(data.keys()), ["holders"]);
+    assert!(data["holders"].len() < 900 * 1_024);
+    assert_eq!(crate::address::Ledger::read(&data).0.iter().count(), data["holders"].lines().count());
+}

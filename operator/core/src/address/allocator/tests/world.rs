@@ -98,7 +98,7 @@ impl World {
 
     /// A new operator that knows nothing but what the API server has.
     pub(crate) fn restart(&mut self) {
-        let (ledger, unread) = Ledger::read(&self.allocator.ledger().write());
+        let (ledger, unread) = Ledger::read(&self.allocator.ledger_data());
         assert_eq!(unread, Vec::<String>::new());
         self.allocator = Allocator::default();
         self.allocator.remember(ledger);

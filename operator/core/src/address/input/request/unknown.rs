@@ -4,10 +4,11 @@ use super::{Annotations, NAMES, annotation, is_read};
 use crate::dead_pods::FastFailoverAnnotation;
 
 /// Keys under our prefix or MetalLB's that ask nothing of the allocator. MetalLB writes the last two itself.
-const HARMLESS: [&str; 6] = [
+const HARMLESS: [&str; 7] = [
     annotation::ALWAYS_ANNOUNCE,
     annotation::DIGEST,
     annotation::FAST_FAILOVER,
+    annotation::REACHABILITY_PROBES,
     annotation::REVISION,
     "metallb.io/ip-allocated-from-pool",
     "metallb.universe.tf/ip-allocated-from-pool",
@@ -58,7 +59,11 @@ fn nearest(key: &str) -> String {
     let (prefix, name) = key.split_once('/').unwrap_or(("", key));
     let name_of = |ours: &'static str| ours.trim_start_matches(annotation::PREFIX);
     let similarity = |ours| strsim::sorensen_dice(&name.to_lowercase(), &name_of(ours).to_lowercase());
-    let known = NAMES.into_iter().chain([annotation::ALWAYS_ANNOUNCE, annotation::FAST_FAILOVER]);
+    let known = NAMES.into_iter().chain([
+        annotation::ALWAYS_ANNOUNCE,
+        annotation::FAST_FAILOVER,
+        annotation::REACHABILITY_PROBES,
+    ]);
     let ours = known.max_by(|a, b| similarity(*a).total_cmp(&similarity(*b))).unwrap_or_default();
     let same_prefix = format!("{prefix}/{}", name_of(ours));
     if is_read(&same_prefix) { same_prefix } else { ours.to_owned() }

@@ -15,9 +15,10 @@ struct Unchecked {
     last_transition_time: Option<String>,
 }
 
-/// Reads lbstack's two conditions and skips all others. A time that cannot be read becomes the Unix epoch.
+/// Reads lbstack's conditions and skips all others. A time that cannot be read becomes the Unix epoch.
 pub(super) fn ours<'de, D: Deserializer<'de>>(conditions: D) -> Result<Vec<Condition>, D::Error> {
-    let types = [ConditionType::ServiceAllocated.as_str(), ConditionType::ServiceAnnounced.as_str()];
+    let types = [ConditionType::ServiceAllocated, ConditionType::ServiceAnnounced, ConditionType::ServiceReachable]
+        .map(ConditionType::as_str);
     let all = Vec::<Unchecked>::deserialize(conditions)?;
     let ours = all.into_iter().filter(|read| types.contains(&read.r#type.as_str())).map(|read| Condition {
         type_: read.r#type,

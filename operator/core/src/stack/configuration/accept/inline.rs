@@ -178,6 +178,7 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
         require_approval,
         speaker_placement,
         node_rules: spec.node_rules.unwrap_or_default(),
+        skips_probes: spec.reachability_probes == Some(false),
         ..Content::default()
     }
 }

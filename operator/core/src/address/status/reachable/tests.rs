@@ -1,0 +1,74 @@
+use crds::reachability::ProbeResult;
+use crds::reachability::ReachableReason::{Answered, NoAnswer, NotAnnounced, NotProbed, Refused};
+
+use super::*;
+use crate::address::Protocol;
+
+const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
+const PORT: ServicePort = ServicePort { protocol: Protocol::Tcp, number: 80 };
+
+fn through(node: &str, reason: ReachableReason) -> ProbeResult {
+    ProbeResult::new(node, PORT, reason, &[ADDRESS])
+}
+
+/// Node a announces, and node c reports the results.
+fn evaluate(probes: Vec<ProbeResult>, addresses: &[IpAddr]) -> (Option<Reachability>, Vec<String>) {
+    let suspect_settings = ["ipv4", "ipv6"].map(|family| format!("net/{family}/conf/all/forwarding is 0")).into();
+    let (probed, prober) = (
+        SpeakerStatus { suspect_settings, ..SpeakerStatus::default() },
+        SpeakerStatus { probes, ..SpeakerStatus::default() },
+    );
+    let speakers = [("a", &probed), ("b", &probed), ("c", &prober)];
+    let probes = Probes::of(&speakers);
+    (
+        probes.measure(addresses, &[PORT], |node, _| node == "a"),
+        probes.warnings(&speakers).iter().map(Warning::problem).collect(),
+    )
+}
+
+#[test]
+fn failure_without_a_working_node_marks_only_the_service() {
+    let message = "192.0.2.7 port 80/TCP from node c through node a: the connection was refused".to_owned();
+    assert_eq!(
+        evaluate(vec![through("a", Refused)], &[ADDRESS]),
+        (Some(Reachability { reason: Refused, message }), vec![])
+    );
+}
+
+#[test]
+fn failing_standby_node_is_blamed_with_its_setting_and_the_service_stays_reachable() {
+    let (measured, warnings) = evaluate(vec![through("a", Answered), through("b", Refused)], &[ADDRESS]);
+    assert_eq!(measured.unwrap().reason, Answered);
+    assert_eq!(
+        warnings,
+        [
+            "NodeNotForwarding on node b: 192.0.2.7 port 80/TCP from node c through node b: the connection was refused (it \
+          answers through node a); on node b, net/ipv4/conf/all/forwarding is 0"
+        ]
+    );
+}
+
+#[test]
+fn suspected_pod_or_dead_speaker_blames_no_node() {
+    let mut of_pod = through("a", NoAnswer);
+    of_pod.suspects_pod = true;
+    assert_eq!(evaluate(vec![of_pod, through("gone", NoAnswer), through("b", Answered)], &[ADDRESS]).1, [""; 0]);
+}
+
+#[test]
+fn dual_stack_service_needs_two_answers_or_one_failure() {
+    let both = [ADDRESS, "2001:db8::7".parse().unwrap()];
+    assert_eq!(evaluate(vec![through("a", Answered)], &both).0, None);
+    assert_eq!(evaluate(vec![through("a", NoAnswer)], &both).0.unwrap().reason, NoAnswer);
+}
+
+#[test]
+fn condition_outlives_its_result_briefly_but_never_the_announcement() {
+    use DesiredReachability::{Is, KeptUntil, Undecided};
+    let (now, shown) = (crate::testing::epoch(), Reachability::from(Answered).condition());
+    let kept = Undecided.next(Some(&shown), true, None, now);
+    assert_eq!(kept, KeptUntil(now + RESULT_GRACE));
+    assert_eq!(kept.next(Some(&shown), true, None, now + RESULT_GRACE), Is(NotProbed.into()));
+    assert_eq!(kept.next(Some(&shown), false, Some(Answered.into()), now), Is(NotAnnounced.into()));
+    assert_eq!(Undecided.next(None, true, None, now), Is(NotProbed.into()));
+}

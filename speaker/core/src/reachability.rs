@@ -1,0 +1,22 @@
+//! Measures whether a Service answers through a node.
+//!
+//! A probe is a TCP SYN for the Service's address, sent to that node's MAC address. It bypasses the sender's service
+//! proxy, and takes a client's path from the node's interface on. An RST follows a SYN-ACK, so the application sees no
+//! connection.
+//!
+//! [`plan`] picks this speaker's targets, the [`Prober`] paces the probes, and `evidence` draws conclusions from the
+//! answers. The results are only reported: no announcement depends on them.
+
+mod evidence;
+mod packet;
+mod plan;
+mod prober;
+mod target;
+
+pub use packet::{Kind, SEQUENCE_TAG, Segment};
+pub use plan::{Input, Plan, plan};
+pub use prober::{Finding, Output, Prober, Report};
+pub use target::{Outcome, Path};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,295 @@
+//! Picks the targets of this speaker.
+//!
+//! The live speakers of a subnet form a ring by name, in which each probes its predecessor. All compute the same rings
+//! and primary nodes, so each address has one reporter without any coordination.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use ipnet::IpNet;
+use resolved::Family;
+
+use super::target::{Key, Outcome, Path, Role, Target};
+use crate::bgp::routes::Established;
+use crate::eligibility::{Holding, Pools, covers, holdings, is_excluded};
+use crate::layer2::election::Announcements;
+use crate::view::{
+    Availability, Endpoints, Interface, InterfaceName, KubeProxy, Liveness, MemberRecord, NodeName, Pool, Port,
+    Service, SpeakerEndpoint, View, any_matches,
+};
+use crate::{Mac, hash};
+
+/// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node.
+const MAX_STANDBY_ADDRESSES: usize = 100;
+const KUBELET: Port = Port::Tcp(10_250);
+
+/// Everything that the targets depend on.
+#[derive(Debug, Clone, Copy)]
+pub struct Input<'a> {
+    /// The cluster, with its members.
+    pub view: &'a View,
+    /// The result of the layer-2 election.
+    pub layer2: &'a Announcements,
+    /// The established BGP sessions of each node.
+    pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
+    /// Whether any peer uses BFD.
+    pub has_bfd: bool,
+    /// The speakers' pods, which have their nodes' addresses.
+    pub pods: &'a [SpeakerEndpoint],
+    /// This node's interfaces, with its addresses.
+    pub interfaces: &'a [Interface],
+}
+
+/// The targets of this speaker.
+#[derive(Debug, Default)]
+pub struct Plan {
+    pub(super) targets: BTreeMap<Key, Target>,
+    pub(super) nodes_by_mac: BTreeMap<Mac, NodeName>,
+}
+
+/// Computes the targets.
+#[must_use]
+pub fn plan(input: &Input<'_>) -> Plan {
+    let view = input.view;
+    if view.configuration.settings.skips_probes {
+        return Plan::default();
+    }
+    let mut planner = Planner::new(input);
+    let (pools, mut cache) = (Pools::new(&view.configuration), BTreeMap::new());
+    for holding in holdings(&view.services) {
+        if let Some(bound) = pools.node_with(holding.address, &view.node_addresses) {
+            planner.add(&holding, Role::Primary, &Candidate::new(&bound.node, vec![&bound.interface]), &[]);
+        } else if let Ok(pool) = pools.announcing(holding.address) {
+            let coverage = Coverage::of(view, pool, &holding);
+            planner
+                .add_address(&holding, cache.entry(coverage).or_insert_with_key(|it| it.candidates(input)).as_slice());
+        }
+    }
+    // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
+    if input.has_bfd && !view.configuration.needs_membership() {
+        input.pods.iter().for_each(|pod| _ = planner.add_kubelet(pod));
+    }
+    let nodes_by_mac = view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect();
+    Plan { targets: planner.targets.into_iter().collect(), nodes_by_mac }
+}
+
+/// The indices of the advertisements that cover an address, and what else decides which nodes may announce it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Coverage {
+    layer2: Vec<usize>,
+    bgp: Vec<usize>,
+    family: Family,
+    is_api_server: bool,
+}
+
+/// A node that may announce an address, if its endpoints allow it.
+struct Candidate<'a> {
+    node: &'a NodeName,
+    /// The interfaces that the advertisements name; empty for any.
+    interfaces: Vec<&'a InterfaceName>,
+    has_session: bool,
+    /// Other checks already report a node that drains or is unhealthy.
+    is_fit: bool,
+}
+
+impl<'a> Candidate<'a> {
+    fn new(node: &'a NodeName, interfaces: Vec<&'a InterfaceName>) -> Self {
+        Self { node, interfaces, has_session: false, is_fit: true }
+    }
+}
+
+impl Coverage {
+    fn of(view: &View, pool: &Pool, holding: &Holding<'_>) -> Self {
+        let covering = |(index, advertisement)| covers(advertisement, pool, holding.services()).then_some(index);
+        let layer2 = view.configuration.l2_advertisements.iter().map(|it| (&*it.pools, &*it.service_selectors));
+        let bgp = view.configuration.bgp_advertisements.iter().map(|it| (&*it.pools, &*it.service_selectors));
+        Self {
+            layer2: layer2.enumerate().filter_map(covering).collect(),
+            bgp: bgp.enumerate().filter_map(covering).collect(),
+            family: Family::of(holding.address),
+            is_api_server: holding.is_api_server(&view.configuration.settings),
+        }
+    }
+
+    fn candidates<'a>(&self, input: &Input<'a>) -> Vec<Candidate<'a>> {
+        let View { configuration, nodes, members, .. } = input.view;
+        let candidate = |(name, record): (&'a NodeName, &MemberRecord)| {
+            let node =
+                nodes.get(name).filter(|node| self.is_api_server || !is_excluded(node, &configuration.settings))?;
+            let layer2 = self.layer2.iter().map(|index| &configuration.l2_advertisements[*index]);
+            let layer2: Vec<_> = layer2.filter(|it| any_matches(&it.node_selectors, &node.labels)).collect();
+            let bgp = self.bgp.iter().map(|index| &configuration.bgp_advertisements[*index]);
+            let has_session = bgp.filter(|it| any_matches(&it.node_selectors, &node.labels)).any(|advertisement| {
+                let mut sessions = input.sessions.get(name).into_iter().copied().flatten();
+                sessions.any(|(peer, families)| advertisement.is_for(peer) && families.contains(&self.family))
+            });
+            let is_unfit = members.get(name)?.availability == Availability::Draining
+                || node.network_unavailable
+                || record.kube_proxy == KubeProxy::Unhealthy
+                || (self.is_api_server && record.api_server_not_ready);
+            let is_restricted = layer2.iter().all(|it| !it.interfaces.is_empty());
+            let interfaces = layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces).collect();
+            (has_session || !layer2.is_empty()).then_some(Candidate {
+                node: name,
+                interfaces,
+                has_session,
+                is_fit: !is_unfit,
+            })
+        };
+        live(input.view).filter_map(candidate).collect()
+    }
+}
+
+fn live(view: &View) -> impl Iterator<Item = (&NodeName, &MemberRecord)> {
+    let alive = view.members.iter().filter(|(_, member)| member.liveness.counts());
+    alive.filter_map(|(node, member)| Some((node, member.record.as_deref()?)))
+}
+
+struct Planner<'a> {
+    input: &'a Input<'a>,
+    /// The speaker that probes a node in a subnet. A node that is alone there is its own.
+    probers: BTreeMap<(&'a NodeName, IpNet), &'a NodeName>,
+    /// The nodes that this speaker probes, each with the number of its standby addresses so far.
+    predecessors: BTreeMap<&'a NodeName, usize>,
+    paths: BTreeMap<(Mac, IpAddr), Arc<Path>>,
+    targets: Vec<(Key, Target)>,
+}
+
+impl<'a> Planner<'a> {
+    fn new(input: &'a Input<'a>) -> Self {
+        let mut rings = BTreeMap::<_, Vec<_>>::new();
+        for (node, record) in live(input.view) {
+            let subnets = record.interfaces.iter().filter(|it| it.carrier).flat_map(|it| &it.subnets);
+            subnets.for_each(|subnet| rings.entry(subnet.trunc()).or_default().push(node));
+        }
+        let probers = BTreeMap::from_iter(rings.iter().flat_map(|(subnet, ring)| {
+            ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
+        }));
+        let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
+        let predecessors = ours.map(|((node, _), _)| (*node, 0)).collect();
+        Self { input, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
+    }
+
+    fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
+        let decision = self.input.layer2.addresses.get(&holding.address);
+        let owner = decision.filter(|it| it.unanswered().is_none()).and_then(|it| it.owner.as_ref());
+        let serving = candidates.iter().filter(|it| holding.is_served_on(it.node));
+        let is_steady = |it: &&Candidate<'_>| it.is_fit && !holding.is_terminating_on(it.node);
+        let ticket = hash::of_address(holding.address);
+        let score = |it: &Candidate<'_>| hash::mix(hash::fnv1a(it.node.as_str().as_bytes()) ^ ticket);
+        let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
+        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
+        let steady: Vec<_> = serving.filter(is_steady).collect();
+        self.add(holding, Role::Primary, primary, &steady);
+        for standby in steady.iter().filter(|it| it.node != primary.node) {
+            if self.predecessors.get(standby.node).is_some_and(|count| *count < MAX_STANDBY_ADDRESSES) {
+                let before = self.targets.len();
+                self.add(holding, Role::Standby, standby, &steady);
+                *self.predecessors.entry(standby.node).or_default() += usize::from(self.targets.len() > before);
+            }
+        }
+    }
+
+    /// Adds the targets of an address through one node, if this speaker is the one to report them.
+    fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, others: &[&Candidate<'a>]) {
+        let (view, address) = (self.input.view, holding.address);
+        if *self.prober(through, address) != view.node {
+            return;
+        }
+        let path = self.path(through, address);
+        let control = others.iter().filter(|it| it.node != through.node).find_map(|it| self.path(it, address));
+        let is_dead =
+            |node| view.members.get(node).is_some_and(|it| matches!(it.liveness, Liveness::Dead | Liveness::Lost));
+        for service in holding.services() {
+            let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
+            for &port in &service.probing.ports {
+                let Some(path) = usable(path.as_ref(), service, (address, port), role) else { continue };
+                let target = Target {
+                    role,
+                    path,
+                    control: control.clone(),
+                    endpoints: endpoints.clone(),
+                    has_dead_endpoint: !is_local && endpoints.nodes().iter().any(is_dead),
+                    is_local,
+                    is_service_failing: service.probing.is_failing,
+                };
+                self.targets.push((Key { address, port, node: through.node.clone() }, target));
+            }
+        }
+    }
+
+    fn add_kubelet(&mut self, pod: &'a SpeakerEndpoint) -> Option<()> {
+        let address = pod.address.filter(|_| self.predecessors.contains_key(&pod.node))?;
+        let target = Target {
+            role: Role::Kubelet,
+            path: Ok(self.path(&Candidate::new(&pod.node, Vec::new()), address)?),
+            control: None,
+            endpoints: Endpoints::default(),
+            has_dead_endpoint: false,
+            is_local: false,
+            is_service_failing: false,
+        };
+        self.targets.push((Key { address, port: KUBELET, node: pod.node.clone() }, target));
+        Some(())
+    }
+
+    fn prober(&self, through: &Candidate<'a>, address: IpAddr) -> &'a NodeName {
+        let prober = self.ingress(through, address).and_then(|(_, subnet)| self.probers.get(&(through.node, subnet)));
+        prober.copied().unwrap_or(through.node)
+    }
+
+    /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.
+    fn ingress(&self, through: &Candidate<'_>, address: IpAddr) -> Option<(Mac, IpNet)> {
+        let record = self.input.view.members.get(through.node)?.record.as_deref()?;
+        let is_named = |it: &&Interface| through.interfaces.is_empty() || through.interfaces.contains(&&it.name);
+        let is_on_link = |it: &Interface| it.subnets.iter().any(|subnet| subnet.contains(&address));
+        let usable = record.interfaces.iter().filter(|it| it.carrier).filter(is_named);
+        let interface = usable.min_by_key(|it| (!is_on_link(it), !it.default_route, &it.name))?;
+        let subnets = interface.subnets.iter().filter(|subnet| Family::of(subnet.addr()) == Family::of(address));
+        Some((interface.mac, subnets.min_by_key(|subnet| !subnet.contains(&address))?.trunc()))
+    }
+
+    /// `None` for this node itself, and for a node on another segment.
+    fn path(&mut self, through: &Candidate<'_>, address: IpAddr) -> Option<Arc<Path>> {
+        let Input { view, interfaces, .. } = self.input;
+        let (mac, subnet) = self.ingress(through, address).filter(|_| *through.node != view.node)?;
+        let mut own = interfaces.iter().filter(|it| it.carrier);
+        let (interface, source) =
+            own.find_map(|it| Some((it, it.subnets.iter().find(|own| own.trunc() == subnet)?.addr())))?;
+        let has_kube_proxy = view.members.get(through.node)?.record.as_ref()?.kube_proxy != KubeProxy::Unknown;
+        let new = || {
+            Arc::new(Path {
+                node: through.node.clone(),
+                mac,
+                interface: interface.name.clone(),
+                source,
+                has_kube_proxy,
+            })
+        };
+        Some(Arc::clone(self.paths.entry((mac, source)).or_insert_with(new)))
+    }
+}
+
+/// The path, or why the port gets no probe; `None` if that is not worth a report.
+fn usable(
+    path: Option<&Arc<Path>>,
+    service: &Service,
+    (address, port): (IpAddr, Port),
+    role: Role,
+) -> Option<Result<Arc<Path>, Outcome>> {
+    let (endpoints, ranges) = (service.endpoints_for(address), &service.probing.source_ranges);
+    let is_served = endpoints.any_usable() || service.needs_no_endpoints();
+    let outcome = match (path, port) {
+        // The Service is not announced.
+        _ if !is_served && endpoints.is_empty() => return None,
+        _ if !is_served => Outcome::NoReadyEndpoints,
+        (_, Port::Udp(_) | Port::Sctp(_)) => Outcome::NotTcp,
+        (None, _) => Outcome::NoProber,
+        (Some(path), _) if ranges.is_empty() || ranges.iter().any(|range| range.contains(&path.source)) => {
+            return Some(Ok(Arc::clone(path)));
+        }
+        (Some(_), _) => Outcome::SourceExcluded,
+    };
+    (role == Role::Primary).then_some(Err(outcome))
+}

@@ -1,0 +1,76 @@
+//! A target is one port of one address, through one node.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use crate::Mac;
+use crate::view::{Endpoints, InterfaceName, NodeName, Port};
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    pub(super) address: IpAddr,
+    pub(super) port: Port,
+    pub(super) node: NodeName,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Target {
+    pub(super) role: Role,
+    /// The error is the outcome of a target that needs no probe, or cannot get one.
+    pub(super) path: Result<Arc<Path>, Outcome>,
+    /// The path through a third node. It tells the fault of the probed node from that of the Service or the prober.
+    pub(super) control: Option<Arc<Path>>,
+    pub(super) endpoints: Endpoints,
+    pub(super) has_dead_endpoint: bool,
+    pub(super) is_local: bool,
+    pub(super) is_service_failing: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// The owner of the address, or one of the nodes that route it. Every outcome is reported.
+    Primary,
+    /// Another node that may announce it. Only a difference between nodes is reported, so that one new or broken Service
+    /// does not make every speaker write.
+    Standby,
+    /// The node's own kubelet, whose silence shows that the node is down. Nothing is reported.
+    Kubelet,
+}
+
+/// The way from this node to an interface of another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Path {
+    /// The other node.
+    pub node: NodeName,
+    /// The address of its interface.
+    pub mac: Mac,
+    /// This node's interface on the same segment.
+    pub interface: InterfaceName,
+    /// This node's address there.
+    pub source: IpAddr,
+    /// Whether the other node runs kube-proxy, which has no direct server return.
+    pub has_kube_proxy: bool,
+}
+
+/// What is known about a target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outcome {
+    /// A SYN-ACK came back.
+    Answered,
+    /// An RST came back.
+    Refused,
+    /// No TCP segment came back.
+    NoAnswer,
+    /// The node passed the probe on to another node, which answered.
+    AnsweredElsewhere,
+    /// Some probes fail, again and again.
+    Intermittent,
+    /// The Service has no usable endpoint.
+    NoReadyEndpoints,
+    /// The Service has no TCP port.
+    NotTcp,
+    /// No other speaker shares a segment with the node.
+    NoProber,
+    /// The Service's source ranges exclude the prober.
+    SourceExcluded,
+}

@@ -1,0 +1,50 @@
+//! The facts about a Service that only reachability probes need.
+
+use std::fmt;
+
+use ipnet::IpNet;
+
+use super::Few;
+
+/// The ports of one Service must not use up a speaker's rate limit.
+const MAX_PORTS: usize = 8;
+
+/// What to probe of a Service. The default is nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Probing {
+    /// See [`Probing::select`].
+    pub ports: Few<Port>,
+    /// `spec.loadBalancerSourceRanges`.
+    pub source_ranges: Box<[IpNet]>,
+    /// Whether the Service's condition `lbstack.dev/Reachable` is False.
+    pub is_failing: bool,
+}
+
+/// A port of a Service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Port {
+    /// TCP.
+    Tcp(u16),
+    /// UDP.
+    Udp(u16),
+    /// SCTP.
+    Sctp(u16),
+}
+
+impl Probing {
+    /// The first TCP ports. Without any, the first port, under which a speaker reports that it cannot probe.
+    pub fn select(ports: impl Iterator<Item = Port> + Clone) -> Few<Port> {
+        let tcp: Few<_> = ports.clone().filter(|port| matches!(port, Port::Tcp(_))).take(MAX_PORTS).collect();
+        if tcp.is_empty() { ports.take(1).collect() } else { tcp }
+    }
+}
+
+impl fmt::Display for Port {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tcp(number) => write!(f, "{number}/TCP"),
+            Self::Udp(number) => write!(f, "{number}/UDP"),
+            Self::Sctp(number) => write!(f, "{number}/SCTP"),
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The task that drives the [`Prober`]: it sends the probes, and publishes their results for the `Speaker` status.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crds::reachability::{ProbeResult, ReachableReason};
+use runtime::deadline::sleep_until;
+use socket2::Socket;
+use speaker_core::Mac;
+use speaker_core::bgp::Family;
+use speaker_core::reachability::{Input, Kind, Outcome, Output, Path, Prober, Report, Segment, plan};
+use speaker_core::view::View;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::cluster::observe;
+use crate::cluster::snapshot::Snapshots;
+use crate::host::links::Links;
+use crate::host::packet_socket::probes::{ProbeSocket, reserve_port};
+use crate::layer2::announcer::Decision;
+
+/// Changes of the cluster are collected for this long before the targets are computed again.
+const REPLAN_DELAY: Duration = Duration::from_secs(1);
+/// How long a source port stays reserved for a late answer.
+const PORT_LIFETIME: Duration = Duration::from_secs(2);
+
+/// The latest results; `None` before the first round of probes.
+pub(crate) type Results = watch::Receiver<Option<Vec<ProbeResult>>>;
+
+pub(crate) fn start(
+    tasks: &mut JoinSet<()>,
+    snapshots: Snapshots,
+    links: watch::Receiver<Links>,
+    decisions: watch::Receiver<Arc<Decision>>,
+) -> Results {
+    let (results, receiver) = watch::channel(None);
+    let prober = Prober::new(Instant::now().into_std());
+    let task = Task {
+        snapshots,
+        links,
+        decisions,
+        results,
+        prober,
+        sockets: BTreeMap::new(),
+        ports: VecDeque::new(),
+        is_failing: false,
+    };
+    tasks.spawn(task.run());
+    receiver
+}
+
+struct Task {
+    snapshots: Snapshots,
+    links: watch::Receiver<Links>,
+    decisions: watch::Receiver<Arc<Decision>>,
+    results: watch::Sender<Option<Vec<ProbeResult>>>,
+    prober: Prober,
+    /// The kernel runs a socket's filter on every packet of its family, so it is open only while there are targets.
+    sockets: BTreeMap<Family, ProbeSocket>,
+    ports: VecDeque<(Instant, Socket)>,
+    /// Whether the last segment could not be sent.
+    is_failing: bool,
+}
+
+impl Task {
+    async fn run(mut self) {
+        let (mut replan_at, now) = (None, || Instant::now().into_std());
+        loop {
+            // Every change of the cluster or the links leads to a new decision.
+            tokio::select! {
+                Ok(()) = self.decisions.changed(), if replan_at.is_none() => replan_at = Some(Instant::now() + REPLAN_DELAY),
+                () = sleep_until(replan_at) => {
+                    replan_at = None;
+                    self.replan();
+                }
+                Ok((packet, sender)) = receive(self.sockets.get(&Family::V4)) => self.prober.handle_packet(&packet, sender, now()),
+                Ok((packet, sender)) = receive(self.sockets.get(&Family::V6)) => self.prober.handle_packet(&packet, sender, now()),
+                () = sleep_until(self.prober.poll_timeout().map(Instant::from_std)) => self.prober.handle_timeout(now()),
+            }
+            self.drain();
+        }
+    }
+
+    fn replan(&mut self) {
+        let decision = Arc::clone(&self.decisions.borrow_and_update());
+        let Some(snapshot) = self.snapshots.borrow().clone().filter(|it| decision.informed && !it.restored) else {
+            return;
+        };
+        let links = Arc::clone(&self.links.borrow());
+        let plan = plan(&Input {
+            view: &View { members: decision.members.clone(), ..observe::view(&snapshot, &decision.node, &links) },
+            layer2: &decision.announcements,
+            sessions: &snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
+            has_bfd: snapshot.configuration.iter().flat_map(|it| &it.peers).any(|peer| peer.config.bfd.is_some()),
+            pods: &snapshot.endpoints,
+            interfaces: &Vec::from_iter(links.iter().filter(|link| link.can_answer).map(observe::interface)),
+        });
+        self.prober.handle_plan(plan, Instant::now().into_std());
+    }
+
+    fn drain(&mut self) {
+        while let Some(output) = self.prober.poll_output() {
+            match output {
+                Output::Report(report) => _ = self.results.send_replace(Some(results(&report))),
+                Output::Send(path, segment) => {
+                    let sent = self.send(&path, segment).inspect_err(|_| self.prober.handle_send_error(&segment));
+                    if let (false, Err(error)) = (std::mem::replace(&mut self.is_failing, sent.is_err()), sent) {
+                        tracing::warn!(%error, interface = %path.interface, "cannot send a reachability probe");
+                    }
+                }
+            }
+        }
+        let is_active = self.prober.poll_timeout().is_some();
+        self.ports.retain(|(since, _)| is_active && since.elapsed() < PORT_LIFETIME);
+        self.sockets.retain(|_, _| is_active);
+    }
+
+    fn send(&mut self, path: &Path, mut segment: Segment) -> io::Result<()> {
+        let link = self.links.borrow().iter().find(|link| link.name == path.interface.as_str()).map(|link| link.index);
+        let family = Family::of(path.source);
+        let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::open(family), Ok)?;
+        let socket = self.sockets.entry(family).or_insert(socket);
+        if segment.kind == Kind::Syn {
+            let (reservation, source) = reserve_port(path.source)?;
+            self.ports.push_back((Instant::now(), reservation));
+            segment.source = source;
+        }
+        socket.send(&segment.encode(), link.ok_or(io::ErrorKind::NetworkDown)?, path.mac)
+    }
+}
+
+async fn receive(socket: Option<&ProbeSocket>) -> io::Result<(Vec<u8>, Mac)> {
+    socket.ok_or(io::ErrorKind::NotConnected)?.receive().await
+}
+
+fn results(report: &Report) -> Vec<ProbeResult> {
+    let results = report.iter().map(|(finding, addresses)| {
+        let mut result = ProbeResult::new(finding.node.as_str(), finding.port, reason(finding.outcome), addresses);
+        result.suspects_pod = finding.suspects_pod;
+        result
+    });
+    results.collect()
+}
+
+const fn reason(outcome: Outcome) -> ReachableReason {
+    match outcome {
+        Outcome::Answered => ReachableReason::Answered,
+        Outcome::Refused => ReachableReason::Refused,
+        Outcome::NoAnswer => ReachableReason::NoAnswer,
+        Outcome::AnsweredElsewhere => ReachableReason::AnsweredElsewhere,
+        Outcome::Intermittent => ReachableReason::Intermittent,
+        Outcome::NoReadyEndpoints => ReachableReason::NoReadyEndpoints,
+        Outcome::NotTcp => ReachableReason::NotTcp,
+        Outcome::NoProber => ReachableReason::NoProber,
+        Outcome::SourceExcluded => ReachableReason::SourceExcluded,
+    }
+}

@@ -1,0 +1,59 @@
+//! Faults of one Service, which must not degrade the stack, and a status without its writer.
+
+use anyhow::{Result, ensure};
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::served::NAMESPACE;
+use e2e::platform::service::REACHABLE;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, spec, workload};
+use e2e::wait::until;
+use serde_json::json;
+
+use super::cluster::{ensure_all, service};
+
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("mistakes_of_a_first_service_are_named_and_mark_only_that_service", mistakes),
+    ("long::commands_say_first_that_no_operator_leads", no_operator),
+];
+
+fn mistakes(lab: &Lab) -> Result<()> {
+    let (mut web, mut unready) =
+        (workload::deployment(NAMESPACE, "web", 1), workload::deployment(NAMESPACE, "unready", 1));
+    web["spec"]["template"]["spec"]["containers"][0]["ports"] = json!([{"containerPort": 9898}]);
+    unready["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = json!({"tcpSocket": {"port": 8080}});
+    let cases = [
+        ("good", json!({}), "Answered", "a SYN-ACK came back"),
+        ("port", json!({"ports": [{"port": 80, "targetPort": 81}]}), "Refused", "targetPort 81; they declare 9898"),
+        ("unready", json!({"selector": {"app": "unready"}}), "NoReadyEndpoints", "does not pass its readiness probe"),
+        ("selector", json!({"selector": {"app": "wbe"}}), "NotAnnounced", "the selector app=wbe matches no pod"),
+        ("udp", json!({"ports": [{"port": 53, "protocol": "UDP"}]}), "NotTCP", "only TCP ports"),
+        ("ranges", json!({"loadBalancerSourceRanges": ["10.0.0.0/8"]}), "SourceExcluded", "exclude the prober"),
+    ];
+    let services = cases.iter().map(|(name, spec, ..)| service(name, "web", spec.clone()));
+    lab.apply(&workload::manifest(&Vec::from_iter(
+        [workload::namespace(NAMESPACE), web, unready].into_iter().chain(services),
+    )))?;
+    let platform = crate::installed(lab)?;
+    for (name, _, reason, words) in cases {
+        platform.wait_reason((NAMESPACE, name), REACHABLE, reason)?;
+        lab.log(platform.shows(&["why", name], &[words])?);
+    }
+    lab.log(platform.shows(&["status"], &["2 unreachable", "served/port", "the Service has no ready pod"])?);
+    platform.ensure_not_degraded()?;
+
+    lab.kubectl(&["annotate", "service", "-n", NAMESPACE, "port", "lbstack.dev/reachability-probes=false"])?;
+    platform.wait_reason((NAMESPACE, "port"), REACHABLE, "")?;
+    platform.replace_spec(&json!({"pools": [spec::usual_pool()], "reachabilityProbes": false}))?;
+    until("the conditions to be removed", DEFAULT_TIMEOUT, || ensure_all(lab, str::is_empty))
+}
+
+fn no_operator(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.kubectl(&["scale", "-n", SYSTEM, "deployment/lbstack-operator", "--replicas=0"])?;
+    let status = until("`status` to notice", DEFAULT_TIMEOUT, || platform.shows(&["status"], &["no operator leads"]))?;
+    ensure!(status.starts_with("Operator:") && status.contains("Ready:     Unknown"), "{status}");
+    lab.apply(&workload::service("default", "fresh").to_string())?;
+    let why = platform.shows(&["why", "default/fresh"], &[])?;
+    ensure!(why.lines().nth(2).is_some_and(|first| first.contains("no operator leads")), "{why}");
+    platform.shows(&["status", "-o", "json"], &["\"withoutOperator\""]).map(drop)
+}
