@@ -1,27 +1,25 @@
-//! `lbstack convert`: turns the configuration of another load balancer into one stack.
+//! Converts the configuration of another load balancer into one stack.
 //!
 //! Each product's module reads its objects through [`source`] and adds to one [`draft`]. The result then passes the
 //! same validation and allocator as a commit would.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::ensure;
 use gitops::substitute::Vars;
 use gitops::yaml::Document;
 use serde_json::Value;
 
 use self::draft::Draft;
 use self::files::Input;
-pub(crate) use self::kube_vip::is_container as is_kube_vip;
-pub(crate) use self::metallb::is_speaker as is_metallb_speaker;
-use self::notes::{Notes, Severity};
+use self::notes::Notes;
+pub(crate) use self::notes::Severity;
 use self::source::Object;
-use crate::cluster::ClusterArgs;
-use crate::finding::Finding;
-use crate::{output, plan, validate};
+use crate::cluster::connection::Cluster;
+use crate::output;
+use crate::repository::finding::Finding;
+use crate::repository::validate;
 
 mod addresses;
 mod cilium;
@@ -42,60 +40,35 @@ mod services;
 mod source;
 mod workload;
 
-const NAMESPACE_HELP: &str = "The old load balancer's namespace [default: all]";
-
-const EXAMPLES: &str = "\
-Examples:
-  lbstack convert metallb/ > stack.yaml
-  kubectl kustomize infra/metallb | lbstack convert - > stack.yaml
-  lbstack convert --from-cluster > stack.yaml
-
-Exit code: 0 if the stack is valid, 3 if a Service would lose its address, 1 on an error.";
-
-#[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
-#[command(mut_arg("namespace", |arg| arg.requires("from_cluster").help(NAMESPACE_HELP)))]
-pub(crate) struct Args {
-    /// Files or directories with the old configuration; - is standard input
-    #[arg(value_name = "FILE", required_unless_present = "from_cluster", conflicts_with = "from_cluster")]
-    files: Vec<PathBuf>,
-    /// Read the live objects instead, and check that every Service keeps its address
-    #[arg(long)]
-    from_cluster: bool,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+pub(crate) struct Conversion {
+    /// The stack as YAML; `None` if the input configures no load balancer.
+    pub(crate) stack: Option<String>,
+    /// The most severe comes last.
+    pub(crate) notes: Vec<(Severity, String)>,
 }
 
-pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    let notes = Notes::default();
-    let cluster = args.from_cluster.then(|| args.cluster.connect()).transpose()?;
-    let input = if let Some(cluster) = &cluster {
-        let documents = from_cluster::read(cluster, args.cluster.namespace.as_deref(), &notes)?;
-        Input { documents, ..Input::default() }
-    } else {
-        files::read(&args.files)?
-    };
-    let extra: Vec<_> = input.documents.iter().flat_map(helm::extra_objects).collect();
-    let objects: Vec<_> = input.documents.into_iter().chain(extra).map(|it| Object::new(it, &notes)).collect();
-    files::ensure_one_cluster(&objects)?;
-    let stack = convert(&latest(objects), &input.unrelated, &notes);
-    if let Some(stack) = &stack {
-        output::print(&render::yaml(stack)?)?;
-        cluster.iter().for_each(|cluster| from_cluster::check_platform(cluster, stack, &notes));
+impl Conversion {
+    pub(crate) fn of_files(paths: &[PathBuf]) -> anyhow::Result<Self> {
+        Self::of(files::read(paths)?, None, &Notes::default())
     }
-    let notes = notes.sorted();
-    for (severity, message) in &notes {
-        match severity {
-            Severity::Warning => output::warn(message),
-            Severity::Disruption | Severity::Error => eprintln!("error: {}", output::safe(message)),
+
+    /// `namespace` is that of the old load balancer.
+    pub(crate) fn of_cluster(cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<Self> {
+        let notes = Notes::default();
+        let documents = from_cluster::read(cluster, namespace, &notes)?;
+        Self::of(Input { documents, ..Input::default() }, Some(cluster), &notes)
+    }
+
+    fn of(input: Input, cluster: Option<&Cluster>, notes: &Notes) -> anyhow::Result<Self> {
+        let extra: Vec<_> = input.documents.iter().flat_map(helm::extra_objects).collect();
+        let objects: Vec<_> = input.documents.into_iter().chain(extra).map(|it| Object::new(it, notes)).collect();
+        files::ensure_one_cluster(&objects)?;
+        let stack = convert(&latest(objects), &input.unrelated, notes);
+        if let Some((cluster, stack)) = cluster.zip(stack.as_ref()) {
+            from_cluster::check_platform(cluster, stack, notes);
         }
+        Ok(Self { stack: stack.as_ref().map(render::yaml).transpose()?, notes: notes.sorted() })
     }
-    ensure!(stack.is_some(), "found no configuration of MetalLB, OpenELB, kube-vip, Cilium or PureLB to convert");
-    Ok(match notes.last().map(|(severity, _)| severity) {
-        None | Some(Severity::Warning) => ExitCode::SUCCESS,
-        Some(Severity::Disruption) => ExitCode::from(plan::DISRUPTIVE),
-        Some(Severity::Error) => ExitCode::FAILURE,
-    })
 }
 
 /// The stack's manifest; `None` if the documents configure no load balancer.

@@ -8,6 +8,9 @@ use comfy_table::{Table, presets};
 use owo_colors::{OwoColorize as _, Style};
 use serde::Serialize;
 
+/// The exit code for a change that is or may be disruptive. 2 is the exit code for a wrong command line.
+pub(crate) const DISRUPTIVE: u8 = 3;
+
 /// The value of `-o`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {

@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 use super::addresses::Addresses;
 use super::notes::Notes;
 use super::source::{Field, is_empty};
-use crate::live::DEFAULT_NAMESPACE;
+use crate::cluster::installation::DEFAULT_NAMESPACE;
 
 const NAME: &str = "lbstack";
 

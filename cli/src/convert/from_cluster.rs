@@ -6,8 +6,8 @@ use serde_json::Value;
 use super::notes::Notes;
 use super::source::Object;
 use super::{cilium, kube_vip, metallb, openelb, purelb, workload};
-use crate::cluster::Cluster;
-use crate::platform::{Platform, Product, Reason, Usage};
+use crate::cluster::connection::Cluster;
+use crate::cluster::platform::{Platform, Product, Reason, Usage, is_kube_vip, is_metallb_speaker};
 
 /// Each group with its versions, newest first, and its resources.
 const RESOURCES: [(&str, &[&str], &[&str]); 6] = [
@@ -86,12 +86,12 @@ pub(super) fn is_configuration(object: &Object) -> bool {
         || metallb::legacy::is_config_map(object)
         || metallb::is_setting(object)
         || kube_vip::is_config_map(object)
-        || [metallb::is_speaker, kube_vip::is_container].into_iter().any(|is| workload::find(object, is).is_some())
+        || [is_metallb_speaker, is_kube_vip].into_iter().any(|is| workload::find(object, is).is_some())
 }
 
 /// A cluster may hold leftovers: MetalLB reads only its own namespace, and since `IPAddressPool` no ConfigMap.
 fn drop_what_metallb_ignores(objects: &mut Vec<Object>) {
-    let speakers = objects.iter().filter(|object| workload::find(object, metallb::is_speaker).is_some());
+    let speakers = objects.iter().filter(|object| workload::find(object, is_metallb_speaker).is_some());
     let homes: Vec<_> = speakers.filter_map(|object| object.document.namespace()).map(str::to_owned).collect();
     let has_resources = objects.iter().any(|object| object.is(metallb::GROUP, "IPAddressPool"));
     objects.retain(|object| {

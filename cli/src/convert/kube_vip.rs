@@ -13,6 +13,7 @@ use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{self, Field, Object, split};
 use super::{helm, password, selector, workload};
+use crate::cluster::platform::is_kube_vip;
 
 const GLOBAL: &str = "global";
 /// The name of the advertisements of the control-plane address.
@@ -78,12 +79,6 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
             pool.advertise_layer2(None, &[], draft);
         }
     }
-}
-
-/// Whether a container of this name and image is kube-vip itself.
-pub(crate) fn is_container(name: &str, image: &str) -> bool {
-    let program = image.rsplit('/').next().unwrap_or_default().split([':', '@']).next().unwrap_or_default();
-    name == "kube-vip" || matches!(program, "kube-vip" | "kube-vip-iptables")
 }
 
 pub(super) fn is_config_map(object: &Object) -> bool {
@@ -163,7 +158,7 @@ fn requested_addresses(objects: &[Object], draft: &mut Draft) -> Option<Pool> {
 fn instances(objects: &[Object]) -> Vec<Instance> {
     let mut found = Vec::new();
     for object in objects {
-        if let Some((pod, container)) = workload::find(object, is_container) {
+        if let Some((pod, container)) = workload::find(object, is_kube_vip) {
             let settings = json!({"env": workload::environment(&container), "args": workload::flags(&container)});
             let settings = object.derive("container", settings);
             let origin = if object.is("", "Pod") { Origin::StaticPod } else { Origin::DaemonSet };

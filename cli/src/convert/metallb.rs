@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 pub(super) use self::install::is_setting;
-pub(crate) use self::install::is_speaker;
 use super::draft::{Draft, Protocol};
 use super::selector;
 use super::source::{Field, Object, of_kind};

@@ -16,7 +16,7 @@ const SECRET_WORDS: [&str; 10] =
     ["pass", "pasw", "pw", "secret", "md5", "auth", "token", "credential", "bgp_peers", "bgppeers"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Severity {
+pub(crate) enum Severity {
     /// The stack differs from the input, or the user has something left to do.
     Warning,
     /// Committing the stack takes an address from a Service.

@@ -16,7 +16,7 @@ use super::outcome::{Account, Assumption, Fix, Line};
 use super::roles::{self, Role};
 use super::rules::{self, has_address, mentions_service};
 use super::view::View;
-use crate::desired::{Desired, Service, inferred, service};
+use crate::repository::desired::{Desired, Service, inferred, service};
 use crate::repository::kinds::{STACK, is_any_release, is_core, is_gateway};
 use crate::repository::unread::LoadBalancer::Known;
 use crate::repository::unread::Unread;

@@ -6,7 +6,7 @@ use operator_core::address::ServiceFacts;
 use super::outcome::Line;
 use super::revision::{Reader, Version};
 use super::{files, rendered};
-use crate::desired::Desired;
+use crate::repository::desired::Desired;
 
 /// One cluster in both versions.
 pub(super) struct Change {
@@ -37,16 +37,16 @@ pub(super) fn read(
     base: &Version<'_>,
     head: &Version<'_>,
 ) -> anyhow::Result<(Layout, Vec<Change>)> {
-    let (([old, new], changed), args) = (reader.read_both(base, head)?, reader.args);
-    let rendered = args.rendered.iter().map(|path| rendered::read(path)).collect::<anyhow::Result<Vec<_>>>()?;
+    let (([old, new], changed), options) = (reader.read_both(base, head)?, reader.options);
+    let rendered = options.rendered.iter().map(|path| rendered::read(path)).collect::<anyhow::Result<Vec<_>>>()?;
     let mut layout = Layout::of_both(&old, &new);
-    if layout.clusters.is_empty() || args.path.is_some() {
+    if layout.clusters.is_empty() || options.path.is_some() {
         layout.clusters = vec![Cluster::default()];
     }
     let change = |index| {
         let mut versions = [&old, &new].map(|roots| layout.contents(index, roots));
         rendered::expand(&mut versions, &rendered);
-        let [old, new] = versions.map(|contents| Desired::collect(contents, args.cluster.namespace.as_deref()));
+        let [old, new] = versions.map(|contents| Desired::collect(contents, options.cluster.namespace.as_deref()));
         let name = layout.name(index).display().to_string();
         let name = (layout.clusters.len() > 1).then(|| if name.is_empty() { ".".to_owned() } else { name });
         let ranges = old.ranges();

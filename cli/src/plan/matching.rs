@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use operator_core::address::{ServiceFacts, ServiceKey};
 
 use super::outcome::{Account, Fix, Line};
-use crate::desired::service::named_addresses;
-use crate::desired::{Desired, Service};
+use crate::repository::desired::service::named_addresses;
+use crate::repository::desired::{Desired, Service};
 
 /// The result of matching.
 #[derive(Default)]

@@ -98,11 +98,11 @@ pub(super) enum Effects {
 
 /// Shows that [`conclude`] has found no gap. Its field is private, so no other module can make one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Proof(());
+pub(crate) struct Proof(());
 
 /// The worst comes last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Impact {
+pub(crate) enum Impact {
     Safe(Proof),
     #[default]
     Unknown,

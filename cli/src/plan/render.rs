@@ -8,8 +8,8 @@ use super::configuration::{self, Edit};
 use super::outcome::Impact;
 use super::report::{Approval, Plan, worst};
 use super::services::Action;
-use crate::finding::Finding;
 use crate::output::{self, Tone, count, list, safe, table};
+use crate::repository::finding::Finding;
 use crate::repository::unread::Unread;
 
 /// Without `--all`, a section shows this many rows. That keeps a comment below GitHub's limit of 65,536 characters.
@@ -43,7 +43,7 @@ impl Section {
     }
 }
 
-pub(super) fn text(plans: &[Plan], all: bool) -> String {
+pub(crate) fn text(plans: &[Plan], all: bool) -> String {
     let mut text = format!("Comparing {} with {}\n", safe(&plans[0].base), safe(&plans[0].head));
     text.extend(plans.iter().map(|plan| cluster_text(plan, all)));
     if plans.len() > 1 {
@@ -70,7 +70,7 @@ fn cluster_text(plan: &Plan, all: bool) -> String {
     text + &format!("{} {}\n", impact(plan.result), summary(plan))
 }
 
-pub(super) fn markdown(plans: &[Plan], all: bool) -> String {
+pub(crate) fn markdown(plans: &[Plan], all: bool) -> String {
     let mut text = format!("### lbstack plan: {}\n\n", word(worst(plans)));
     for plan in plans {
         let heading = |name: &String| format!("**Cluster {}: {}**\n\n", output::markdown(name), word(plan.result));

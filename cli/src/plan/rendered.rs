@@ -10,7 +10,7 @@ use gitops::yaml::field::for_each_string;
 use gitops::yaml::{self, Document};
 use gitops::{Contents, LeftOut, Object};
 
-use crate::desired::inferred::{installed_as, owner_of};
+use crate::repository::desired::inferred::{installed_as, owner_of};
 use crate::repository::kinds::{
     Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
 };

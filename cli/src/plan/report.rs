@@ -14,8 +14,8 @@ use super::outcome::{self, Account, Effects, Line};
 use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
 use super::unknown::{self, Unknown};
-use crate::desired::Desired;
-use crate::finding::Finding;
+use crate::repository::desired::Desired;
+use crate::repository::finding::Finding;
 use crate::repository::unread::Unread;
 
 /// Where the Services come from.
@@ -61,7 +61,7 @@ impl Approval {
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     pub(super) result: Impact,
     /// The change affects lbstack's configuration or a Service, or may.
     pub(super) changed: bool,
@@ -177,14 +177,14 @@ impl Plan {
     }
 }
 
-pub(super) fn worst(plans: &[Plan]) -> Impact {
+pub(crate) fn worst(plans: &[Plan]) -> Impact {
     plans.iter().map(|plan| plan.result).max().unwrap_or_default()
 }
 
 /// The plans of several clusters in the form of one, with the worst result and the lists of all.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Several<'a> {
+pub(crate) struct Several<'a> {
     result: Impact,
     changed: bool,
     base: &'a str,
@@ -200,7 +200,7 @@ pub(super) struct Several<'a> {
 }
 
 /// The JSON form of more than one plan.
-pub(super) fn several(plans: &[Plan]) -> Several<'_> {
+pub(crate) fn several(plans: &[Plan]) -> Several<'_> {
     fn all<'a, T>(plans: &'a [Plan], list: impl Fn(&'a Plan) -> &'a Vec<T>) -> Vec<&'a T> {
         plans.iter().flat_map(list).collect()
     }

@@ -12,9 +12,9 @@ use gitops::snapshot::Snapshot;
 use gitops::tree::{Tree, absolute, name_of, normalize};
 use gitops::yaml::{MAX_FILE_BYTES, read_bytes};
 
-use super::Args;
 use super::files::ChangedFile;
-use crate::repository;
+use super::options::Options;
+use crate::repository::read;
 
 /// A version of the manifests.
 pub(super) enum Version<'repo> {
@@ -129,7 +129,7 @@ fn shallow_hint(repository: &Repository) -> &'static str {
 
 /// Reads the manifests of versions.
 pub(super) struct Reader<'a> {
-    pub(super) args: &'a Args,
+    pub(super) options: &'a Options,
     /// Files of variables from outside the repository. A pipe can be read only once.
     outside: BTreeMap<PathBuf, Vec<u8>>,
 }
@@ -153,8 +153,8 @@ impl Reading {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(args: &'a Args) -> Self {
-        Self { args, outside: BTreeMap::new() }
+    pub(super) fn new(options: &'a Options) -> Self {
+        Self { options, outside: BTreeMap::new() }
     }
 
     /// Reads the old and the new version, and the changed files from which neither got objects. A stack that nothing
@@ -164,14 +164,14 @@ impl<'a> Reader<'a> {
         base: &Version<'_>,
         head: &Version<'_>,
     ) -> anyhow::Result<([Vec<Root>; 2], Vec<ChangedFile>)> {
-        let (args, trees, cache) = (self.args, [base.tree()?, head.tree()?], Cache::default());
+        let (options, trees, cache) = (self.options, [base.tree()?, head.tree()?], Cache::default());
         let changed = gitops::diff::files(&trees[0], &trees[1])?;
         let files = trees.each_ref().map(|tree| Files::new(tree, &cache));
-        let old = self.read_version((base, &trees[0], &files[0]), &changed, &args.base_vars_from)?;
+        let old = self.read_version((base, &trees[0], &files[0]), &changed, &options.base_vars_from)?;
         let mut new = self.read_version((head, &trees[1], &files[1]), &changed, &[])?;
         new.snapshot.drop_orphans(&old.snapshot, (&old.directory, &new.directory));
 
-        let named = args.vars.vars_from.iter().chain(&args.services).chain(&args.rendered);
+        let named = options.vars.vars_from.iter().chain(&options.services).chain(&options.rendered);
         let (named, scope): (Vec<_>, _) = (named.map(|file| absolute(file)).collect(), self.path(base, &trees[0])?);
         let unused = changed.into_iter().filter_map(|path| {
             let [before, after] = trees.each_ref().map(|tree| normalize(&tree.root.join(&path)));
@@ -187,9 +187,9 @@ impl<'a> Reader<'a> {
 
     /// Reads a commit before the old version.
     pub(super) fn read(&mut self, version: &Version<'_>) -> anyhow::Result<Vec<Root>> {
-        let (args, tree, cache) = (self.args, version.tree()?, Cache::default());
+        let (options, tree, cache) = (self.options, version.tree()?, Cache::default());
         let source = (version, &tree, &Files::new(&tree, &cache));
-        Ok(self.read_version(source, &BTreeSet::new(), &args.base_vars_from)?.roots(true))
+        Ok(self.read_version(source, &BTreeSet::new(), &options.base_vars_from)?.roots(true))
     }
 
     /// `own_vars` are files of variables that take the place of `--vars-from`.
@@ -199,24 +199,24 @@ impl<'a> Reader<'a> {
         changed: &BTreeSet<PathBuf>,
         own_vars: &[PathBuf],
     ) -> anyhow::Result<Reading> {
-        let (args, path) = (self.args, self.path(version, tree)?);
-        let sources = if own_vars.is_empty() { &args.vars.vars_from } else { own_vars };
-        let mut vars = args.vars.load_with(sources, |file| self.read_variables(tree, file))?;
-        vars.is_per_version = !args.base_vars_from.is_empty();
-        let options = repository::options(vars, changed.iter().map(|name| tree.root.join(name)).collect());
-        let mut snapshot = Snapshot::read(files, &path, &options)?;
+        let (options, path) = (self.options, self.path(version, tree)?);
+        let sources = if own_vars.is_empty() { &options.vars.vars_from } else { own_vars };
+        let mut vars = options.vars.load_with(sources, |file| self.read_variables(tree, file))?;
+        vars.is_per_version = !options.base_vars_from.is_empty();
+        let reading = read::options(vars, changed.iter().map(|name| tree.root.join(name)).collect());
+        let mut snapshot = Snapshot::read(files, &path, &reading)?;
         // The rendered output may lie in the working tree.
-        let rendered: Vec<_> = args.rendered.iter().map(|output| absolute(output)).collect();
+        let rendered: Vec<_> = options.rendered.iter().map(|output| absolute(output)).collect();
         snapshot.roots.retain(|root| !rendered.iter().any(|output| root.path.starts_with(output)));
-        repository::mark(&mut snapshot.roots);
+        read::mark(&mut snapshot.roots);
         let has_lbstack = snapshot.roots.iter().any(|root| root.is_marked || root.is_weakly_marked);
-        let omitted = (!has_lbstack).then(|| repository::omitted_stacks(files, &path, &options)).transpose()?;
+        let omitted = (!has_lbstack).then(|| read::omitted_stacks(files, &path, &reading)).transpose()?;
         Ok(Reading { directory: tree.root.clone(), snapshot, omitted })
     }
 
     /// The directory at which reading starts.
     fn path(&self, version: &Version<'_>, tree: &Tree<'_>) -> anyhow::Result<PathBuf> {
-        match (&self.args.path, version) {
+        match (&self.options.path, version) {
             (None, _) => Ok(tree.root.clone()),
             (Some(path), Version::Path(root)) => {
                 let path = normalize(&tree.root.join(path));

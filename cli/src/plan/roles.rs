@@ -9,8 +9,8 @@ use operator_core::address::ServiceFacts;
 use serde_json::Value;
 
 use super::rules::{has_address, mentions_service};
-use crate::desired::Desired;
-use crate::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
+use crate::repository::desired::Desired;
+use crate::repository::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
 use crate::repository::kinds::{
     CHART, POLICY_GROUPS, is_any_release, is_core, is_lbstack, is_load_balancer, is_release,
 };

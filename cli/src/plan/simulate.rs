@@ -15,17 +15,17 @@ use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
 use super::{approval, services, unknown};
-use crate::desired::Desired;
-use crate::finding::Finding;
-use crate::schema::Schemas;
+use crate::repository::desired::Desired;
+use crate::repository::finding::Finding;
+use crate::repository::schema::Schemas;
 
 /// How many commits before an invalid base are searched for a valid one.
 const MAX_ANCESTORS: usize = 20;
 
 /// Gives access to the commits before the old version.
-pub(super) struct History<'a, 'args> {
+pub(super) struct History<'a, 'options> {
     pub(super) base: &'a Version<'a>,
-    pub(super) reader: &'a mut Reader<'args>,
+    pub(super) reader: &'a mut Reader<'options>,
     pub(super) layout: &'a Layout,
 }
 

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::announcements::content_of;
 use super::outcome::{Account, Fix, Line};
 use super::services::{is_served, waiting};
-use crate::desired::Desired;
+use crate::repository::desired::Desired;
 use crate::repository::unread::{LoadBalancer, Unread};
 
 /// What keeps a plan from being certain.

@@ -10,8 +10,8 @@ use gitops::yaml::field::{for_each_string, items};
 use serde_json::{Value, json};
 
 use super::roles::Role;
-use crate::desired::inferred::APPLIER_WORDS;
-use crate::desired::{Desired, find};
+use crate::repository::desired::inferred::APPLIER_WORDS;
+use crate::repository::desired::{Desired, find};
 use crate::repository::kinds::is_any_release;
 use crate::repository::values::{Values, all_values};
 

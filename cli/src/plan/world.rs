@@ -22,9 +22,9 @@ use serde_json::json;
 
 use super::announcements::Node;
 use super::report::Source;
-use crate::cluster::Cluster;
-use crate::desired::{Desired, Service, namespace_labels, service};
-use crate::live::{Installation, ledger_in};
+use crate::cluster::connection::Cluster;
+use crate::cluster::installation::{Installation, ledger_in};
+use crate::repository::desired::{Desired, Service, namespace_labels, service};
 use crate::repository::kinds::is_core;
 
 const RESOURCES: [&str; 6] =

@@ -8,7 +8,7 @@ use gitops::{Contents, Object};
 use serde_json::{Value, json};
 
 use super::kinds::{CHART, STACK, is_release};
-use crate::finding::Finding;
+use crate::repository::finding::Finding;
 
 /// A document that contributes to a stack's spec.
 #[derive(Clone, Debug)]

@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use super::{GROUP, legacy};
+use crate::cluster::platform::is_metallb_speaker;
 use crate::convert::draft::Draft;
 use crate::convert::source::{Field, Object, of_kind};
 use crate::convert::{helm, workload};
@@ -46,11 +47,6 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     helm::report_config_charts(objects);
 }
 
-/// Whether a container of this name and image is MetalLB's speaker.
-pub(crate) fn is_speaker(name: &str, image: &str) -> bool {
-    image.contains("metallb") && (name.contains("speaker") || image.contains("speaker"))
-}
-
 /// Whether the object is one of the ConfigMaps that today's MetalLB reads.
 pub(in crate::convert) fn is_setting(object: &Object) -> bool {
     let has = |key| object.root().get("data").get(key).is_set();
@@ -71,7 +67,7 @@ fn setting(object: &Object, draft: &mut Draft) {
 }
 
 fn speaker_workload(object: &Object, draft: &mut Draft) {
-    let Some((pod, container)) = workload::find(object, is_speaker) else { return };
+    let Some((pod, container)) = workload::find(object, is_metallb_speaker) else { return };
     speaker_pods(&pod, draft);
     draft.set("speakers.resources", container.get("resources").take());
     let flags = object.derive("flags", workload::flags(&container));

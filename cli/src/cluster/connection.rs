@@ -1,0 +1,124 @@
+//! Reads objects from an API server.
+
+use anyhow::{Context as _, anyhow};
+use k8s_openapi::apimachinery::pkg::version::Info;
+use kube::Client;
+use kube::api::{GetParams, ListParams};
+use kube::core::Request;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::runtime::Runtime;
+
+const PAGE_SIZE: u32 = 500;
+
+/// A connection to an API server.
+pub(crate) struct Cluster {
+    pub(crate) client: Client,
+    /// The URL of the API server.
+    pub(crate) server: String,
+    /// Drives the client.
+    pub(crate) runtime: Runtime,
+}
+
+#[derive(Deserialize)]
+struct Page<T> {
+    kind: String,
+    metadata: Value,
+    items: Vec<T>,
+}
+
+impl Cluster {
+    /// The version of the API server.
+    pub(crate) fn version(&self) -> anyhow::Result<Info> {
+        let version = self.wait("the version", self.client.apiserver_version())?;
+        version.with_context(|| format!("{} is not a Kubernetes API server; check --context", self.server))
+    }
+
+    /// All objects of a resource, in one namespace or in all. Empty if the cluster does not serve the resource.
+    pub(crate) fn list(&self, api_version: &str, plural: &str, namespace: Option<&str>) -> anyhow::Result<Vec<Value>> {
+        let mut objects = Vec::new();
+        self.pages(api_version, plural, namespace, |page: Page<Value>| {
+            for mut object in page.items {
+                object["apiVersion"] = api_version.into();
+                object["kind"] = page.kind.trim_end_matches("List").into();
+                objects.push(object);
+            }
+        })?;
+        Ok(objects)
+    }
+
+    /// All objects of a resource in all namespaces, as a type that may keep only some of their fields.
+    pub(crate) fn list_as<T: DeserializeOwned>(&self, api_version: &str, plural: &str) -> anyhow::Result<Vec<T>> {
+        let mut objects = Vec::new();
+        self.pages(api_version, plural, None, |page| objects.extend(page.items))?;
+        Ok(objects)
+    }
+
+    /// The objects of a namespace that match a label selector.
+    pub(crate) fn select(
+        &self,
+        api_version: &str,
+        plural: &str,
+        namespace: &str,
+        labels: &str,
+    ) -> anyhow::Result<Vec<Value>> {
+        let request = resource(api_version, plural, Some(namespace)).list(&ListParams::default().labels(labels))?;
+        Ok(self.wait(plural, self.client.request::<Page<Value>>(request))?.map(|page| page.items).unwrap_or_default())
+    }
+
+    /// One object; `None` if it does not exist.
+    pub(crate) fn get(
+        &self,
+        api_version: &str,
+        plural: &str,
+        namespace: Option<&str>,
+        name: &str,
+    ) -> anyhow::Result<Option<Value>> {
+        let request = resource(api_version, plural, namespace).get(name, &GetParams::default())?;
+        self.wait(plural, self.client.request(request))
+    }
+
+    fn pages<T: DeserializeOwned>(
+        &self,
+        api_version: &str,
+        plural: &str,
+        namespace: Option<&str>,
+        mut each: impl FnMut(Page<T>),
+    ) -> anyhow::Result<()> {
+        let resource = resource(api_version, plural, namespace);
+        let mut params = ListParams::default().limit(PAGE_SIZE);
+        while let Some(page) = self.wait(plural, self.client.request::<Page<T>>(resource.list(&params)?))? {
+            params.continue_token =
+                page.metadata["continue"].as_str().filter(|token| !token.is_empty()).map(Into::into);
+            each(page);
+            if params.continue_token.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for an answer; `None` for 404.
+    fn wait<T>(&self, plural: &str, request: impl Future<Output = kube::Result<T>>) -> anyhow::Result<Option<T>> {
+        match self.runtime.block_on(request) {
+            Ok(answer) => Ok(Some(answer)),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+            Err(error) => Err(anyhow!("cannot read {plural} from {}: {}", self.server, cause(&error))),
+        }
+    }
+}
+
+/// The API server's message, or else the innermost error.
+pub(crate) fn cause(error: &kube::Error) -> String {
+    if let kube::Error::Api(status) = error {
+        return status.message.clone();
+    }
+    anyhow::Chain::new(error).next_back().unwrap_or(error).to_string()
+}
+
+fn resource(api_version: &str, plural: &str, namespace: Option<&str>) -> Request {
+    let root = if api_version.contains('/') { "apis" } else { "api" };
+    let scope = namespace.map(|name| format!("namespaces/{name}/")).unwrap_or_default();
+    Request::new(format!("/{root}/{api_version}/{scope}{plural}"))
+}

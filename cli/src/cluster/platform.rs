@@ -1,0 +1,232 @@
+//! Finds settings of a cluster's distribution, network plugin and service proxy that keep lbstack's addresses from
+//! working, although the stack is Ready.
+//!
+//! [`Platform::read`] does all the reading, with the user's credentials, because the operator may not read these
+//! objects. [`CHECKS`] compares the result with the [`Usage`] of a stack. Each product has a module with its checks.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use crds::names::object::SPEAKER;
+use operator_core::json::{items, name};
+use serde::Serialize;
+use serde_json::Value;
+
+pub(crate) use self::kube_vip::is_kube_vip;
+pub(crate) use self::metallb::is_metallb_speaker;
+pub(crate) use self::usage::Usage;
+use self::workload::Workload;
+use crate::cluster::connection::Cluster;
+use crate::output;
+
+mod calico;
+mod cilium;
+mod control_plane;
+mod k3s;
+mod kube_proxy;
+mod kube_router;
+mod kube_vip;
+mod metallb;
+mod usage;
+mod workload;
+
+/// Returns the findings about one setting of one product.
+type Check = fn(&Platform, &Usage) -> Vec<Finding>;
+
+const CHECKS: &[Check] = &[
+    cilium::node_address,
+    cilium::devices,
+    kube_proxy::strict_arp,
+    kube_router::ranges,
+    control_plane::taints,
+    control_plane::dependents,
+    metallb::allocator,
+    k3s::servicelb,
+    cilium::allocator,
+    calico::allocator,
+    kube_router::allocator,
+    cilium::announcer,
+    calico::announcer,
+    kube_router::announcer,
+    kube_vip::announcer,
+];
+
+/// The objects that reveal the platform.
+#[derive(Debug, Default)]
+pub(crate) struct Platform {
+    objects: Vec<Value>,
+    /// The resources that could not be read, each with its error.
+    unread: Vec<(String, anyhow::Error)>,
+}
+
+/// The kind of a finding. The names appear in JSON output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum Reason {
+    /// The service proxy drops all other traffic to a node whose address a Service has.
+    NodeCutOff,
+    /// Packets reach a node, but its service proxy ignores them.
+    NotForwarded,
+    /// Every node answers ARP requests for every address.
+    EveryNodeAnswers,
+    /// A node with an API server runs no speaker.
+    ServerWithoutSpeaker,
+    /// The cluster's own components need the API server's address, which in turn needs them.
+    NoColdStart,
+    /// Another controller writes addresses into the status of Services.
+    SecondAllocator,
+    /// Another program announces the addresses of Services.
+    SecondAnnouncer,
+    /// Some objects could not be read, so findings may be missing.
+    NotChecked,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    /// The user may lose access to the cluster, so `init` prints no such stack.
+    Critical,
+    /// Traffic may be lost.
+    Warning,
+    Note,
+}
+
+/// The program that has a setting. The names appear in JSON output.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "&str")]
+pub(crate) enum Product {
+    Calico,
+    Cilium,
+    KubeProxy,
+    KubeRouter,
+    KubeVip,
+    Kubernetes,
+    MetalLb,
+    ServiceLb,
+}
+
+impl From<Product> for &str {
+    fn from(product: Product) -> Self {
+        match product {
+            Product::Calico => "Calico",
+            Product::Cilium => "Cilium",
+            Product::KubeProxy => "kube-proxy",
+            Product::KubeRouter => "kube-router",
+            Product::KubeVip => "kube-vip",
+            Product::Kubernetes => "Kubernetes",
+            Product::MetalLb => "MetalLB",
+            Product::ServiceLb => "ServiceLB",
+        }
+    }
+}
+
+/// A setting of the platform that gets in lbstack's way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Finding {
+    pub(crate) reason: Reason,
+    pub(crate) severity: Severity,
+    pub(crate) product: Product,
+    pub(crate) message: String,
+    pub(crate) fix: String,
+}
+
+impl Finding {
+    fn warning(reason: Reason, product: Product, message: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { reason, severity: Severity::Warning, product, message: message.into(), fix: fix.into() }
+    }
+
+    fn with_severity(self, severity: Severity) -> Self {
+        Self { severity, ..self }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}; {}", self.message, self.fix)
+    }
+}
+
+impl Platform {
+    /// Reads what the account may read. Anything else becomes a finding with the reason [`Reason::NotChecked`].
+    pub(crate) fn read(cluster: &Cluster) -> Self {
+        let mut platform = Self::default();
+        platform.add("nodes", cluster.list("v1", "nodes", None));
+        platform.add("daemonsets", cluster.list("apps/v1", "daemonsets", None));
+        let config_maps = kube_proxy::config_maps(&platform).into_iter().chain(cilium::config_map(&platform));
+        let config_maps = config_maps.chain(control_plane::CONFIG_MAPS);
+        let config_maps: BTreeSet<_> =
+            config_maps.map(|(namespace, name)| (namespace.to_owned(), name.to_owned())).collect();
+        for (namespace, name) in config_maps {
+            let found = cluster.get("v1", "configmaps", Some(&namespace), &name);
+            platform.add(&format!("the ConfigMap {namespace}/{name}"), found.map(Vec::from_iter));
+        }
+        for (api_versions, plural) in [cilium::resources(&platform), calico::resources(&platform)].concat() {
+            // A resource that is served in several versions has the same objects in each.
+            let mut lists = api_versions.iter().map(|api_version| cluster.list(api_version, plural, None));
+            let first = lists.find(|list| !list.as_ref().is_ok_and(Vec::is_empty));
+            platform.add(plural, first.unwrap_or_else(|| Ok(Vec::new())));
+        }
+        platform
+    }
+
+    /// The findings for a stack, the most severe first.
+    pub(crate) fn findings(&self, usage: &Usage) -> Vec<Finding> {
+        let mut findings: Vec<_> = CHECKS.iter().flat_map(|check| check(self, usage)).collect();
+        findings.extend(self.not_checked());
+        findings.sort_by_key(|finding| finding.severity);
+        findings
+    }
+
+    /// The products that allocate addresses to the Services without a class.
+    pub(crate) fn default_allocators(&self) -> Vec<Finding> {
+        let mut findings = self.findings(&Usage::default());
+        findings.retain(|finding| finding.reason == Reason::SecondAllocator && finding.severity != Severity::Note);
+        findings
+    }
+
+    /// The spec of the pods of lbstack's speakers in a namespace, or null.
+    pub(crate) fn speaker_pod(&self, namespace: &str) -> Value {
+        let is_ours = |it: &&Value| name(it) == SPEAKER && it["metadata"]["namespace"] == namespace;
+        self.of_kind("DaemonSet").find(is_ours).unwrap_or(&Value::Null)["spec"]["template"]["spec"].clone()
+    }
+
+    fn add(&mut self, what: &str, objects: anyhow::Result<Vec<Value>>) {
+        match objects {
+            Ok(objects) => self.objects.extend(objects),
+            Err(error) => self.unread.push((what.to_owned(), error)),
+        }
+    }
+
+    fn not_checked(&self) -> Option<Finding> {
+        let (_, error) = self.unread.first()?;
+        let unread = output::list(self.unread.iter().map(|(what, _)| what));
+        let message = format!("cannot check the network plugin, the service proxy and other load balancers: {error}");
+        let fix = format!("use an account that may read {unread}");
+        Some(Finding::warning(Reason::NotChecked, Product::Kubernetes, message, fix).with_severity(Severity::Note))
+    }
+
+    fn of_kind(&self, kind: &'static str) -> impl Iterator<Item = &Value> {
+        self.objects.iter().filter(move |object| object["kind"] == kind)
+    }
+
+    /// The data of the ConfigMap with this namespace and name, or null.
+    fn config_map(&self, (namespace, wanted): (&str, &str)) -> &Value {
+        let found =
+            self.of_kind("ConfigMap").find(|map| map["metadata"]["namespace"] == namespace && name(map) == wanted);
+        found.map_or(&Value::Null, |map| &map["data"])
+    }
+
+    /// The containers of all DaemonSets.
+    fn workloads(&self) -> impl Iterator<Item = Workload<'_>> {
+        self.of_kind("DaemonSet").flat_map(|daemon_set| {
+            let containers = items(&daemon_set["spec"]["template"]["spec"]["containers"]);
+            containers.map(move |container| Workload { daemon_set, container })
+        })
+    }
+
+    fn workload(&self, container: &str) -> Option<Workload<'_>> {
+        self.workloads().find(|workload| workload.name() == container)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,5 @@
+//! Explains a running load balancer: as a summary, as the chain of one address, and as a page that shows both.
+
+pub(crate) mod status;
+pub(crate) mod ui;
+pub(crate) mod why;

@@ -1,0 +1,167 @@
+//! Shows the status on a terminal.
+
+use std::collections::BTreeSet;
+
+use crds::speaker::SessionState;
+use crds::stack_status::PoolStatus;
+use k8s_openapi::jiff::Timestamp;
+
+use super::{Node, Session, Status, Waiting, is_ready};
+use crate::cluster::platform::Severity;
+use crate::output::{Tone, list, safe, table};
+
+/// Without `--all`, a table shows this many rows, problems first.
+const MAX_ROWS: usize = 12;
+const BAR_WIDTH: i64 = 20;
+
+pub(crate) fn text(status: &Status, all: bool) -> String {
+    let section = |header: &[&str], mut rows: Vec<Vec<String>>| {
+        let hidden = if all { 0 } else { rows.len().saturating_sub(MAX_ROWS) };
+        rows.truncate(rows.len() - hidden);
+        let more = if hidden == 0 { String::new() } else { format!("... and {hidden} more; --all lists them\n") };
+        if rows.is_empty() { String::new() } else { format!("\n{}{more}", table(header, rows)) }
+    };
+    let mut nodes: Vec<_> = status.nodes.iter().collect();
+    nodes.sort_by_key(|node| node.ready && node.problems.is_empty());
+    let mut sessions: Vec<_> = status.sessions.iter().collect();
+    sessions.sort_by_key(|session| (session.status.state == SessionState::Established, &session.status.peer));
+    let services = |all: &[Waiting]| {
+        all.iter().map(|it| vec![it.service.clone(), it.reason.clone(), it.message.clone()]).collect()
+    };
+    [
+        heading(status),
+        section(
+            &["POOL", "FAMILY", "USAGE", "USED", "FREE", "DRAINING", "ANNOUNCED BY"],
+            status.pools.iter().flat_map(pool_rows).collect(),
+        ),
+        section(&["NODE", "SPEAKER", "LAYER 2", "BGP", "PROBLEMS"], nodes.into_iter().map(node_row).collect()),
+        section(
+            &["PEER", "NODE", "ADDRESS", "STATE", "FOR", "PREFIXES", "BFD", "LAST ERROR"],
+            sessions.into_iter().map(session_row).collect(),
+        ),
+        section(&["WAITING SERVICE", "REASON", "MESSAGE"], services(&status.waiting)),
+        section(&["UNREACHABLE SERVICE", "REASON", "MESSAGE"], services(&status.unreachable)),
+    ]
+    .concat()
+}
+
+fn heading(status: &Status) -> String {
+    let mut lines =
+        Vec::from_iter(status.without_operator.iter().map(|message| ("Operator", Tone::Bad.paint(message))));
+    match &status.stack {
+        Some(name) => lines.push(("Stack", safe(&format!("{}/{name}", status.namespace)).into_owned())),
+        None => {
+            let effect = status.without_stack.as_deref().unwrap_or_default();
+            lines.push(("Stack", format!("{}; {effect}", Tone::Bad.paint("none"))));
+        }
+    }
+    let ready = status.conditions.iter().find(|found| is_ready(found));
+    if let Some(ready) = ready.filter(|_| status.without_operator.is_some()) {
+        lines.push((
+            "Ready",
+            format!("{}; the last operator wrote {}", Tone::Warning.paint("Unknown"), safe(&ready.status)),
+        ));
+    } else if status.stack.is_some() && !status.is_current {
+        lines.push((
+            "Ready",
+            Tone::Warning.paint("Unknown") + ": the operator has not finished with this version of the stack",
+        ));
+    } else if let Some(ready) = ready {
+        let tone = if status.ready { Tone::Good } else { Tone::Bad };
+        lines.push(("Ready", format!("{} ({})", tone.paint(&ready.status), safe(&ready.message))));
+    }
+    lines.extend(status.revision.iter().map(|revision| ("Revision", safe(revision).into_owned())));
+    let others = status.conditions.iter().filter(|found| ready.is_none_or(|ready| ready.message != found.message));
+    lines.extend(
+        others.map(|found| ("Attention", format!("{}: {}", Tone::Warning.paint(&found.reason), safe(&found.message)))),
+    );
+    lines.extend(status.platform.iter().map(|found| {
+        let label = if found.severity == Severity::Note { "Note" } else { "Attention" };
+        (label, safe(&found.to_string()).into_owned())
+    }));
+    lines.extend(status.notes.iter().map(|note| ("Note", safe(note).into_owned())));
+    let unreachable = if status.unreachable.is_empty() {
+        String::new()
+    } else {
+        format!(", {} unreachable", status.unreachable.len())
+    };
+    lines.push(("Services", format!("{} served, {} waiting{unreachable}", status.services, status.waiting.len())));
+    lines.into_iter().map(|(label, text)| format!("{:<11}{text}\n", format!("{label}:"))).collect()
+}
+
+/// One row for each family that the pool has.
+fn pool_rows(pool: &PoolStatus) -> Vec<Vec<String>> {
+    let families =
+        [("IPv4", pool.assigned_ipv4, pool.available_ipv4), ("IPv6", pool.assigned_ipv6, pool.available_ipv6)];
+    let mut families = families.map(|(family, used, free)| (family, used.unwrap_or(0), free.unwrap_or(0))).to_vec();
+    families.retain(|(_, used, free)| *used > 0 || *free > 0);
+    if families.is_empty() {
+        families.push(("", 0, 0));
+    }
+    let row = |(index, (family, used, free)): (usize, (&str, i64, i64))| {
+        let draining = pool.draining.filter(|_| index == 0).map(|number| number.to_string()).unwrap_or_default();
+        let free_text = if free > 999_999 { ">999999".to_owned() } else { free.to_string() };
+        let announced_by = advertisements(pool.advertised_by.as_deref().unwrap_or_default());
+        vec![pool.name.clone(), family.to_owned(), bar(used, free), used.to_string(), free_text, draining, announced_by]
+    };
+    families.into_iter().enumerate().map(row).collect()
+}
+
+/// The names in `advertisedBy`, without the explanations that follow implicit ones in parentheses.
+fn advertisements(text: &str) -> String {
+    let names: String = text.split(')').filter_map(|part| part.split(" (").next()).collect();
+    list(names.split(", ").collect::<BTreeSet<_>>())
+}
+
+/// The bar is empty only if nothing is used, and full only if nothing is free.
+fn bar(used: i64, free: i64) -> String {
+    let percent = if free == 0 { 100 } else { used.saturating_mul(100) / used.saturating_add(free) };
+    let filled = (percent * BAR_WIDTH / 100).max(used.min(1));
+    let cells: String = (0..BAR_WIDTH).map(|cell| if cell < filled { '█' } else { '░' }).collect();
+    format!("{cells} {percent:>3}%")
+}
+
+fn node_row(node: &Node) -> Vec<String> {
+    let state = match (node.ready, node.draining) {
+        (false, _) if node.dead => "Dead",
+        (false, _) => "NotReady",
+        (true, true) => "Draining",
+        (true, false) => "Ready",
+    };
+    vec![node.name.clone(), state.to_owned(), node.layer2.to_string(), node.bgp.to_string(), node.problems.join("; ")]
+}
+
+fn session_row(Session { node, status }: &Session) -> Vec<String> {
+    vec![
+        status.peer.clone(),
+        node.clone(),
+        status.address.clone().unwrap_or_default(),
+        format!("{:?}", status.state),
+        status.since.as_ref().map(|since| age(Timestamp::now().as_second() - since.0.as_second())).unwrap_or_default(),
+        status.prefixes_sent.to_string(),
+        status.bfd.map(|state| format!("{state:?}")).unwrap_or_default(),
+        status.last_error.clone().unwrap_or_default(),
+    ]
+}
+
+fn age(seconds: i64) -> String {
+    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds.max(0) / length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advertisements_are_named_once_and_without_explanations() {
+        assert_eq!(advertisements("implicit-a (none selects it, so ...), implicit-a (...), b"), "b, implicit-a");
+    }
+
+    #[test]
+    fn bar_is_empty_or_full_only_if_the_pool_is() {
+        let filled = |used, free| bar(used, free).matches('█').count();
+        assert_eq!([filled(0, 9), filled(1, i64::MAX), filled(5, 5), filled(999, 1), filled(4, 0)], [0, 1, 10, 19, 20]);
+    }
+}

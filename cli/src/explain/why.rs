@@ -1,0 +1,122 @@
+//! Builds the chain of an address: its pool, the nodes and peers that announce it, and the pods behind them.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use anyhow::{anyhow, bail};
+use crds::LoadBalancerStackStatus;
+use crds::condition::ConditionType;
+use gitops::substitute::Vars;
+use kube::ResourceExt as _;
+use operator_core::address::input::view::ServiceView;
+use serde::Deserialize as _;
+
+use self::blame::Blamer;
+use self::chain::{Chain, Facts, Link, State};
+use crate::cluster::installation::Installation;
+use crate::cluster::leader::Leadership;
+use crate::output::list;
+
+mod blame;
+mod chain;
+mod connect;
+mod nodes;
+mod pods;
+pub(crate) mod render;
+mod trace;
+mod warnings;
+
+/// The Service or address to explain.
+pub(crate) struct Question<'a> {
+    pub(crate) subject: &'a str,
+    pub(crate) namespace: Option<&'a str>,
+    pub(crate) default_namespace: &'a str,
+    pub(crate) connect: bool,
+}
+
+/// A directory that may hold the cluster's manifests.
+pub(crate) struct Checkout {
+    pub(crate) path: PathBuf,
+    pub(crate) vars: Vars,
+}
+
+impl Checkout {
+    /// Whether it is in a clone, and has the manifests of at most one cluster.
+    pub(crate) fn is_usable(&self) -> bool {
+        Blamer::open(&self.path, &self.vars).is_some()
+    }
+}
+
+pub(crate) fn explain(
+    live: &Installation<'_>,
+    question: &Question<'_>,
+    checkout: Option<&Checkout>,
+) -> anyhow::Result<Chain> {
+    let &Question { subject, namespace, default_namespace, connect } = question;
+    let services = live.cluster.services()?;
+    let speakers = live.speakers()?;
+    let announcements = &live.announcements(&speakers)?;
+    let speakers = speakers.into_iter().map(|speaker| {
+        let node = speaker.name_any();
+        let status = speaker.status.filter(|_| announcements.liveness().is_live(&node));
+        (node, status)
+    });
+    let content = live.configuration.clone().unwrap_or_default().content;
+    let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
+    let mut slow_failover = stack.unwrap_or_default().conditions;
+    let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
+    slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
+    let facts =
+        Facts { content: &content, speakers: speakers.collect(), announcements, ledger: live.ledger()?, slow_failover };
+    let (mut chain, holders) = if let Ok(address) = subject.parse::<IpAddr>() {
+        let holders = Vec::from_iter(services.iter().filter(|it| it.observed_status().addresses.contains(&address)));
+        (trace::address(&facts, address, &holders), holders)
+    } else {
+        let service = find(&services, subject, namespace, default_namespace)?;
+        (trace::service(&facts, service), vec![service])
+    };
+    let holders = holders.into_iter().filter(|_| !chain.targets.is_empty());
+    let behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, holder)).collect();
+    chain.fails_behind_node = behind_node.iter().any(|link| link.state == State::Broken);
+    chain.links.extend(behind_node);
+    match live.cluster.leadership(&live.namespace) {
+        Leadership::Leads => {}
+        Leadership::Vacant(message) => chain.links.insert(0, Link::new("Operator", State::Warning, message)),
+        Leadership::Unknown(message) => chain.links.push(Link::new("Operator", State::Info, message)),
+    }
+    if connect {
+        connect::check(&facts, &mut chain);
+    }
+    if let Some(blamer) = checkout.and_then(|checkout| Blamer::open(&checkout.path, &checkout.vars)) {
+        chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));
+    }
+    let addresses: Vec<_> = chain.targets.iter().map(|target| target.address).collect();
+    chain.links.extend(live.findings(Some(&addresses))?.into_iter().map(warnings::of_platform));
+    Ok(chain)
+}
+
+/// Finds a Service as kubectl does. If no namespace is given and the context's has none, a unique name is enough.
+fn find<'a>(
+    all: &'a [ServiceView],
+    subject: &str,
+    flag: Option<&str>,
+    default: &str,
+) -> anyhow::Result<&'a ServiceView> {
+    let (namespace, name) = match subject.split_once('/') {
+        Some(("svc" | "service" | "services", name)) => (flag, name),
+        Some((namespace, name)) => (Some(namespace), name),
+        None => (flag, subject),
+    };
+    let named: Vec<_> = all.iter().filter(|service| service.key().name() == name).collect();
+    let wanted = namespace.unwrap_or(default);
+    let exact = named.iter().find(|service| service.key().namespace() == wanted);
+    match (exact, &named[..]) {
+        (Some(service), _) => Ok(service),
+        (None, [only]) if namespace.is_none() => Ok(only),
+        (None, []) => bail!("no Service is named {name}, and it is not an IP address; `kubectl get svc -A` lists them"),
+        (None, others) => {
+            let others = list(others.iter().map(|service| service.key()));
+            Err(anyhow!("namespace {wanted} has no Service {name}; name one of {others}"))
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! Writes what a new user applies: the operator's manifests, and a first stack.
+
+pub(crate) mod manifests;
+pub(crate) mod proposal;

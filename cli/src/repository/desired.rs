@@ -1,0 +1,404 @@
+//! The desired state that a set of manifests describes: the stack, the separate objects, their values and Services.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use gitops::substitute::{Unset, Variable};
+use gitops::yaml::field::{follow, items};
+use gitops::yaml::{self, Document, Place};
+use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Problem, is_kustomization};
+use operator_core::address::input::request::Request;
+use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
+use operator_core::simulation::Commit;
+use operator_core::stack::input::manifests::Stack;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::repository::finding::Finding;
+use crate::repository::kinds::{
+    Configuration, STACK, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
+    is_load_balancer, is_release, mentions_lbstack, mentions_load_balancer, references,
+};
+use crate::repository::unread::LoadBalancer;
+use crate::repository::unread::Unread;
+use crate::repository::values::{Layer, stack_of};
+
+mod check;
+pub(crate) mod inferred;
+mod secrets;
+pub(crate) mod service;
+
+/// Words of the files that may make a Service or apply other files.
+const APP_WORDS: [&str; 5] = ["oadBalancer", "HelmRelease", "Kustomization", "kind: Gateway", "argoproj.io"];
+
+pub(crate) type Labels = BTreeMap<String, String>;
+
+/// An object of one of lbstack's kinds.
+#[derive(Clone, Debug)]
+pub(crate) struct Object {
+    pub(crate) document: Document,
+    /// The sources of its spec, strongest first.
+    layers: Vec<Layer>,
+    /// It is only in the cluster, so its errors are not those of the user's files.
+    is_unmanaged: bool,
+}
+
+impl Object {
+    fn new(document: Document) -> Self {
+        Self { layers: vec![Layer { document: document.clone(), prefix: "spec" }], document, is_unmanaged: false }
+    }
+
+    /// The place of a field such as `spec.pools[main].addresses`: in the first layer that has most of that path.
+    pub(crate) fn place_of(&self, field: &str) -> Place {
+        let candidates = self.layers.iter().rev().filter_map(|layer| {
+            let path = layer.path(field)?;
+            let depth = |path: &str| follow(&layer.document.value, path).0.len();
+            Some((depth(&path) - depth(layer.prefix), layer.document.place_of(&path)))
+        });
+        candidates.max_by_key(|(depth, _)| *depth).map_or_else(|| self.document.place_of(field), |(_, place)| place)
+    }
+
+    /// Whether some source of the spec has a field.
+    pub(crate) fn has(&self, field: &str) -> bool {
+        self.layers.iter().any(|layer| layer.has(field))
+    }
+
+    fn error(&self, field: &str, message: impl Into<String>) -> Finding {
+        let finding = Finding { place: self.place_of(field), ..Finding::error(&self.document, field, message) };
+        if self.is_unmanaged { finding.into_warning() } else { finding }
+    }
+}
+
+/// A Service in a manifest, or one that was inferred.
+#[derive(Clone, Debug)]
+pub(crate) struct Service {
+    pub(crate) facts: ServiceFacts,
+    pub(crate) place: Place,
+    /// The manifest names a namespace.
+    pub(crate) has_namespace: bool,
+    /// `None` if it has a manifest of its own.
+    pub(crate) origin: Option<inferred::Origin>,
+}
+
+/// Problems outside lbstack's own objects.
+#[derive(Debug, Default)]
+pub(crate) struct AppFindings {
+    /// Services with a malformed field or request.
+    pub(crate) malformed: Vec<Finding>,
+    /// Variables without a value on which the address of a Service depends.
+    pub(crate) unset: Vec<Finding>,
+    /// Files that cannot be parsed.
+    pub(crate) broken: Vec<Finding>,
+}
+
+/// The content of the manifests of one cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Desired {
+    /// The operator's namespace, if anything names it.
+    pub(crate) namespace: Option<String>,
+    /// The stack and the separate objects.
+    pub(crate) objects: Vec<Object>,
+    pub(crate) services: BTreeMap<ServiceKey, Service>,
+    pub(crate) namespaces: BTreeMap<String, Labels>,
+    /// The problems of lbstack's own objects.
+    pub(crate) findings: Vec<Finding>,
+    /// The problems of other applications. Each command decides whether they are errors.
+    pub(crate) apps: AppFindings,
+    pub(crate) unread: Vec<Unread>,
+    /// The charts, Gateways and other objects that can make Services, by their index in `entries`.
+    pub(crate) makers: BTreeMap<usize, inferred::Maker>,
+    /// The indices in `entries` of the objects that install lbstack's operator.
+    pub(crate) installation: BTreeSet<usize>,
+    pub(crate) configuration: Configuration,
+    /// An object is defined twice with different content, as in a directory with several clusters.
+    pub(crate) is_ambiguous: bool,
+    /// Every object of the cluster.
+    pub(crate) entries: Vec<Entry>,
+}
+
+impl Desired {
+    /// Sorts manifests by their role. `namespace` is the operator's; by default it is the stack's.
+    pub(crate) fn collect(contents: Contents, namespace: Option<&str>) -> Self {
+        let Contents { objects: mut entries, problems } = contents;
+        entries.retain(|entry| entry.left_out != Some(LeftOut::Foreign) || !is_lbstack(&entry.document));
+        let mut desired = Self { configuration: Configuration::among(&entries), ..Self::default() };
+        problems.into_iter().for_each(|problem| desired.add_problem(problem));
+        let stack = entries.iter().find(|entry| is_lbstack(&entry.document));
+        for (index, entry) in entries.iter().enumerate() {
+            let document = &entry.document;
+            desired.findings.extend(build_error(entry).filter(|_| desired.configuration.has(document)));
+            if is_lbstack(document) {
+                desired.findings.extend(text_errors(entry, |_| true));
+                desired.add(Object::new(document.clone()));
+            } else if is_installation(entry, stack.is_some_and(|stack| stack.applied_by == entry.applied_by)) {
+                desired.installation.insert(index);
+            } else if is_release(document, &desired.configuration.charts) {
+                desired.add_release(entry, &entries);
+            } else if is_core(document, "Service") {
+                desired.add_service(entry);
+            } else if is_core(document, "Namespace") {
+                desired.namespaces.insert(document.name().to_owned(), namespace_labels(&document.value));
+            } else if entry.opaque.is_some()
+                || [is_any_release, is_gateway, embeds_load_balancer].iter().any(|is| is(document))
+            {
+                desired.add_maker(index, &entries);
+            }
+        }
+        desired.entries = entries;
+        let named = desired.stack().into_iter().chain(&desired.objects).find_map(|object| object.document.namespace());
+        desired.namespace = namespace.or(named).map(str::to_owned);
+        desired.add_values();
+        desired
+    }
+
+    /// The ranges of all pools, as far as they are well-formed.
+    pub(crate) fn ranges(&self) -> Vec<AddressRange> {
+        let layers = self.objects.iter().flat_map(|object| &object.layers);
+        let specs = layers.filter_map(|layer| follow(&layer.document.value, layer.prefix).1);
+        let texts =
+            specs.flat_map(|spec| items(&spec["pools"]).chain([spec])).flat_map(|pool| items(&pool["addresses"]));
+        let entries = texts.filter_map(Value::as_str).flat_map(|text| text.split(','));
+        entries.filter_map(|text| crds::resolve::range(text).ok()).collect()
+    }
+
+    pub(crate) fn operator_namespace(&self) -> &str {
+        self.namespace.as_deref().unwrap_or(crate::cluster::installation::DEFAULT_NAMESPACE)
+    }
+
+    pub(crate) fn stack(&self) -> Option<&Object> {
+        self.objects.iter().find(|object| object.document.kind() == STACK)
+    }
+
+    pub(crate) fn object(&self, kind: &str, name: &str) -> Option<&Object> {
+        self.objects.iter().find(|object| object.document.kind() == kind && object.document.name() == name)
+    }
+
+    /// Whether the manifests define this object. All stacks count as one.
+    pub(crate) fn defines(&self, document: &Document) -> bool {
+        let (kind, name) = (document.kind(), document.name());
+        (kind == STACK && self.stack().is_some())
+            || self.object(kind, name).is_some()
+            || find(&self.entries, kind, name, self.namespace.as_deref()).is_some()
+    }
+
+    /// Adds an object that is in the cluster and is managed elsewhere.
+    pub(crate) fn add_unmanaged(&mut self, document: Document) {
+        if is_lbstack(&document) {
+            self.objects.push(Object { is_unmanaged: true, ..Object::new(document) });
+        } else {
+            self.entries.push(Entry::new(document));
+        }
+        self.add_values();
+    }
+
+    /// The configuration in the form in which the operator reads it.
+    pub(crate) fn commit(&self) -> Commit {
+        let values = self.objects.iter().map(|object| &object.document.value);
+        let mut manifests: Vec<Value> = values.clone().cloned().collect();
+        let layers = self.objects.iter().flat_map(|object| &object.layers).filter(|layer| layer.prefix.is_empty());
+        let layers: Vec<_> = layers.map(|layer| json!({"spec": layer.document.value})).collect();
+        for name in values.chain(&layers).flat_map(references).collect::<BTreeSet<_>>() {
+            let source = |kind| find(&self.entries, kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
+            manifests.extend(source("ConfigMap").map(|found| found.value.clone()));
+            manifests.push(secrets::stored(name, source("Secret")));
+        }
+        Commit { stack: self.stack().map(|stack| Stack::read(&stack.document.value)), manifests, ..Commit::default() }
+    }
+
+    /// A file that cannot be parsed is an error only if it concerns lbstack, and is ignored if it cannot make a Service.
+    fn add_problem(&mut self, problem: Problem) {
+        let (error, text) = match problem {
+            Problem::Missing(error) => return self.findings.push(Finding::from(error).into_warning()),
+            Problem::Refused(error) => return self.apps.malformed.push(error.into()),
+            Problem::Unparsable(error, text) => (error, text),
+        };
+        let is_essential = error.is_over_limit || is_kustomization(Path::new(&*error.place.file));
+        let (is_template, finding) = (!is_essential && yaml::is_template(&text), Finding::from(error));
+        let reason = if is_template { "is a template" } else { "cannot be parsed" };
+        let unread = Unread::new(finding.place.clone(), "file", reason);
+        if mentions_lbstack(&text) {
+            self.findings.push(if is_template { finding.into_warning() } else { finding });
+        } else if is_essential || (text.contains("LoadBalancer") && !is_template) {
+            self.apps.broken.push(finding);
+        } else if !APP_WORDS.iter().any(|word| text.contains(word)) {
+            return;
+        }
+        self.unread.push(unread);
+    }
+
+    /// Whether the configuration cannot be read because it has a variable whose value is secret.
+    pub(crate) fn is_sealed(&self) -> bool {
+        let own = self.entries.iter().filter(|entry| self.configuration.has(&entry.document));
+        let is_secret = |it: &Variable| it.unset == Some(Unset::Secret) && !it.field.ends_with(".password");
+        self.has_errors() && own.flat_map(|entry| &entry.variables).any(is_secret)
+    }
+
+    fn add_release(&mut self, release: &Entry, entries: &[Entry]) {
+        let mut findings = text_errors(release, |field| field.starts_with("spec.values.stack"));
+        let mut used: Vec<&Entry> = Vec::new();
+        let lookup = |kind: &str, name: &str| {
+            let source = find(entries, kind, name, release.document.namespace())?;
+            used.push(source);
+            Some(&source.document)
+        };
+        let stack = stack_of(release, lookup, &mut findings);
+        used.retain(|source| source.document.kind() != "Secret");
+        findings.extend(used.into_iter().flat_map(|source| text_errors(source, |_| true)));
+        self.findings.extend(findings);
+        if let Some((document, layers)) = stack {
+            self.add(Object { document, layers, is_unmanaged: false });
+        }
+    }
+
+    fn add(&mut self, mut object: Object) {
+        if let Some(fields) = object.document.value.as_object_mut() {
+            fields.remove("sops");
+        }
+        for field in secrets::replace_encrypted(&mut object.document.value) {
+            self.findings.push(object.error(&field, "is encrypted and cannot be checked; encrypt only passwords"));
+        }
+        let document = &object.document;
+        let other = if document.kind() == STACK { self.stack() } else { self.object(document.kind(), document.name()) };
+        match other {
+            None => self.objects.push(object),
+            Some(other) if other.document.value == document.value => {}
+            Some(other) => {
+                let (title, place) = (other.document.title(), other.document.place());
+                let fix = "remove one, or name the directory of one cluster, for `plan` with --path";
+                let message = format!("{title} at {place} is already defined; {fix}");
+                self.findings.push(object.error("metadata.name", message));
+                self.is_ambiguous = true;
+            }
+        }
+    }
+
+    fn add_service(&mut self, entry: &Entry) {
+        let document = &entry.document;
+        let (place, facts) = (document.place(), service::facts(&mut document.clone()));
+        let unset = unset_errors(entry, service::affects_address);
+        let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
+        let reason = why_unread(entry).or(unset.first().map(|finding| finding.message.clone()));
+        if let Some(reason) = reason.filter(|_| is_load_balancer(document) || has_variable_type) {
+            self.apps.unset.extend(unset.into_iter().filter(|_| why_unread(entry).is_none() && !has_variable_type));
+            return self.leave_out(entry, Unread::of(document, reason), facts.ok().map(|facts| facts.key));
+        }
+        if is_load_balancer(document) {
+            self.apps.malformed.extend(duplicate_keys(document).chain(facts.clone().err()));
+            let is_assumed = entry.variables.iter().any(|it| it.is_default && service::affects_address(&it.field));
+            let is_guessed = is_assumed || document.is_encrypted() || entry.bases().next().is_some();
+            self.unread.extend(is_guessed.then(|| Unread::of(document, "its request is a guess")));
+        }
+        if let (Ok(facts), None) = (facts, &entry.left_out) {
+            let service = Service { facts, place, has_namespace: document.namespace().is_some(), origin: None };
+            let refusal = Request::of(&service.facts).err().filter(|_| service.facts.load_balancer);
+            self.apps.malformed.extend(refusal.map(|refusal| service.error(refusal.message)));
+            self.insert(entry, service);
+        }
+    }
+
+    /// Records a `LoadBalancer` Service of `entry` that the simulation does not get.
+    fn leave_out(&mut self, entry: &Entry, unread: Unread, service: Option<ServiceKey>) {
+        let load_balancer = if entry.left_out.is_some() { LoadBalancer::Unapplied } else { LoadBalancer::Known };
+        self.unread.push(Unread { load_balancer, service, ..unread });
+    }
+
+    /// Adds a Service. A second one of the same name, as in another overlay, is left out.
+    fn insert(&mut self, entry: &Entry, service: Service) {
+        let key = service.facts.key.clone();
+        match self.services.get(&key) {
+            None => _ = self.services.insert(key, service),
+            Some(first) if first.facts == service.facts || !service.facts.load_balancer => {}
+            Some(first) => {
+                let (object, why) = (format!("Service {}", service.name()), format!("{} defines it too", first.place));
+                self.leave_out(entry, Unread::new(service.place, object, why), Some(key));
+            }
+        }
+    }
+
+    /// Makes the ConfigMaps of the stack's `valuesFrom` its weakest layers. The operator reports those that are missing.
+    fn add_values(&mut self) {
+        let Some(stack) = self.objects.iter_mut().find(|object| object.document.kind() == STACK) else { return };
+        stack.layers.retain(|layer| !layer.prefix.is_empty());
+        let strongest = stack.layers.len();
+        for reference in items(&stack.document.value["spec"]["valuesFrom"]) {
+            let name = reference["name"].as_str().unwrap_or_default();
+            let Some(source) = find(&self.entries, "ConfigMap", name, self.namespace.as_deref()) else { continue };
+            let key = reference["valuesKey"].as_str().unwrap_or("values.yaml");
+            let field = format!("data.{key}");
+            self.findings.extend(text_errors(source, |found| found == field));
+            match source.document.embedded(&["data", key]) {
+                Some(_) if source.document.is_encrypted() => {
+                    let message =
+                        "is encrypted and cannot be checked; keep passwords in a Secret and the values in the clear";
+                    self.findings.push(Finding::error(&source.document, &field, message));
+                }
+                Some(Ok(documents)) => {
+                    for document in documents {
+                        self.findings.extend(duplicate_keys(&document));
+                        stack.layers.insert(strongest, Layer { document, prefix: "" });
+                    }
+                }
+                Some(Err(error)) => self.findings.push(error.into()),
+                None => {}
+            }
+        }
+    }
+}
+
+/// The labels of a Namespace, with the one that the API server adds.
+pub(crate) fn namespace_labels(namespace: &Value) -> Labels {
+    let metadata = &namespace["metadata"];
+    let mut labels = Labels::deserialize(&metadata["labels"]).unwrap_or_default();
+    labels.insert("kubernetes.io/metadata.name".to_owned(), metadata["name"].as_str().unwrap_or_default().to_owned());
+    labels
+}
+
+/// The error of an object of lbstack's configuration that only the real kustomize can build.
+fn build_error(Entry { document, guesses, .. }: &Entry) -> Option<Finding> {
+    let guess = guesses.iter().find(|guess| guess.accuracy != Accuracy::Approximate)?;
+    let message = format!("{} affects {}, but {}", guess.field, document.title(), guess.failure.as_ref()?);
+    Some(Finding::at(guess.place.clone(), message))
+}
+
+/// Why the Services of an object cannot be taken as they are written.
+fn why_unread(entry: &Entry) -> Option<String> {
+    entry.left_out.map(|why| why.to_string()).or_else(|| {
+        let guess = entry.guesses.iter().find(|guess| guess.accuracy == Accuracy::Skipped)?;
+        let failure = guess.failure.as_ref().filter(|_| mentions_load_balancer(&entry.document.value))?;
+        Some(format!("{} at {} affects it, but {failure}", guess.field, guess.place))
+    })
+}
+
+/// An object of some kind. One without a namespace is taken to be in every namespace.
+pub(crate) fn find<'a>(entries: &'a [Entry], kind: &str, name: &str, namespace: Option<&str>) -> Option<&'a Entry> {
+    entries.iter().find(|Entry { document, .. }| {
+        let is_here = document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
+        document.kind() == kind && document.name() == name && is_here
+    })
+}
+
+/// Repeated keys, and variables without a value in the fields that `matters` selects.
+fn text_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
+    unset_errors(entry, matters).into_iter().chain(duplicate_keys(&entry.document)).collect()
+}
+
+/// Passwords need no value.
+fn unset_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
+    let is_needed = |it: &&Variable| it.unset.is_some() && matters(&it.field) && !it.field.ends_with(".password");
+    let errors = entry.variables.iter().filter(is_needed).map(|Variable { field, name, unset, .. }| {
+        let message = if *unset == Some(Unset::NoPostBuild) {
+            format!("${{{name}}} stays in the text, default and all; give the Flux Kustomization a postBuild variable")
+        } else {
+            format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE")
+        };
+        Finding::error(&entry.document, field, message)
+    });
+    errors.collect()
+}
+
+fn duplicate_keys(document: &Document) -> impl Iterator<Item = Finding> {
+    document.duplicate_keys.iter().map(|(key, line)| {
+        let finding = Finding::error(document, "", format!("the key {key} is given twice; remove one"));
+        Finding { place: Place { line: *line, ..document.place() }, ..finding }
+    })
+}

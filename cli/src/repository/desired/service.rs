@@ -1,0 +1,59 @@
+//! Reads Services from manifests.
+
+use std::net::IpAddr;
+
+use gitops::yaml::Document;
+use operator_core::address::input::request::is_request_annotation;
+use operator_core::address::input::view::ServiceView;
+use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
+use serde_json::Value;
+
+use crate::repository::finding::Finding;
+
+/// Extracts the facts for the allocator. A Service without a namespace is in `default`.
+pub(crate) fn facts(document: &mut Document) -> Result<ServiceFacts, Finding> {
+    if document.name().is_empty() {
+        return Err(Finding::error(document, "metadata.name", "is required; add it"));
+    }
+    drop_nulls(&mut document.value);
+    let mut view: ServiceView = serde_path_to_error::deserialize(&document.value).map_err(|error| {
+        Finding::error(document, &error.path().to_string(), format!("{}; correct it", error.inner()))
+    })?;
+    view.metadata.namespace.get_or_insert_with(|| "default".to_owned());
+    Ok(view.facts())
+}
+
+/// The addresses in `spec.loadBalancerIP` and in the annotations of any product.
+pub(crate) fn named_addresses(facts: &ServiceFacts) -> Vec<IpAddr> {
+    let texts = facts.load_balancer_ip.iter().chain(facts.annotations.values());
+    texts.flat_map(|text| text.split([',', '"'])).filter_map(|part| part.trim().parse().ok()).collect()
+}
+
+/// Gives an inferred Service the families of the addresses that it names, as its chart or controller presumably does.
+pub(super) fn assume_families(facts: &mut ServiceFacts) {
+    let named: Vec<_> = named_addresses(facts).into_iter().map(Family::of).collect();
+    if facts.families.is_empty() && named.contains(&Family::V6) {
+        facts.families = [Family::V4, Family::V6].into_iter().filter(|family| named.contains(family)).collect();
+        if facts.families.len() > 1 && facts.policy == FamilyPolicy::SingleStack {
+            facts.policy = FamilyPolicy::PreferDualStack;
+        }
+    }
+}
+
+/// Whether the address of a Service may depend on a field.
+pub(crate) fn affects_address(field: &str) -> bool {
+    match field.strip_prefix("metadata.annotations.") {
+        Some(key) => is_request_annotation(key) || key.contains("${"),
+        None => ["metadata.name", "spec.type", "spec.loadBalancerIP", "spec.loadBalancerClass", "spec.ipFamil"]
+            .iter()
+            .any(|prefix| field.starts_with(prefix)),
+    }
+}
+
+/// The API server treats a field without a value as absent.
+fn drop_nulls(value: &mut Value) {
+    if let Some(map) = value.as_object_mut() {
+        map.retain(|_, inner| !inner.is_null());
+        map.values_mut().for_each(drop_nulls);
+    }
+}
