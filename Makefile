@@ -44,15 +44,16 @@ NETWORKS ?= flannel cilium
 NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deleting_a_speaker_pod pod_of_a_node_that_loses_power rolling:: \
   frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules:: \
   reachability::healthy::
-# Cilium redirects packets before nftables sees them, so `gateways` cannot work. `lbstack status` says so.
-CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing
+# Cilium translates and routes replies in eBPF, so `gateways` cannot work. `lbstack status` says so.
+# Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
+CILIUM_TESTS := $(NETWORK_TESTS) --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy cilium::
 CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path every_kind_of_service
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image e2e-busy e2e-all e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-all e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e conformance crds docs lab sim soak
+.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
 
 help: ## List the recipes
@@ -98,7 +99,7 @@ test-long: ## Run the cores' tests with their large simulations and all random c
 # `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
-	  --include-ignored cases:: commits:: confinement:: mutation:: --skip ::long_
+	  --include-ignored advice:: cases:: commits:: confinement:: mutation:: --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
@@ -144,6 +145,9 @@ fuzz: ## Fuzz every parser of network input, 10 s each
 image: ## Build the static binary and its image, target/image/lbstack.tar
 	@release/build $(HOST_ARCH) > /dev/null
 	@tests/e2e/tools/image target/image/lbstack.tar $(IMAGE) /lbstack $(BINARY)
+
+static-binary: image ## Check that the static binary resolves host names with any nsswitch.conf
+	@.ci/static-binary $(BINARY)
 
 dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
 	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }

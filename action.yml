@@ -3,13 +3,16 @@ description: Shows what a pull request does to the addresses, announcements and 
 branding: {icon: git-pull-request, color: blue}
 inputs:
   version:
-    description: "The release of lbstack to run, such as 0.4.0. Default: that of this action."
+    description: "The release of lbstack to run, such as 0.5.0. Default: that of this action."
   repository:
     description: "The repository that publishes the release, as owner/name. Default: that of this action."
   download-token:
     description: A token that may read the contents of that repository. Only a private repository needs it.
   arguments:
     description: Further arguments of `lbstack plan`, separated by spaces, such as `--path clusters/prod`.
+  strict:
+    description: With `true`, the action also fails if the change adds a request that cannot be met.
+    default: "false"
   rendered-old:
     description: "A file or directory with the old version's rendered charts, for `--rendered`. Needs `rendered-new`."
   rendered-new:
@@ -29,6 +32,7 @@ runs:
         INPUT_REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
         INPUT_DOWNLOAD_TOKEN: ${{ inputs.download-token }}
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_STRICT: ${{ inputs.strict }}
         INPUT_RENDERED_OLD: ${{ inputs.rendered-old }}
         INPUT_RENDERED_NEW: ${{ inputs.rendered-new }}
         INPUT_KUBECONFIG: ${{ inputs.kubeconfig }}

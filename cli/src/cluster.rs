@@ -5,3 +5,4 @@ pub(crate) mod installation;
 pub(crate) mod kubeconfig;
 pub(crate) mod leader;
 pub(crate) mod platform;
+mod tls;

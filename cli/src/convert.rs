@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use gitops::substitute::Vars;
 use gitops::yaml::Document;
@@ -22,6 +21,8 @@ use crate::repository::finding::Finding;
 use crate::repository::validate;
 
 mod addresses;
+mod applied;
+mod chart;
 mod cilium;
 mod draft;
 mod files;
@@ -49,7 +50,8 @@ pub(crate) struct Conversion {
 
 impl Conversion {
     pub(crate) fn of_files(paths: &[PathBuf]) -> anyhow::Result<Self> {
-        Self::of(files::read(paths)?, None, &Notes::default())
+        let notes = Notes::default();
+        Self::of(files::read(paths, &notes)?, None, &notes)
     }
 
     /// `namespace` is that of the old load balancer.
@@ -72,7 +74,7 @@ impl Conversion {
 }
 
 /// The stack's manifest; `None` if the documents configure no load balancer.
-fn convert(objects: &[Object], unrelated: &BTreeSet<Arc<str>>, notes: &Notes) -> Option<Value> {
+fn convert(objects: &[Object], unrelated: &BTreeSet<PathBuf>, notes: &Notes) -> Option<Value> {
     let mut draft = Draft::new(notes);
     metallb::convert(objects, &mut draft);
     let metallb_pools = draft.pool_count();
@@ -88,7 +90,7 @@ fn convert(objects: &[Object], unrelated: &BTreeSet<Arc<str>>, notes: &Notes) ->
     // A kustomization beside the configuration may patch it without naming it.
     let may_patch = |it: &Document| it.kind() == "Kustomization" && directories.contains(&it.directory());
     let is_related =
-        |object: &&Object| !unrelated.contains(&object.document.place().file) || may_patch(&object.document);
+        |object: &&Object| !unrelated.contains(&applied::file_of(&object.document)) || may_patch(&object.document);
     objects.iter().filter(is_related).for_each(warn_if_overlooked);
     if draft.is_empty() {
         return None;

@@ -20,6 +20,7 @@ mod plan;
 mod repository;
 
 fn main() -> ExitCode {
+    runtime::name_service::restrict();
     match commands::run(commands::Args::parse().command) {
         Ok(code) => code,
         Err(error) => {

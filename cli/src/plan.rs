@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::ensure;
 use gitops::tree::discover;
 
-use self::clusters::Change;
+use self::clusters::ClusterChange;
 pub(crate) use self::options::Options;
 use self::outcome::Effects;
 pub(crate) use self::outcome::Impact;
@@ -13,14 +13,18 @@ use self::report::Plan;
 use self::revision::Reader;
 use self::simulate::History;
 use self::world::World;
+use crate::cluster::kubeconfig;
 use crate::repository::desired::Desired;
 use crate::repository::schema::Schemas;
 
-mod account;
+mod advice;
 mod announcements;
 mod approval;
+mod changes;
 mod clusters;
 mod configuration;
+mod context;
+mod controllers;
 mod files;
 mod matching;
 mod options;
@@ -28,13 +32,16 @@ mod outcome;
 pub(crate) mod render;
 mod rendered;
 pub(crate) mod report;
+mod requests;
 mod revision;
 mod roles;
 mod rules;
 mod services;
 mod sessions;
 mod simulate;
+mod text;
 mod unknown;
+mod values;
 mod view;
 mod world;
 
@@ -48,10 +55,12 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
     let has_live = live.is_some();
     let live_index = live.as_ref().and_then(|world| clusters::live_one(&changes, world.live_services()?));
     if let Some((world, index)) = live.as_mut().zip(live_index) {
-        let Change { old, new, .. } = &mut changes[index];
+        let ClusterChange { old, new, .. } = &mut changes[index];
         world.add_unmanaged(old, new);
     }
-    changes.retain(|Change { old, new, .. }| !old.objects.is_empty() || !new.objects.is_empty() || new.has_errors());
+    changes.retain(|ClusterChange { old, new, .. }| {
+        !old.objects.is_empty() || !new.objects.is_empty() || new.has_errors()
+    });
     ensure!(
         !changes.is_empty(),
         "found no LoadBalancerStack, IPAddressPool or HelmRelease of lbstack in {base} or {head}; pass --path DIR"
@@ -63,6 +72,11 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
         let mut plan = Plan { cluster: change.name.clone(), ..blank() };
         if has_live && world.is_none() {
             let note = "The live Services do not seem to be this cluster's. If they are, name it with --path.";
+            plan.notes.push(note.to_owned());
+        }
+        if !has_live && !options.offline && kubeconfig::is_present() {
+            let note =
+                "No cluster was read: the files in KUBECONFIG are missing, or the kubeconfig has no current context.";
             plan.notes.push(note.to_owned());
         }
         let world = world.unwrap_or_else(|| World::from_repository(&change.old));
@@ -78,7 +92,7 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
 }
 
 /// The cluster or the file that has the live Services, if there is one.
-fn load_world(options: &Options, changes: &[Change]) -> anyhow::Result<Option<World>> {
+fn load_world(options: &Options, changes: &[ClusterChange]) -> anyhow::Result<Option<World>> {
     if let Some(file) = &options.services {
         return World::from_file(file).map(Some);
     }

@@ -12,10 +12,10 @@ use tempfile::TempDir;
 
 use self::support::{entries, files, read, repository};
 
-#[path = "commands/accounts.rs"]
-mod accounts;
 #[path = "commands/action.rs"]
 mod action;
+#[path = "commands/advice.rs"]
+mod advice;
 #[path = "commands/api_server.rs"]
 mod api_server;
 #[path = "commands/approval.rs"]
@@ -28,6 +28,8 @@ mod cases;
 mod commits;
 #[path = "commands/confinement.rs"]
 mod confinement;
+#[path = "commands/connection.rs"]
+mod connection;
 #[path = "commands/indirect.rs"]
 mod indirect;
 #[path = "commands/init.rs"]
@@ -44,6 +46,8 @@ mod node_addresses;
 mod plan;
 #[path = "commands/repositories.rs"]
 mod repositories;
+#[path = "commands/rules.rs"]
+mod rules;
 #[path = "../../tests/support/skip.rs"]
 mod skip;
 #[path = "support/files.rs"]

@@ -8,8 +8,8 @@ use std::ops::RangeInclusive;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::address_list;
 use crate::names::annotation::REACHABILITY_PROBES;
-use crate::speaker::{AddressGroup, parse_ranges};
 
 macro_rules! reasons {
     ($($variant:ident = $text:literal, $status:ident, $meaning:literal $(, $fix:literal)?;)+) => {
@@ -102,7 +102,7 @@ impl ProbeResult {
     /// Creates an entry for these ascending addresses.
     #[must_use]
     pub fn new(node: &str, port: impl fmt::Display, reason: ReachableReason, addresses: &[IpAddr]) -> Self {
-        let addresses = AddressGroup::format(addresses);
+        let addresses = address_list::format(addresses);
         Self {
             node: node.to_owned(),
             port: port.to_string(),
@@ -114,6 +114,6 @@ impl ProbeResult {
 
     /// The ranges in the field `addresses`. Malformed entries are skipped.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-        parse_ranges(&self.addresses)
+        address_list::parse(&self.addresses)
     }
 }

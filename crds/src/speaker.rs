@@ -12,6 +12,7 @@ use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::address_list;
 use crate::announcement::AnnouncementReason;
 use crate::reachability::ProbeResult;
 
@@ -182,12 +183,8 @@ impl Warning {
 
     /// The ranges in the field `addresses`. Malformed entries are skipped.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-        self.addresses.iter().flat_map(|addresses| parse_ranges(addresses))
+        self.addresses.iter().flat_map(|addresses| address_list::parse(addresses))
     }
-}
-
-pub(crate) fn parse_ranges(addresses: &str) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-    addresses.split(',').filter_map(|entry| crate::range::parse(entry).ok())
 }
 
 /// Addresses that one protocol announces from this node, or withholds for one reason.
@@ -210,21 +207,12 @@ impl AddressGroup {
     /// Formats ascending addresses for the field `addresses`.
     #[must_use]
     pub fn format(addresses: &[IpAddr]) -> String {
-        let runs = addresses.chunk_by(|low, high| match (low, high) {
-            (IpAddr::V4(low), IpAddr::V4(high)) => low.to_bits().checked_add(1) == Some(high.to_bits()),
-            (IpAddr::V6(low), IpAddr::V6(high)) => low.to_bits().checked_add(1) == Some(high.to_bits()),
-            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
-        });
-        let runs = runs.filter_map(|run| match run {
-            [first, .., last] => Some(format!("{first}-{last}")),
-            _ => run.first().map(ToString::to_string),
-        });
-        runs.collect::<Vec<_>>().join(",")
+        address_list::format(addresses)
     }
 
     /// The ranges in the field `addresses`. Malformed entries are skipped.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-        parse_ranges(&self.addresses)
+        address_list::parse(&self.addresses)
     }
 }
 

@@ -11,7 +11,7 @@ metadata: {name: lbstack}
 spec:
   interval: 1h
   url: oci://registry.example.com/charts/lbstack
-  ref: {tag: 0.4.0}
+  ref: {tag: 0.5.0}
   # secretRef: {name: registry-login}
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
@@ -22,7 +22,7 @@ spec:
   timeout: 5m # Includes the rollout of the speakers, one node at a time. Raise it together with that of the Kustomization `lb`.
   chartRef: {kind: OCIRepository, name: lbstack}
   install: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
-  upgrade: {strategy: {name: RetryOnFailure, retryInterval: 1m}}
+  upgrade: {crds: CreateReplace, strategy: {name: RetryOnFailure, retryInterval: 1m}}
   driftDetection: {mode: enabled}
   # values: {global: {imagePullSecrets: [registry-login]}}
   valuesFrom: [{kind: ConfigMap, name: lbstack-values}]

@@ -31,6 +31,7 @@ pub mod hedge;
 pub mod http;
 pub mod memory;
 pub mod metrics;
+pub mod name_service;
 pub mod probe;
 pub mod signals;
 pub mod telemetry;

@@ -1,7 +1,7 @@
 //! Builds the files of a unit into objects.
 //!
 //! The [`builtin`] builder always runs first, because it knows the line of every field and needs no other program. The real
-//! [`kustomize`] then replaces its result if the unit has changed or the built-in builder had to guess.
+//! [`kustomize`] then replaces its result if a unit of interest has changed, or if the built-in builder had to guess.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,11 +10,12 @@ use std::rc::Rc;
 use serde_json::Value;
 
 use self::kustomize::Failure;
+pub use self::kustomize::NOT_INSTALLED;
 use crate::files::Files;
 use crate::tree::{Tree, absolute, normalize};
 use crate::yaml::Document;
 use crate::yaml::field::{for_each_string, items};
-use crate::{Accuracy, Contents, Guess, Interest, Object, Options, Problem, helm};
+use crate::{Accuracy, Contents, Guess, Interest, Object, Options, Problem, helm, is_applier};
 
 mod builtin;
 mod generate;
@@ -104,8 +105,13 @@ impl Build {
     pub(crate) fn verify(&mut self, files: &Files<'_>, options: &Options) {
         let Some((directory, kustomization)) = self.recipe.take() else { return };
         let objects = &self.contents.objects;
-        let is_essential = options.interest.is_some_and(|rate| rate(objects) == Interest::Essential);
-        let is_changed = options.changed.as_ref().is_none_or(|changed| !changed.is_disjoint(&self.inputs));
+        let interest = options.interest.map_or(Interest::Some, |rate| rate(objects));
+        let is_essential = interest == Interest::Essential;
+        // An exact build is checked only if its result matters.
+        let is_checked =
+            interest != Interest::None || objects.iter().any(|it| !it.guesses.is_empty() || is_applier(&it.document));
+        let is_changed =
+            options.changed.as_ref().is_none_or(|changed| is_checked && !changed.is_disjoint(&self.inputs));
         // Patches of workloads are common and nearly always merge lists, and a process for each unit would be slow.
         let needs_kustomize = |object: &Object| {
             let is_workload = ["apps", "batch"].contains(&object.document.group());
@@ -138,12 +144,15 @@ impl Build {
         let known = &self.contents.objects;
         let locate = |built: Document| {
             // kustomize may have added a prefix and a suffix to the name, so the longest name that fits is taken.
-            let sources = known.iter().map(|object| &object.document);
-            let fitting = sources.filter(|it| it.kind() == built.kind() && built.name().contains(it.name()));
-            let source = fitting.max_by_key(|it| (it.name().len(), it.namespace() == built.namespace()));
-            let mut located = source.unwrap_or(&built).clone();
+            let fitting = known
+                .iter()
+                .filter(|it| it.document.kind() == built.kind() && built.name().contains(it.document.name()));
+            let source =
+                fitting.max_by_key(|it| (it.document.name().len(), it.document.namespace() == built.namespace()));
+            let mut located = source.map_or(&built, |it| &it.document).clone();
             located.value = built.value;
-            Object::new(located)
+            let remote = source.iter().flat_map(|it| &it.guesses).filter(|guess| guess.accuracy == Accuracy::Remote);
+            Object { guesses: remote.cloned().collect(), ..Object::new(located) }
         };
         let stand_ins = known.iter().filter(|it| is_stand_in(it) && it.document.kind() != builtin::GENERATORS).cloned();
         self.contents.objects = documents.into_iter().map(locate).chain(stand_ins).collect();
@@ -152,10 +161,10 @@ impl Build {
     fn explain_guesses(&mut self, files: &Files<'_>, kustomization: &Document, failure: Option<Rc<str>>) {
         let mut all_inputs: Option<Rc<str>> = None;
         for object in &mut self.contents.objects {
-            if failure.as_deref().is_some_and(|why| why != kustomize::NOT_INSTALLED) {
+            if failure.as_deref().is_some_and(|why| why != NOT_INSTALLED) {
                 object.guesses.push(Guess::new(kustomization, "resources", Accuracy::Approximate));
             }
-            for guess in &mut object.guesses {
+            for guess in object.guesses.iter_mut().filter(|guess| guess.accuracy != Accuracy::Remote) {
                 guess.failure.clone_from(&failure);
                 if guess.accuracy > Accuracy::Names && guess.basis.is_none() {
                     let texts = self.inputs.iter().filter_map(|path| files.text(path));

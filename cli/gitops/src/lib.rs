@@ -19,7 +19,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-pub use self::build::is_kustomization;
+pub use self::build::{NOT_INSTALLED, is_kustomization};
 pub use self::object::{Accuracy, Contents, Guess, LeftOut, Object, Problem};
 pub use self::unit::argo::sources;
 pub use self::unit::is_applier;
@@ -56,6 +56,8 @@ pub struct Options {
     /// The real kustomize builds the units that read one of these absolute paths, and those for which the built-in
     /// builder has to guess. With `None` it builds all units.
     pub changed: Option<BTreeSet<PathBuf>>,
+    /// Variables stay in the text of all objects but the appliers, as in files that Flux will read again.
+    pub keeps_variables: bool,
     /// Rates the objects of a unit. The default is [`Interest::Some`].
     pub interest: Option<fn(&[Object]) -> Interest>,
 }

@@ -81,6 +81,8 @@ impl Object {
 /// How far a step of the built-in builder may be from kustomize's. The worst comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Accuracy {
+    /// The content of a remote file is missing. The real kustomize does not get that file either.
+    Remote,
     /// Only names and images may differ: kustomize adds hashes and affixes, and rewrites references.
     Names,
     /// The step was carried out, but any field may differ.
@@ -120,7 +122,7 @@ pub enum LeftOut {
 pub enum Problem {
     /// A file cannot be parsed. The text is that of the file, and for a kustomization also that of its neighbours.
     Unparsable(Error, Rc<str>),
-    /// A kustomization and its files disagree, as when it lists a path that does not exist.
+    /// A kustomization lists a path that does not exist, or an object uses a variable that nothing defines.
     Missing(Error),
     /// Flux applies nothing of the unit: a variable cannot be substituted, or a path leaves the repository.
     Refused(Error),

@@ -1,13 +1,15 @@
 //! Reads one version of a repository: scans the tree for units, follows their appliers, and substitutes the variables.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::{Value, json};
 
+use crate::build::Build;
 use crate::cluster::{self, Root};
-use crate::files::Files;
+use crate::files::{Files, hash};
 use crate::substitute::{Scope, Source, values_of};
 use crate::tree::name_of;
 use crate::unit::{Applier, Unit, application_set, argo, flux, is_applier};
@@ -32,7 +34,7 @@ impl Snapshot {
     pub fn read(files: &Files<'_>, path: &Path, options: &Options) -> anyhow::Result<Self> {
         let path = path.parent().filter(|_| is_kustomization(path)).unwrap_or(path);
         let scanned = Unit::scan(files, path)?;
-        let reader = Reader { files, scanned: &scanned, options };
+        let reader = Reader { files, scanned: &scanned, options, built: RefCell::default() };
         let mut snapshot = reader.read(reader.entry_points()?)?;
         for (directory, commit) in files.tree.submodules().into_iter().filter(|it| it.0.starts_with(path)) {
             let (origin, spec) =
@@ -55,7 +57,8 @@ impl Snapshot {
         omitted.retain(|file| !files.was_used(file) && !is_kustomization(file));
         omitted.retain(|file| Some(files.peek(file)).is_some_and(|text| is_wanted(&text) && !is_template(&text)));
         let units = omitted.iter().map(|file| Unit::scanned(files, file)).collect::<anyhow::Result<Vec<_>>>()?;
-        Reader { files, scanned: &[], options }.read(units.iter().map(|unit| vec![unit]).collect())
+        Reader { files, scanned: &[], options, built: RefCell::default() }
+            .read(units.iter().map(|unit| vec![unit]).collect())
     }
 
     /// Drops the roots that the version before included or applied: Flux prunes them, though their files stay.
@@ -70,6 +73,8 @@ struct Reader<'a> {
     files: &'a Files<'a>,
     scanned: &'a [Unit],
     options: &'a Options,
+    /// The builds by their instructions. The search for entry points and each cluster reach the same units again.
+    built: RefCell<HashMap<u64, Build>>,
 }
 
 fn path_of(unit: &Unit) -> &Path {
@@ -165,7 +170,14 @@ impl<'a> Reader<'a> {
     fn unit(&self, units: &[Unit], applier: Applier) -> anyhow::Result<Unit> {
         let source = self.find(units, &applier.source.value["sourceRef"], &applier.owner);
         let ignore = source.and_then(|(_, source)| source.document.value["spec"]["ignore"].as_str());
-        Unit::applied(self.files, applier, ignore.unwrap_or_default())
+        let Applier { owner, source, directory, .. } = &applier;
+        let key = hash((&owner.value, &source.value, source.place().to_string(), directory, ignore));
+        if let Some(build) = self.built.borrow().get(&key) {
+            return Ok(Unit { path: directory.clone(), build: build.clone(), applier: Some(applier) });
+        }
+        let unit = Unit::applied(self.files, applier, ignore.unwrap_or_default())?;
+        self.built.borrow_mut().insert(key, unit.build.clone());
+        Ok(unit)
     }
 
     /// The objects of a unit as they are applied, with those that its ApplicationSets and local charts make.
@@ -175,7 +187,9 @@ impl<'a> Reader<'a> {
         let namespace = owner.and_then(|owner| owner.value["spec"]["destination"]["namespace"].as_str());
         let (applied_by, mut objects) = (owner.map(|owner| Rc::from(owner.id())), Vec::new());
         for mut object in built {
-            scope.apply(&mut object, &mut problems);
+            if !self.options.keeps_variables || is_applier(&object.document) {
+                scope.apply(&mut object, &mut problems);
+            }
             object.applied_by = object.applied_by.or_else(|| applied_by.clone());
             let document = &mut object.document;
             let lacks_namespace = document.namespace().is_none() && document.kind() != "Namespace";
@@ -242,8 +256,8 @@ impl<'a> Reader<'a> {
         let (name, namespace) = (reference["name"].as_str()?, reference["namespace"].as_str().or(owner.namespace()));
         let find = |unit: &'b Unit| {
             let is_named = |Object { document, .. }: &&Object| {
-                let is_here = document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
-                document.name() == name && reference["kind"] == document.kind() && is_here
+                let is_here = || document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
+                document.name() == name && reference["kind"] == document.kind() && is_here()
             };
             Some((unit, unit.build.contents.objects.iter().find(is_named)?))
         };

@@ -108,6 +108,15 @@ impl Scope<'_> {
         }
         let mut pass = Pass { scope: self, variables: Vec::new(), errors: Vec::new() };
         pass.value(&mut object.document.value, "");
+        let undefined = pass.variables.iter().find(|variable| variable.unset == Some(Unset::Undefined));
+        if let Some(Variable { field, name, .. }) = undefined.filter(|_| self.is_flux() && pass.errors.is_empty()) {
+            let message = format!(
+                "{}: {field}: nothing defines ${{{name}}}, so Flux 2.9 and later apply nothing of this Kustomization; define \
+                 it, give it a default, or write $${{ for a literal ${{",
+                object.document.title()
+            );
+            problems.push(Problem::Missing(Error::new(object.document.place_of(field), message)));
+        }
         for (field, text, why) in mem::take(&mut pass.errors) {
             let is_secret = object.document.kind() == "Secret" || text.contains('\n') || field.contains("assword");
             let (title, text) = (object.document.title(), if is_secret { "the value" } else { &text });

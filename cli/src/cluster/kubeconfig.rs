@@ -1,5 +1,7 @@
 //! Finds a cluster as kubectl does, and connects to it.
 
+use std::env;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
@@ -9,6 +11,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tokio::runtime::Builder;
 
 use super::connection::Cluster;
+use super::tls;
 
 /// The kubeconfigs of distributions that write none to `~/.kube/config`, below the root directory.
 const DISTRIBUTION_KUBECONFIGS: [&str; 2] = ["etc/rancher/k3s/k3s.yaml", "etc/rancher/rke2/rke2.yaml"];
@@ -37,7 +40,7 @@ impl ClusterArgs {
     /// Like [`Self::connect`], but `None` if nothing names a cluster.
     pub(crate) fn connect_if_configured(&self) -> anyhow::Result<Option<Cluster>> {
         // This fails only if a provider is installed already.
-        _ = rustls::crypto::ring::default_provider().install_default();
+        _ = tls::provider().install_default();
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let config = runtime.block_on(self.config()).map_err(|error| anyhow!(api_client::redact(&error)))?;
         let Some(config) = config else { return Ok(None) };
@@ -47,20 +50,44 @@ impl ClusterArgs {
         Ok(Some(Cluster { client, server, runtime }))
     }
 
+    /// The name and the value of each flag that is set.
+    pub(crate) fn flags(&self) -> impl Iterator<Item = (&str, &Path)> {
+        let names = [("context", &self.context), ("namespace", &self.namespace)].into_iter();
+        let names = names.filter_map(|(flag, value)| Some((flag, Path::new(value.as_ref()?))));
+        self.kubeconfig.iter().map(|file| ("kubeconfig", &**file)).chain(names)
+    }
+
     async fn config(&self) -> Result<Option<Config>, KubeconfigError> {
         let is_named = self.kubeconfig.is_some() || self.context.is_some();
-        let kubeconfig = match self.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from) {
-            Ok(kubeconfig) if is_named || kubeconfig.current_context.as_ref().is_some_and(|name| !name.is_empty()) => {
-                kubeconfig
-            }
-            Ok(_) | Err(KubeconfigError::FindPath | KubeconfigError::ReadConfig(..)) if !is_named => {
-                return Ok(Config::incluster().ok());
-            }
-            other => other?,
-        };
+        let kubeconfig = self.kubeconfig.as_ref().map_or_else(read_default, Kubeconfig::read_from)?;
+        if !is_named && kubeconfig.current_context.as_deref().is_none_or(str::is_empty) {
+            return Ok(Config::incluster().ok());
+        }
         let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
         Config::from_custom_kubeconfig(kubeconfig, &options).await.map(Some)
     }
+}
+
+/// Whether the user has set up a kubeconfig, even one that names no cluster.
+pub(crate) fn is_present() -> bool {
+    !listed_files().is_empty() || Kubeconfig::read().is_ok()
+}
+
+fn listed_files() -> Vec<PathBuf> {
+    env::split_paths(&env::var_os("KUBECONFIG").unwrap_or_default())
+        .filter(|file| !file.as_os_str().is_empty())
+        .collect()
+}
+
+/// Merges the files in `KUBECONFIG`, or else reads `~/.kube/config`. A missing file is skipped, and any other error counts.
+fn read_default() -> Result<Kubeconfig, KubeconfigError> {
+    let listed = listed_files();
+    let mut files = listed.iter().map(Kubeconfig::read_from).chain(listed.is_empty().then(Kubeconfig::read));
+    files.try_fold(Kubeconfig::default(), |merged, file| match file {
+        Err(KubeconfigError::FindPath) => Ok(merged),
+        Err(KubeconfigError::ReadConfig(error, _)) if error.kind() == ErrorKind::NotFound => Ok(merged),
+        file => merged.merge(file?),
+    })
 }
 
 /// The error for a missing kubeconfig. k3s' own kubectl finds its file unaided, so users may not know of that file.

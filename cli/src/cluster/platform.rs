@@ -36,6 +36,7 @@ type Check = fn(&Platform, &Usage) -> Vec<Finding>;
 const CHECKS: &[Check] = &[
     cilium::node_address,
     cilium::devices,
+    cilium::node_rules,
     kube_proxy::strict_arp,
     kube_router::ranges,
     control_plane::taints,
@@ -66,6 +67,8 @@ pub(crate) enum Reason {
     NodeCutOff,
     /// Packets reach a node, but its service proxy ignores them.
     NotForwarded,
+    /// The service proxy handles packets before a node rule sees them.
+    NodeRulesBypassed,
     /// Every node answers ARP requests for every address.
     EveryNodeAnswers,
     /// A node with an API server runs no speaker.

@@ -21,6 +21,9 @@ pub(crate) struct Args {
     /// List every Service, also if there are many, and why each other change is harmless
     #[arg(long)]
     all: bool,
+    /// Also exit with 3 if the change adds a request that cannot be met
+    #[arg(long)]
+    strict: bool,
     /// The output format
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     output: Output,
@@ -50,6 +53,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
         _ => format.print(&report::several(&plans), |_| render(&plans, args.all))?,
     }
     Ok(match report::worst(&plans) {
+        Impact::Safe(_) if args.strict && plans.iter().any(|plan| !plan.unmet.is_empty()) => ExitCode::from(DISRUPTIVE),
         Impact::Safe(_) => ExitCode::SUCCESS,
         Impact::Unknown | Impact::Disruptive => ExitCode::from(DISRUPTIVE),
         Impact::Invalid => ExitCode::FAILURE,

@@ -36,7 +36,10 @@ impl Addresses {
                 self.variables.push(entry.to_owned());
                 continue;
             }
-            match notation::ranges(entry) {
+            // kube-vip writes 0.0.0.0 for DHCP, which gets a warning of its own.
+            let check =
+                |it: AddressRange| if it.first().is_unspecified() { Ok(it) } else { notation::assignable(it, entry) };
+            match notation::ranges(entry).and_then(|all| all.into_iter().map(check).collect::<Result<Vec<_>, _>>()) {
                 Ok(ranges) => self.ranges.extend(ranges),
                 Err(error) => origin.error(&error.to_string()),
             }

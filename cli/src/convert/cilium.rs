@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
-use super::selector;
 use super::source::{Field, Object, of_kind};
+use super::{helm, selector};
 
 pub(super) const GROUP: &str = "cilium.io";
 
@@ -33,11 +33,46 @@ pub(super) const KINDS: [(&str, &str); 7] = [
 pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     let pools = of_kind(objects, GROUP, "CiliumLoadBalancerIPPool");
     let pools: Vec<_> = pools.into_iter().filter_map(|object| pool(object, draft)).collect();
-    for policy in of_kind(objects, GROUP, "CiliumL2AnnouncementPolicy") {
-        l2_policy(policy, &pools, draft);
+    if is_enabled(objects, "CiliumL2", "l2announcements", "enable-l2-announcements") {
+        of_kind(objects, GROUP, "CiliumL2AnnouncementPolicy").iter().for_each(|it| l2_policy(it, &pools, draft));
     }
-    bgp::convert(objects, &pools, draft);
+    if is_enabled(objects, "CiliumBGP", "bgpControlPlane", "enable-bgp-control-plane") {
+        bgp::convert(objects, &pools, draft);
+    }
+    // Cilium's agents run on every node, whatever its taints.
+    if !pools.is_empty() {
+        draft.tolerate(&json!({"operator": "Exists"}));
+    }
     KINDS.iter().flat_map(|(kind, _)| of_kind(objects, GROUP, kind)).for_each(Object::report_unread);
+}
+
+pub(super) fn is_config_map(object: &Object) -> bool {
+    object.is("", "ConfigMap") && object.name() == "cilium-config" && object.root().at("data.ipam").is_set()
+}
+
+/// Whether Cilium acts on the kinds with this prefix, which it does not by default. Otherwise their objects get a warning.
+/// `value` and `flag` name the switch in the chart and in the ConfigMap. If the input has neither, it counts as on.
+fn is_enabled(objects: &[Object], prefix: &str, value: &str, flag: &str) -> bool {
+    let subjects: Vec<_> = objects.iter().filter(|object| object.document.kind().starts_with(prefix)).collect();
+    if subjects.is_empty() || !helm::has_all_values(objects, "cilium") {
+        return true;
+    }
+    let is_of_chart = |values: &Value| {
+        ["kubeProxyReplacement", "k8sServiceHost", "l2announcements", "bgpControlPlane", "ipam", "hubble"]
+            .iter()
+            .any(|key| values.get(key).is_some())
+    };
+    let charts = helm::values(objects, "cilium", is_of_chart);
+    let charts = charts.iter().filter(|values| is_of_chart(&values.document.value));
+    let of_charts = charts.map(|it| it.root().any(&[&format!("extraConfig.{flag}"), &format!("{value}.enabled")]));
+    let of_maps = objects.iter().filter(|object| is_config_map(object)).map(|map| map.root().get("data").get(flag));
+    let switches: Vec<_> = of_charts.chain(of_maps).collect();
+    if switches.is_empty() || switches.iter().any(|switch| switch.is_set() && switch.is_on(true)) {
+        return true;
+    }
+    let message = format!("Cilium ignores it while this switch is off ({}), so it is left out", switches[0].describe());
+    subjects.iter().for_each(|object| object.warn(&message));
+    false
 }
 
 fn pool(object: &Object, draft: &mut Draft) -> Option<String> {

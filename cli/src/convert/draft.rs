@@ -105,6 +105,14 @@ impl Draft {
         }
     }
 
+    /// Removes the advertisements and peers that were added so far.
+    pub(super) fn remove_announcements(&mut self) {
+        self.for_all_pools.clear();
+        for list in [Protocol::Layer2.list(), Protocol::Bgp.list(), "bgpPeers"] {
+            self.spec.as_object_mut().map(|spec| spec.remove(list));
+        }
+    }
+
     /// Adds a peer and returns its name in the stack.
     pub(super) fn add_peer(&mut self, name: &str, mut fields: Value) -> String {
         // The schema refuses the field on an internal peer, whose TTL is not limited anyway.

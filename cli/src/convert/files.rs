@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use anyhow::bail;
 use gitops::cluster::{is_shared, shared_depth, site};
-use gitops::tree::Tree;
+use gitops::tree::{Tree, absolute};
 use gitops::yaml::{self, Document};
 
+use super::notes::Notes;
 use super::source::Object;
-use super::{from_cluster, helm};
+use super::{applied, from_cluster, helm};
 use crate::output::list;
 
 /// Words, in lower case, of the files that may configure one of the products.
@@ -41,14 +41,17 @@ const ENVIRONMENTS: [&str; 9] =
 pub(super) struct Input {
     pub(super) documents: Vec<Document>,
     /// The files that were found in a directory and mention no product.
-    pub(super) unrelated: BTreeSet<Arc<str>>,
+    pub(super) unrelated: BTreeSet<PathBuf>,
 }
 
-pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
+pub(super) fn read(paths: &[PathBuf], notes: &Notes) -> anyhow::Result<Input> {
     let mut input = Input::default();
     for path in paths {
         if path.is_dir() {
-            Tree::directory(path).manifests(path)?.iter().try_for_each(|file| input.add_found(file))?;
+            let mut found = Input::default();
+            Tree::directory(path).manifests(path)?.iter().try_for_each(|file| found.add_found(file, notes))?;
+            input.documents.extend(applied::documents(path, found.documents, notes)?);
+            input.unrelated.extend(found.unrelated);
         } else {
             input.documents.extend(yaml::read(path)?);
         }
@@ -59,12 +62,25 @@ pub(super) fn read(paths: &[PathBuf]) -> anyhow::Result<Input> {
 
 impl Input {
     /// Adds a file that the user has not named.
-    fn add_found(&mut self, file: &Path) -> anyhow::Result<()> {
+    fn add_found(&mut self, file: &Path, notes: &Notes) -> anyhow::Result<()> {
         let name = yaml::display_name(file);
         let bytes = yaml::read_bytes(file, yaml::MAX_FILE_BYTES)?;
         let decoded = yaml::decode(&name, bytes.clone());
         let text = decoded.clone().unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
         let (is_related, is_template) = (mentions_product(&text), yaml::is_template(&text));
+        let chart = file.ancestors().find(|it| it.ends_with("templates")).and_then(Path::parent);
+        if let Some(chart) = chart.filter(|chart| is_template && chart.join("Chart.yaml").is_file()) {
+            let is_configuration =
+                |line: &str| ["kind:", "apiVersion:"].iter().any(|it| line.starts_with(it)) && mentions_product(line);
+            if text.lines().any(is_configuration) || text.contains("address-pools") {
+                let chart = yaml::display_name(chart);
+                let chart = if chart.is_empty() { "." } else { &chart };
+                notes.warn(format!(
+                    "{name}: is a template, so it is left out; run `helm template {chart} | lbstack convert -`"
+                ));
+            }
+            return Ok(());
+        }
         if is_template && !is_related && file.iter().any(|name| name == "templates") {
             return Ok(());
         }
@@ -81,7 +97,7 @@ impl Input {
             None => false,
         };
         if !documents.iter().any(is_meant) {
-            self.unrelated.insert(name.as_str().into());
+            self.unrelated.insert(absolute(file));
         }
         self.documents.extend(documents);
         Ok(())

@@ -42,7 +42,7 @@ pub(super) fn read(cluster: &Cluster, namespace: Option<&str>, notes: &Notes) ->
 
     let document = |value| Document::new("cluster", value);
     let mut objects: Vec<_> = values.into_iter().map(|value| Object::new(document(value), notes)).collect();
-    objects.retain(is_configuration);
+    objects.retain(|object| is_configuration(object) || cilium::is_config_map(object));
     drop_what_metallb_ignores(&mut objects);
     let mut documents: Vec<_> = objects.into_iter().map(|object| object.document).collect();
     for plural in ["services", "namespaces", "nodes"] {

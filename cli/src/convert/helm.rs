@@ -11,9 +11,10 @@ use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
 use super::source::{Field, Object, of_kind};
+use crate::repository::desired::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
-const CHARTS: [&str; 4] = ["kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
+const CHARTS: [&str; 5] = ["cilium", "kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
 /// The kinds of MetalLB that a chart such as `metallb-config` lists in its values, under their plurals.
 const LISTED_KINDS: [(&str, &str); 6] = [
     ("ipaddresspools", "IPAddressPool"),
@@ -24,7 +25,7 @@ const LISTED_KINDS: [(&str, &str); 6] = [
     ("communities", "Community"),
 ];
 
-/// Adds a HelmRelease for each product's chart that an umbrella chart, a kustomization or Argo CD installs. It replaces
+/// Adds a HelmRelease for each product's chart that an umbrella chart, a kustomization, k3s or Argo CD installs. It replaces
 /// the files of its values.
 pub(super) fn add_releases(documents: &mut Vec<Document>) {
     let is_product = |release: &Entry| {
@@ -46,6 +47,11 @@ pub(super) fn add_releases(documents: &mut Vec<Document>) {
 }
 
 fn releases_in(document: &Document) -> Vec<Entry> {
+    if document.group() == "helm.cattle.io" {
+        let release = json!({"metadata": {}, "spec": {"chart": {"spec": {"chart": chart_of(document, &[])}}}});
+        let values = document.embedded(&["spec", "valuesContent"]).and_then(Result::ok).unwrap_or_default();
+        return vec![Entry { values, ..Entry::new(document.with_value(release)) }];
+    }
     let (is_chart, is_application) = (document.place().file.ends_with("Chart.yaml"), document.kind() == "Application");
     let text = || document.value.to_string();
     if !(is_chart || is_application || document.value["helmCharts"].is_array())
@@ -94,6 +100,13 @@ pub(super) fn values(objects: &[Object], chart: &str, is_of_chart: fn(&Value) ->
     let ours = releases.iter().filter(|release| chart_name(release) == chart);
     found.extend(ours.map(|release| merged_values(release, objects)));
     found
+}
+
+/// Whether the input has all that the releases of a chart list in `valuesFrom`.
+pub(super) fn has_all_values(objects: &[Object], chart: &str) -> bool {
+    let releases = of_kind(objects, FLUX_GROUP, "HelmRelease").into_iter().filter(|it| chart_name(it) == chart);
+    let mut sources = releases.flat_map(|release| release.spec().get("valuesFrom").items());
+    sources.all(|source| referenced_text(&source, objects).is_some())
 }
 
 /// The chart's name. With `chartRef` it is in another object, which is usually named after the chart.

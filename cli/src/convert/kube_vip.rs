@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{self, Field, Object, split};
-use super::{helm, password, selector, workload};
+use super::{chart, helm, password, selector, workload};
 use crate::cluster::platform::is_kube_vip;
 
 const GLOBAL: &str = "global";
@@ -58,7 +58,7 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     }
     for values in &providers {
         pools.extend(config_map(&values.root().at("cm.data"), draft));
-        values.report_unread();
+        chart::report_unread(values);
     }
     let mut instances = instances(objects);
     // Speakers must run wherever kube-vip announced.
@@ -279,7 +279,11 @@ fn announce(instance: &Instance, pools: &[Pool], draft: &mut Draft) {
     }
     INTERNAL.split(' ').for_each(|key| env.get(key).skip());
     root.skip_disabled();
-    instance.settings.report_unread();
+    if instance.origin == Origin::Chart {
+        chart::report_unread(&instance.settings);
+    } else {
+        instance.settings.report_unread();
+    }
 }
 
 impl Pool {

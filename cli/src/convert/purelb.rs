@@ -41,8 +41,9 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     }
     for values in &charts {
         values.root().skip_disabled();
+        super::chart::report_unread(values);
     }
-    [groups, agents, routers].concat().into_iter().chain(&charts).for_each(Object::report_unread);
+    [groups, agents, routers].concat().into_iter().for_each(Object::report_unread);
 }
 
 /// Adds the pool of the group whose name is `origin`, and returns its protocol and its name in the stack.

@@ -10,6 +10,7 @@ use gitops::yaml::{Document, Place, field};
 use serde_json::Value;
 
 use super::notes::{self, Notes};
+use crate::output::list;
 
 /// The warning for a field that no converter read.
 const NOT_CONVERTED: &str = "has no equivalent in lbstack, or is misspelt; it is left out";
@@ -94,13 +95,25 @@ impl Object {
         self.root().warn(message);
     }
 
+    /// Names several fields in one warning. They then count as read.
+    pub(super) fn warn_of_all(&self, fields: &[Field<'_>], message: &str) {
+        fields.iter().for_each(Field::skip);
+        if !fields.is_empty() {
+            self.notes.warn(format!(
+                "{}: {message}: {}",
+                self.root().describe(),
+                list(fields.iter().map(|it| &it.path))
+            ));
+        }
+    }
+
     /// Warns about every field that no converter read, and about duplicate keys.
     pub(super) fn report_unread(&self) {
         for (key, line) in &self.document.duplicate_keys {
             let place = Place { line: *line, ..self.document.place() };
             self.notes.warn(format!("{place}: {}: {key}: the key appears twice; the last value is used", self.title));
         }
-        self.root().report_unread();
+        self.root().unread().iter().for_each(|field| field.warn(NOT_CONVERTED));
     }
 }
 
@@ -294,17 +307,16 @@ impl<'a> Field<'a> {
         }
     }
 
-    /// Reports the outermost fields of which nothing was read.
-    fn report_unread(&self) {
+    /// The outermost fields of which nothing was read.
+    pub(super) fn unread(&self) -> Vec<Self> {
         if is_blank(self.value) || self.object.read.borrow().contains(&self.path) {
-            return;
-        }
-        if self.has_read_below('[') {
-            self.items().iter().for_each(Self::report_unread);
+            Vec::new()
+        } else if self.has_read_below('[') {
+            self.items().iter().flat_map(Self::unread).collect()
         } else if self.path.is_empty() || self.has_read_below('.') && self.value.is_object() {
-            self.entries().iter().for_each(|(_, field)| field.report_unread());
+            self.entries().iter().flat_map(|(_, field)| field.unread()).collect()
         } else {
-            self.warn(NOT_CONVERTED);
+            vec![self.clone()]
         }
     }
 

@@ -9,25 +9,25 @@ use super::{files, rendered};
 use crate::repository::desired::Desired;
 
 /// One cluster in both versions.
-pub(super) struct Change {
+pub(super) struct ClusterChange {
     /// Its index in the layout.
     pub(super) index: usize,
     /// `None` if the repository has only one cluster.
     pub(super) name: Option<String>,
     pub(super) old: Desired,
     pub(super) new: Desired,
-    /// The accounts of the changed files from which no objects come.
+    /// The assessments of the changed files from which no objects come.
     pub(super) files: Vec<Line>,
 }
 
-impl Change {
+impl ClusterChange {
     /// Whether something that concerns this cluster differs. A configuration that cannot be read may differ.
     pub(super) fn is_touched(&self) -> bool {
         let Self { old, new, files, .. } = self;
         (new.has_errors() && !new.is_sealed())
             || (old.entries.len(), old.unread.len()) != (new.entries.len(), new.unread.len())
             || !old.entries.iter().zip(&new.entries).all(|(old, new)| old.is_same(new))
-            || files.iter().any(Line::is_gap)
+            || files.iter().any(Line::is_unverified)
     }
 }
 
@@ -36,7 +36,7 @@ pub(super) fn read(
     reader: &mut Reader<'_>,
     base: &Version<'_>,
     head: &Version<'_>,
-) -> anyhow::Result<(Layout, Vec<Change>)> {
+) -> anyhow::Result<(Layout, Vec<ClusterChange>)> {
     let (([old, new], changed), options) = (reader.read_both(base, head)?, reader.options);
     let rendered = options.rendered.iter().map(|path| rendered::read(path)).collect::<anyhow::Result<Vec<_>>>()?;
     let mut layout = Layout::of_both(&old, &new);
@@ -50,15 +50,21 @@ pub(super) fn read(
         let name = layout.name(index).display().to_string();
         let name = (layout.clusters.len() > 1).then(|| if name.is_empty() { ".".to_owned() } else { name });
         let ranges = old.ranges();
-        Change { index, name, old, new, files: changed.iter().map(|file| files::account(file, &ranges)).collect() }
+        ClusterChange {
+            index,
+            name,
+            old,
+            new,
+            files: changed.iter().map(|file| files::assess(file, &ranges)).collect(),
+        }
     };
     let changes = (0..layout.clusters.len()).map(change).collect();
     Ok((layout, changes))
 }
 
 /// The index of the cluster whose pools hold the most addresses of live Services, if one stands out.
-pub(super) fn live_one(changes: &[Change], live: &[ServiceFacts]) -> Option<usize> {
-    let score = |change: &Change| {
+pub(super) fn live_one(changes: &[ClusterChange], live: &[ServiceFacts]) -> Option<usize> {
+    let score = |change: &ClusterChange| {
         let ranges = change.old.ranges();
         let held = live.iter().flat_map(|facts| &facts.status.addresses);
         let in_pools = held.filter(|address| ranges.iter().any(|range| range.contains(**address))).count();

@@ -1,12 +1,12 @@
-//! Accounts for the changed files from which no objects come. A script or another tool may still apply them.
+//! Assesses the changed files from which no objects come. A script or another tool may still apply them.
 
 use std::path::PathBuf;
 
 use gitops::yaml::Place;
 use operator_core::address::AddressRange;
 
-use super::outcome::{Account, Fix, Line};
-use super::rules::{has_address, mentions_service};
+use super::outcome::{Assessment, Fix, Line};
+use super::text::{has_address, mentions_service};
 
 const DOCUMENTATION: [&str; 9] = ["md", "mdx", "rst", "adoc", "png", "jpg", "gif", "svg", "pdf"];
 /// The beginnings of the names of files that decide how a tool reads other files.
@@ -22,29 +22,29 @@ pub(super) struct ChangedFile {
 }
 
 /// `ranges` are those of the old version's pools.
-pub(super) fn account(ChangedFile { name, path, texts: [old, new] }: &ChangedFile, ranges: &[AddressRange]) -> Line {
+pub(super) fn assess(ChangedFile { name, path, texts: [old, new] }: &ChangedFile, ranges: &[AddressRange]) -> Line {
     let lines = edited_lines(old, new);
     let is_documentation = path.extension().is_some_and(|it| DOCUMENTATION.iter().any(|known| it == *known));
     let is_setting =
         SETTINGS.iter().any(|start| path.file_name().is_some_and(|it| it.to_string_lossy().starts_with(start)));
     let is_code = path.extension().is_some_and(|it| it == "jsonnet" || it == "libsonnet");
     let is_about_services = mentions_service(old) || lines.iter().any(|(_, line)| has_address(line, ranges));
-    let (account, reason) = if is_documentation || path.starts_with(".github") {
-        (Account::Harmless, "documentation and CI are not applied")
+    let (assessment, reason) = if is_documentation || path.starts_with(".github") {
+        (Assessment::Harmless, "documentation and CI are not applied")
     } else if is_setting {
-        (Account::Gap(Fix::Diff), "it changes how other files are read")
+        (Assessment::Unverified(Fix::Review), "it changes how other files are read")
     } else if old.is_empty() {
-        (Account::Harmless, "a new file takes nothing away")
+        (Assessment::Harmless, "a new file takes nothing away")
     } else if !lines.is_empty() && (is_about_services || is_code) {
         (
-            Account::Gap(Fix::Render),
+            Assessment::Unverified(Fix::Render),
             "it may define a load balancer, and a tool that the plan cannot follow may apply it",
         )
     } else {
-        (Account::Harmless, "nothing in the repository applies it, and the edit concerns no load balancer")
+        (Assessment::Harmless, "nothing in the repository applies it, and the edit concerns no load balancer")
     };
     let place = Place::new(name, lines.first().map_or(1, |(number, _)| *number));
-    Line { place, object: "file".to_owned(), reason: reason.to_owned(), account }
+    Line { place, object: "file".to_owned(), reason: reason.to_owned(), assessment }
 }
 
 /// The numbered lines of both texts from the first difference to the last, without comments and images.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use operator_core::address::{ServiceFacts, ServiceKey};
 
-use super::outcome::{Account, Fix, Line};
+use super::outcome::{Assessment, Fix, Line};
 use crate::repository::desired::service::named_addresses;
 use crate::repository::desired::{Desired, Service};
 
@@ -29,7 +29,7 @@ pub(super) fn adopt(old: &mut Desired, new: &mut Desired, live: &[ServiceFacts])
             if edited.is_none_or(|edited| edited.facts != former.facts) {
                 let object = format!("Service of {}", former.origin.as_ref().map_or("", |origin| &origin.object));
                 let (place, reason) = (former.place.clone(), "it matches no live Service".to_owned());
-                matches.unmatched.push(Line { place, object, reason, account: Account::Gap(Fix::Render) });
+                matches.unmatched.push(Line { place, object, reason, assessment: Assessment::Unverified(Fix::Render) });
             }
             continue;
         };

@@ -1,5 +1,9 @@
 //! Shows a plan on a terminal and as Markdown. Both forms have the same sections.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::slice;
+
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -7,7 +11,7 @@ use super::announcements::Withdrawal;
 use super::configuration::{self, Edit};
 use super::outcome::Impact;
 use super::report::{Approval, Plan, worst};
-use super::services::Action;
+use super::services::{Action, ServiceChange};
 use crate::output::{self, Tone, count, list, safe, table};
 use crate::repository::finding::Finding;
 use crate::repository::unread::Unread;
@@ -45,11 +49,11 @@ impl Section {
 
 pub(crate) fn text(plans: &[Plan], all: bool) -> String {
     let mut text = format!("Comparing {} with {}\n", safe(&plans[0].base), safe(&plans[0].head));
-    text.extend(plans.iter().map(|plan| cluster_text(plan, all)));
+    text.extend(worst_first(plans).map(|plan| cluster_text(plan, all)));
     if plans.len() > 1 {
         let each =
             |plan: &Plan| format!("{} is {}", safe(plan.cluster.as_deref().unwrap_or_default()), word(plan.result));
-        text += &format!("\n{} {}.\n", impact(worst(plans)), list(plans.iter().map(each)));
+        text += &format!("\n{} {}.\n", impact(plans), list(plans.iter().map(each)));
     }
     text
 }
@@ -67,12 +71,12 @@ fn cluster_text(plan: &Plan, all: bool) -> String {
     if !plan.findings.is_empty() || !plan.notes.is_empty() {
         text.push('\n');
     }
-    text + &format!("{} {}\n", impact(plan.result), summary(plan))
+    text + &format!("{} {}\n", impact(slice::from_ref(plan)), summary(plan))
 }
 
 pub(crate) fn markdown(plans: &[Plan], all: bool) -> String {
-    let mut text = format!("### lbstack plan: {}\n\n", word(worst(plans)));
-    for plan in plans {
+    let mut text = format!("### lbstack plan: {}{}\n\n", word(worst(plans)), unmet(plans));
+    for plan in worst_first(plans) {
         let heading = |name: &String| format!("**Cluster {}: {}**\n\n", output::markdown(name), word(plan.result));
         text += &plan.cluster.as_ref().map(heading).unwrap_or_default();
         text += &cluster_markdown(plan, all);
@@ -100,12 +104,43 @@ fn cluster_markdown(plan: &Plan, all: bool) -> String {
     text + &format!("Compares {base} with {head}. Services are from {source}.\n")
 }
 
+fn worst_first(plans: &[Plan]) -> impl Iterator<Item = &Plan> {
+    let mut plans = Vec::from_iter(plans);
+    plans.sort_by_key(|plan| Reverse(plan.result));
+    plans.into_iter()
+}
+
+/// The part of a headline about the new requests that will not be met.
+fn unmet(plans: &[Plan]) -> String {
+    let conjunction = if matches!(worst(plans), Impact::Safe(_)) { "but" } else { "and" };
+    match plans.iter().map(|plan| plan.unmet.len()).sum() {
+        0 => String::new(),
+        number => format!(", {conjunction} {} cannot be met", count(number, "new request")),
+    }
+}
+
+/// One row for each object, with its first place and reason. The objects in `shown` have a row in another section.
+fn object_rows(entries: &[Unread], shown: &[&[Unread]]) -> Vec<Vec<String>> {
+    let identity = |it: &Unread| (it.object.clone(), (it.object == "file").then(|| it.place.file.clone()));
+    let mut by_object = BTreeMap::<_, Vec<&str>>::new();
+    entries.iter().for_each(|entry| by_object.entry(identity(entry)).or_default().push(&entry.reason));
+    shown.iter().copied().flatten().for_each(|entry| _ = by_object.remove(&identity(entry)));
+    let row = |entry: &Unread| {
+        let reasons = match by_object.remove(&identity(entry))?.as_slice() {
+            [first, others @ ..] if others.len() > 1 => format!("{first} (and {} more)", others.len()),
+            all => all.join("; "),
+        };
+        Some(vec![entry.place.to_string(), entry.object.clone(), reasons])
+    };
+    entries.iter().filter_map(row).collect()
+}
+
 fn limit(all: bool) -> usize {
     if all { usize::MAX } else { MAX_ROWS }
 }
 
 fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
-    let edits = plan.configuration.iter().flat_map(edit_rows);
+    let edits = plan.configuration.iter().map(edit_row);
     let services = plan.services.iter().map(|change| {
         let origin = change.inferred_from.as_ref().map(|it| format!("; inferred from {it}")).unwrap_or_default();
         let detail = change.detail.clone() + &origin;
@@ -121,41 +156,45 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
             change.nodes.as_ref().map(|nodes| if nodes.len() > 5 { count(nodes.len(), "node") } else { list(nodes) });
         vec![word(change.action), change.peer.clone(), nodes.unwrap_or_default(), change.reason.clone()]
     });
-    let unread = |title, found: &[Unread], limit| {
-        let rows = found.iter().map(|it| vec![it.place.to_string(), it.object.clone(), it.reason.clone()]);
-        Section::new(title, &["PLACE", "OBJECT", "REASON"], rows, limit)
+    let objects = |title, entries, shown: &[&[Unread]], limit| {
+        Section::new(
+            title,
+            &["PLACE", "OBJECT", "REASON"],
+            object_rows(entries, shown).into_iter(),
+            if all { usize::MAX } else { limit },
+        )
     };
     let reasons = plan.approval.iter().flat_map(|approval| &approval.reasons).map(|reason| vec![reason.clone()]);
-    [
-        Section::new("Configuration", &["ACTION", "OBJECT", "FIELD", "BEFORE", "AFTER"], edits, limit(all)),
-        Section::new("Services", &["ACTION", "SERVICE", "BEFORE", "AFTER", "DETAIL"], services, service_limit),
-        Section::new(
-            "No longer announced",
-            &["ADDRESS", "SERVICE", "WITHDRAWN FROM", "STILL ON", "REASON"],
-            withdrawn,
-            limit(all),
+    let loses_address = plan.services.iter().any(|change| change.action.is_disruptive());
+    let loses_session = plan.sessions.iter().any(|change| change.action.is_disruptive());
+    let (unknown, withdrawal) = (&plan.unknown.edited, &["ADDRESS", "SERVICE", "WITHDRAWN FROM", "STILL ON", "REASON"]);
+    let mut sections = [
+        (false, Section::new("Configuration", &["ACTION", "OBJECT", "FIELD", "BEFORE", "AFTER"], edits, limit(all))),
+        (
+            loses_address,
+            Section::new("Services", &["ACTION", "SERVICE", "BEFORE", "AFTER", "DETAIL"], services, service_limit),
         ),
-        Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all)),
-        unread("Changed, with an unknown effect", &plan.unknown.edited, limit(all)),
-        unread("Assumed to be harmless", &plan.assumed, if all { usize::MAX } else { MAX_UNREAD }),
-        unread("Harmless", &plan.harmless, if all { usize::MAX } else { 0 }),
-        unread("Not read", &plan.unknown.not_read, if all { usize::MAX } else { MAX_UNREAD }),
-        Section::new("Needs approval", &["THE CHANGE"], reasons, limit(all)),
-    ]
-    .into_iter()
-    .filter(|section| !section.rows.is_empty())
+        (true, Section::new("No longer announced", withdrawal, withdrawn, limit(all))),
+        (loses_session, Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all))),
+        (true, Section::new("Needs approval", &["THE CHANGE"], reasons, limit(all))),
+        (true, objects("Changed, with an unknown effect", unknown, &[], MAX_ROWS)),
+        (false, objects("Assumed to be harmless", &plan.assumed, &[unknown], MAX_UNREAD)),
+        (false, objects("Harmless", &plan.harmless, &[unknown, &plan.assumed], 0)),
+        (false, objects("Not read", &plan.unknown.not_read, &[], MAX_UNREAD)),
+    ];
+    sections.sort_by_key(|(may_lose, _)| !may_lose);
+    sections.into_iter().map(|(_, section)| section).filter(|section| !section.rows.is_empty())
 }
 
-/// One row for each changed field. A new or removed object has one row, with its addresses if it has any.
-fn edit_rows(edit: &Edit) -> Vec<Vec<String>> {
+/// The row of an object with its changed fields. A new or removed object shows only its addresses.
+fn edit_row(edit: &Edit) -> Vec<String> {
     let is_shown =
         |field: &str| edit.action == configuration::Action::Change || ["addresses", "peerAddress"].contains(&field);
-    let row = |field: &str, before: &Value, after: &Value| {
-        vec![word(edit.action), edit.object.clone(), field.to_owned(), value(before), value(after)]
-    };
+    let cell = |text: String| if text.is_empty() { "-".to_owned() } else { text };
     let shown = edit.fields.iter().filter(|found| is_shown(&found.field));
-    let rows: Vec<_> = shown.map(|found| row(&found.field, &found.before, &found.after)).collect();
-    if rows.is_empty() { vec![row("", &Value::Null, &Value::Null)] } else { rows }
+    let shown: Vec<_> = shown.map(|it| [it.field.clone(), value(&it.before), value(&it.after)].map(cell)).collect();
+    let column = |index: usize| Vec::from_iter(shown.iter().map(|cells| &*cells[index])).join("; ");
+    vec![word(edit.action), edit.object.clone(), column(0), column(1), column(2)]
 }
 
 fn value(shown: &Value) -> String {
@@ -173,13 +212,15 @@ fn word(variant: impl Serialize) -> String {
     value(&json!(variant))
 }
 
-fn impact(result: Impact) -> String {
-    match result {
-        Impact::Safe(_) => Tone::Good.paint("Safe:"),
-        Impact::Unknown => Tone::Warning.paint("Unknown:"),
-        Impact::Disruptive => Tone::Bad.paint("Disruptive:"),
-        Impact::Invalid => Tone::Bad.paint("Invalid:"),
-    }
+fn impact(plans: &[Plan]) -> String {
+    let unmet = unmet(plans);
+    let (tone, result) = match worst(plans) {
+        Impact::Safe(_) => (if unmet.is_empty() { Tone::Good } else { Tone::Warning }, "Safe"),
+        Impact::Unknown => (Tone::Warning, "Unknown"),
+        Impact::Disruptive => (Tone::Bad, "Disruptive"),
+        Impact::Invalid => (Tone::Bad, "Invalid"),
+    };
+    tone.paint(&format!("{result}{unmet}:"))
 }
 
 fn summary(plan: &Plan) -> String {
@@ -191,7 +232,9 @@ fn summary(plan: &Plan) -> String {
         format!("{} {}", count(number, noun), if number == 1 { one } else { many })
     };
     let services = plan.services.chunk_by(|a, b| a.action == b.action);
-    let mut clauses: Vec<_> = services.map(|group| clause(group.len(), "Service", verb(group[0].action))).collect();
+    let (losses, others): (Vec<_>, Vec<_>) = services.partition(|group| group[0].action.is_disruptive());
+    let of_services = |group: &[ServiceChange]| clause(group.len(), "Service", verb(group[0].action));
+    let mut clauses: Vec<_> = losses.into_iter().map(of_services).collect();
     if !plan.withdrawn.is_empty() {
         clauses.push(clause(plan.withdrawn.len(), "address", ("is withdrawn", "are withdrawn")));
     }
@@ -202,8 +245,13 @@ fn summary(plan: &Plan) -> String {
         clauses.push("the change may affect Services that this plan cannot see".to_owned());
     }
     if !plan.unknown.edited.is_empty() {
-        clauses.push(clause(plan.unknown.edited.len(), "edit", ("has an unknown effect", "have an unknown effect")));
+        clauses.push(clause(
+            object_rows(&plan.unknown.edited, &[]).len(),
+            "edit",
+            ("has an unknown effect", "have an unknown effect"),
+        ));
     }
+    clauses.extend(others.into_iter().map(of_services));
     clauses.extend(plan.approval.as_ref().map(Approval::clause));
     if clauses.is_empty() { "no Service or session is affected.".to_owned() } else { list(clauses) + "." }
 }

@@ -1,6 +1,6 @@
 //! Replaces charts and remote sources by the objects that another tool has rendered from them.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use anyhow::ensure;
@@ -29,34 +29,35 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Vec<Document>> {
     Ok(documents)
 }
 
-/// Expands each maker that claims objects in the output of every version that has it. The others stay makers, so the
-/// output may be partial. A Service that no maker claims is left out, which makes its change a gap.
+/// Expands each source that claims objects in the output of every version that has it. The others stay unread, so the
+/// output may be partial. A Service that no source claims is left out, which makes its change unverified.
 pub(super) fn expand(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
+    settle_guesses(versions, outputs);
     let mut unrendered = HashSet::new();
     let mut claims = Vec::new();
     for (contents, output) in versions.iter().zip(outputs) {
         let (own, known): (_, HashSet<_>) =
             (Configuration::among(&contents.objects), contents.documents().map(Document::id).collect());
-        let is_maker = |it: &Object| (it.opaque.is_some() || is_any_release(&it.document)) && it.left_out.is_none();
-        let makers: Vec<_> = contents.objects.iter().enumerate().filter(|(_, it)| is_maker(it)).collect();
+        let is_source = |it: &Object| (it.opaque.is_some() || is_any_release(&it.document)) && it.left_out.is_none();
+        let sources: Vec<_> = contents.objects.iter().enumerate().filter(|(_, it)| is_source(it)).collect();
         let output = output.iter().filter(|document| !known.contains(&document.id()));
-        let claimed: Vec<_> = output.map(|document| (claimant(&makers, document), document)).collect();
-        let has_output = |index: usize| claimed.iter().any(|(maker, _)| *maker == Some(index));
+        let claimed: Vec<_> = output.map(|document| (claimant(&sources, document), document)).collect();
+        let has_output = |index: usize| claimed.iter().any(|(source, _)| *source == Some(index));
         let stays = |(index, it): &&(usize, &Object)| {
             !has_output(*index) || own.has(&it.document) || is_installation(it, false)
         };
-        unrendered.extend(makers.iter().filter(stays).map(|(_, maker)| maker.document.id()));
+        unrendered.extend(sources.iter().filter(stays).map(|(_, source)| source.document.id()));
         claims.push(claimed);
     }
     for (contents, claimed) in versions.iter_mut().zip(claims) {
-        for (maker, document) in claimed {
+        for (source, document) in claimed {
             let mut object = with_placeholders(document.clone());
-            match maker.map(|index| &mut contents.objects[index]) {
-                Some(maker) if unrendered.contains(&maker.document.id()) => continue,
-                Some(maker) => adopt(maker, &mut object),
+            match source.map(|index| &mut contents.objects[index]) {
+                Some(source) if unrendered.contains(&source.document.id()) => continue,
+                Some(source) => adopt(source, &mut object),
                 None => object.left_out = Some(LeftOut::Unused),
             }
-            let is_config = is_lbstack(document) && maker.is_some();
+            let is_config = is_lbstack(document) && source.is_some();
             if is_core(document, "Service")
                 || is_gateway(document)
                 || embeds_load_balancer(document) && !is_lbstack(document)
@@ -68,29 +69,45 @@ pub(super) fn expand(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
     }
 }
 
-/// The index of the maker of a rendered object: by its labels, or else by the longest name with which it begins.
-fn claimant(makers: &[(usize, &Object)], document: &Document) -> Option<usize> {
+/// Replaces the objects that could not be built exactly by those of the same name in the outputs.
+fn settle_guesses(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
+    let objects = versions.iter().flat_map(|contents| &contents.objects);
+    let guessed: HashSet<_> = objects.filter(|it| it.bases().next().is_some()).map(|it| it.document.id()).collect();
+    for (contents, output) in versions.iter_mut().zip(outputs) {
+        let output: HashMap<_, _> =
+            output.iter().map(|it| (it.id(), it)).filter(|(id, _)| guessed.contains(id)).collect();
+        for object in &mut contents.objects {
+            let Some(rendered) = output.get(&object.document.id()) else { continue };
+            let Object { document, variables, .. } = with_placeholders((*rendered).clone());
+            (object.document.value, object.guesses) = (document.value, Vec::new());
+            object.variables.extend(variables);
+        }
+    }
+}
+
+/// The index of the source of a rendered object: by its labels, or else by the longest name with which it begins.
+fn claimant(sources: &[(usize, &Object)], document: &Document) -> Option<usize> {
     let label = |key: &str| document.value["metadata"]["labels"][key].as_str();
-    let is_named = |maker: &Object| {
-        let (namespace, name) = installed_as(&maker.document);
+    let is_named = |source: &Object| {
+        let (namespace, name) = installed_as(&source.document);
         let is_there = namespace.zip(document.namespace()).is_none_or(|(its, ours)| its == ours);
         is_there && document.name().strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
     };
     let by_name =
-        || makers.iter().filter(|(_, it)| is_named(it)).max_by_key(|(_, it)| installed_as(&it.document).1.len());
-    let by_label = makers.iter().find(|(_, maker)| owner_of(maker).matches(label, document.namespace()));
+        || sources.iter().filter(|(_, it)| is_named(it)).max_by_key(|(_, it)| installed_as(&it.document).1.len());
+    let by_label = sources.iter().find(|(_, source)| owner_of(source).matches(label, document.namespace()));
     by_label.or_else(by_name).map(|(index, _)| *index)
 }
 
-fn adopt(maker: &mut Object, object: &mut Object) {
-    (maker.is_expanded, object.applied_by) = (true, Some(maker.document.id().into()));
+fn adopt(source: &mut Object, object: &mut Object) {
+    (source.is_expanded, object.applied_by) = (true, Some(source.document.id().into()));
     let metadata = &mut object.document.value["metadata"];
     if metadata["name"].is_string() && !metadata["namespace"].is_string() {
-        metadata["namespace"] = installed_as(&maker.document).0.into();
+        metadata["namespace"] = installed_as(&source.document).0.into();
     }
     // `helm template` runs no post-renderer. Flux adds its label in the same step, so the label shows that they ran.
-    if metadata["labels"][FLUX_LABEL].is_string() || maker.document.kind() != "HelmRelease" {
-        maker.document.value["spec"].as_object_mut().map(|spec| spec.remove("postRenderers"));
+    if metadata["labels"][FLUX_LABEL].is_string() || source.document.kind() != "HelmRelease" {
+        source.document.value["spec"].as_object_mut().map(|spec| spec.remove("postRenderers"));
     }
 }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
 use super::configuration::{self, Edit};
 pub(super) use super::outcome::Impact;
-use super::outcome::{self, Account, Effects, Line};
+use super::outcome::{self, Assessment, Effects, Line};
 use super::services::{self, Action, ServiceChange};
 use super::sessions::{self, SessionChange};
 use super::unknown::{self, Unknown};
@@ -73,6 +73,9 @@ pub(crate) struct Plan {
     pub(super) services_from: Source,
     pub(super) configuration: Vec<Edit>,
     pub(super) services: Vec<ServiceChange>,
+    /// The Services to which the change adds a request that will not be met.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unmet: Vec<String>,
     pub(super) withdrawn: Vec<Withdrawal>,
     pub(super) sessions: Vec<SessionChange>,
     #[serde(skip_serializing_if = "Unknown::is_empty")]
@@ -86,25 +89,26 @@ pub(crate) struct Plan {
     #[serde(skip)]
     pub(super) harmless: Vec<Unread>,
     pub(super) findings: Vec<Finding>,
-    /// The assumptions that a reader should know. They hold no text of the user's.
+    /// Assumptions and advice, as Markdown. Text of the user's appears only in code spans.
     pub(super) notes: Vec<String>,
 }
 
 impl Plan {
-    /// Sets the result, and lists the accounts with a note for each assumption and fix.
+    /// Sets the result, and lists the assessments with a note for each assumption.
     pub(super) fn conclude(&mut self, mut lines: Vec<Line>, effects: Effects) {
         self.result = outcome::conclude(&lines, effects);
-        self.changed |= !matches!(self.result, Impact::Safe(_));
-        let notes: BTreeSet<_> = lines.iter().filter_map(|line| line.account.note()).collect();
-        self.notes.extend(notes.into_iter().map(str::to_owned));
+        self.changed |= !matches!(self.result, Impact::Safe(_)) || !self.unmet.is_empty();
+        let assumption = |line: &Line| if let Assessment::Assumed(it) = line.assessment { Some(it) } else { None };
+        self.notes
+            .extend(BTreeSet::from_iter(lines.iter().filter_map(assumption)).iter().map(|it| it.note().to_owned()));
         lines.sort();
         lines.dedup();
-        for Line { place, object, reason, account } in lines {
-            let list = match account {
-                Account::Harmless => &mut self.harmless,
-                Account::Assumed(_) => &mut self.assumed,
-                Account::Gap(_) => &mut self.unknown.edited,
-                Account::Built | Account::Simulated => continue,
+        for Line { place, object, reason, assessment } in lines {
+            let list = match assessment {
+                Assessment::Harmless => &mut self.harmless,
+                Assessment::Assumed(_) => &mut self.assumed,
+                Assessment::Unverified(_) => &mut self.unknown.edited,
+                Assessment::Built | Assessment::Simulated => continue,
             };
             list.push(Unread::new(place, object, reason));
         }
@@ -162,8 +166,7 @@ impl Plan {
         );
         note(
             self.unknown.removes,
-            "The change removes addresses or announcements, and the repository does not show every Service. For a certain \
-             answer, plan with a cluster, or pass the output of `kubectl get svc -A -o yaml` to --services.",
+            "The change removes addresses or announcements, and the repository does not show every Service.",
         );
         note(
             self.services_from == Source::Repository && !self.unknown.removes,
@@ -192,6 +195,8 @@ pub(crate) struct Several<'a> {
     services_from: &'a Source,
     configuration: Vec<&'a Edit>,
     services: Vec<&'a ServiceChange>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unmet: Vec<&'a String>,
     withdrawn: Vec<&'a Withdrawal>,
     sessions: Vec<&'a SessionChange>,
     findings: Vec<&'a Finding>,
@@ -213,6 +218,7 @@ pub(crate) fn several(plans: &[Plan]) -> Several<'_> {
         services_from: &first.services_from,
         configuration: all(plans, |plan| &plan.configuration),
         services: all(plans, |plan| &plan.services),
+        unmet: all(plans, |plan| &plan.unmet),
         withdrawn: all(plans, |plan| &plan.withdrawn),
         sessions: all(plans, |plan| &plan.sessions),
         findings: all(plans, |plan| &plan.findings),

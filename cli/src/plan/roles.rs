@@ -3,12 +3,13 @@
 use std::collections::{HashMap, VecDeque};
 
 use gitops::yaml::Document;
-use gitops::yaml::field::items;
+use gitops::yaml::field::{for_each_string, items};
 use gitops::{Object, is_applier};
 use operator_core::address::ServiceFacts;
 use serde_json::Value;
 
-use super::rules::{has_address, mentions_service};
+use super::controllers;
+use super::text::{has_address, mentions_service};
 use crate::repository::desired::Desired;
 use crate::repository::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
 use crate::repository::kinds::{
@@ -21,8 +22,7 @@ const KNOWN_GROUPS: &str = ".k8s.io fluxcd.io argoproj.io monitoring.coreos.com 
     bitnami.com volsync.backube grafana.integreatly.org keda.sh traefik.io gateway.envoyproxy.io";
 /// The ends of the kinds that can keep the pods of a namespace from starting or from reaching the API server.
 const RESTRICTIONS: [&str; 3] = ["NetworkPolicy", "ResourceQuota", "LimitRange"];
-/// The kinds that decide what Flux applies, in ways that the plan does not follow.
-const SELECTORS: [&str; 2] = ["ArtifactGenerator", "ResourceSetInputProvider"];
+const INPUT_PROVIDER: &str = "ResourceSetInputProvider";
 /// The label of the Secrets that describe Argo CD's clusters. It also stands for the names of all of them.
 const ARGO_CLUSTER: &str = "argocd.argoproj.io/secret-type";
 
@@ -35,6 +35,7 @@ pub(super) enum Role {
     Stack,
     /// The release of lbstack's chart.
     OwnRelease,
+    /// A part of lbstack's operator, or its remote source.
     Installation,
     /// A `LoadBalancer` Service.
     Service,
@@ -42,6 +43,8 @@ pub(super) enum Role {
     Release,
     /// A Gateway or custom resource whose controller makes a load balancer.
     Controlled,
+    /// A chart or remote source that installs such a controller, or its CRD.
+    Controller,
     /// A Flux Kustomization, Application or ApplicationSet that leads to one of the above.
     Applier,
     /// A release that leads to one of the above, and whose output is among the objects.
@@ -59,16 +62,27 @@ pub(super) enum Role {
     /// An object of an unknown kind that mentions a load balancer or stands beside one.
     Unrecognized,
     /// A chart or remote source for which the repository shows no load balancer.
-    Silent,
+    Unread,
+    /// An object on which only an unread source or a controller depends.
+    BehindUnread,
     /// Any other object of an application.
     Application,
 }
 
 impl Role {
     /// Whether the object by itself holds or gives out addresses.
-    pub(super) fn is_subject(self) -> bool {
+    fn is_subject(self) -> bool {
         use Role::{Configuration, Controlled, Dependency, Installation, OwnRelease, Release, Service};
         [Configuration, OwnRelease, Installation, Service, Release, Controlled, Dependency].contains(&self)
+    }
+
+    pub(super) fn may_hold_addresses(self) -> bool {
+        self.is_subject() || self == Self::Unrecognized
+    }
+
+    /// Whether no known load balancer depends on the object.
+    pub(super) fn is_unrelated(self) -> bool {
+        matches!(self, Self::Application | Self::BehindUnread)
     }
 }
 
@@ -82,32 +96,74 @@ pub(super) fn own_roles(version: &Desired, live: Option<&[ServiceFacts]>) -> Vec
     let ranges = version.ranges();
     for (document, role) in documents().zip(&mut roles).filter(|(_, role)| **role == Role::Application) {
         let group = document.group();
-        let may_have_service = || {
-            let text = document.value.to_string();
-            let is_beside =
-                |it: &&Document| it.namespace() == document.namespace() && it.directory() == document.directory();
-            ["\"Kustomization\"", "kind: Kustomization", "fleet.cattle.io"].iter().any(|it| text.contains(it))
-                || (text.contains("HelmRelease") && names_load_balancer_chart(&text))
-                || mentions_service(&text)
-                || has_address(&text, &ranges)
-                || subjects.iter().any(is_beside)
-                || document.namespace().is_some_and(|name| cluster.unclaimed.contains(&name))
-        };
         let is_unknown = group.contains('.') && !KNOWN_GROUPS.split(' ').any(|known| group.ends_with(known));
-        if SELECTORS.contains(&document.kind()) || (is_unknown && may_have_service()) {
+        if !is_unknown && document.kind() != "ArtifactGenerator" {
+            continue;
+        }
+        let text = document.value.to_string();
+        let is_applier = ["\"Kustomization\"", "kind: Kustomization"].iter().any(|it| text.contains(it));
+        let is_beside =
+            |it: &&Document| it.namespace() == document.namespace() && it.directory() == document.directory();
+        let may_have_service = !is_unknown
+            || text.contains("fleet.cattle.io")
+            || (is_applier && (!cluster.unclaimed.is_empty() || may_apply_load_balancer(version, document)))
+            || (text.contains("HelmRelease") && names_load_balancer_chart(&text))
+            || mentions_service(&text)
+            || has_address(&text, &ranges)
+            || subjects.iter().any(is_beside)
+            || document.namespace().is_some_and(|name| cluster.unclaimed.contains(&name));
+        if may_have_service {
             *role = Role::Unrecognized;
+        } else if (is_applier || document.kind() == INPUT_PROVIDER) && !cluster.is_known {
+            *role = Role::Unread;
         }
     }
+    mark_input_providers(version, &mut roles);
+    mark_controllers(version, &mut roles);
     roles
+}
+
+/// Whether a template of Flux Kustomizations, such as a ResourceSet, may have the path of a load balancer in this
+/// repository. Otherwise it counts like a remote source.
+fn may_apply_load_balancer(version: &Desired, template: &Document) -> bool {
+    let mut paths = Vec::new();
+    for_each_string(&mut template.value.clone(), "", &mut |field, text| {
+        let fixed = text.as_str().and_then(|text| text.split(['<', '{', '$']).next()).unwrap_or_default();
+        paths.extend(field.ends_with("spec.path").then(|| fixed.trim_start_matches(['.', '/']).to_owned()));
+    });
+    let is_named = |object: &Object| paths.iter().any(|path| object.document.place().file.contains(path));
+    paths.is_empty() || unapplied_load_balancers(version).any(is_named)
+}
+
+/// An input provider decides what the ResourceSets of its namespace make.
+fn mark_input_providers(version: &Desired, roles: &mut [Role]) {
+    let of_kind = |kind| version.entries.iter().enumerate().filter(move |(_, it)| it.document.kind() == kind);
+    let sets = of_kind("ResourceSet").filter(|(index, _)| roles[*index].may_hold_addresses());
+    let namespaces: Vec<_> = sets.map(|(_, set)| set.document.namespace()).collect();
+    for (index, _) in of_kind(INPUT_PROVIDER).filter(|(_, it)| namespaces.contains(&it.document.namespace())) {
+        roles[index] = Role::Unrecognized;
+    }
+}
+
+fn mark_controllers(version: &Desired, roles: &mut [Role]) {
+    let controlled = version.entries.iter().zip(&*roles).filter(|(_, role)| **role == Role::Controlled);
+    let words = controlled.flat_map(|(entry, _)| controllers::words(version, &entry.document)).collect();
+    for index in version.sources.keys() {
+        let (entry, role) = (&version.entries[*index], &mut roles[*index]);
+        let is_candidate = matches!(role, Role::Unread | Role::Application) && entry.left_out.is_none();
+        if is_candidate && controllers::is_controller(version, entry, &words) {
+            *role = Role::Controller;
+        }
+    }
 }
 
 /// The cluster's `LoadBalancer` Services.
 struct Live<'a> {
     is_known: bool,
     by_name: HashMap<&'a str, Vec<&'a ServiceFacts>>,
-    /// Those that have no manifest.
+    /// The Services that have no manifest.
     made: Vec<&'a ServiceFacts>,
-    /// The namespaces of those that no maker claims either. Any maker there may have made them.
+    /// Namespaces with a live Service whose source is unknown. Any chart or controller in such a namespace may have created it.
     unclaimed: Vec<&'a str>,
 }
 
@@ -118,7 +174,7 @@ impl<'a> Live<'a> {
         let has_manifest =
             |facts: &ServiceFacts| version.services.get(&facts.key).is_some_and(|it| it.origin.is_none());
         let made: Vec<_> = services.iter().filter(|facts| !has_manifest(facts)).collect();
-        let is_claimed = |facts: &ServiceFacts| version.makers.values().any(|maker| maker.owner.owns(facts));
+        let is_claimed = |facts: &ServiceFacts| version.sources.values().any(|source| source.owner.owns(facts));
         let unclaimed = made.iter().filter(|facts| !is_claimed(facts)).map(|facts| facts.key.namespace()).collect();
         Self { is_known: live.is_some(), by_name, made, unclaimed }
     }
@@ -127,7 +183,7 @@ impl<'a> Live<'a> {
 fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
     let (entry @ Object { document, .. }, spec) =
         (&version.entries[index], &version.entries[index].document.value["spec"]);
-    // What nothing seems to apply is of no interest if the cluster shows that it is not there.
+    // An object that nothing in the repository applies may have been applied by hand. Live Services would show that.
     let may_exist = entry.left_out.is_none() || !live.is_known;
     let is_guessed = || entry.guesses.iter().any(|guess| guess.basis.as_deref().is_some_and(may_request));
     let is_own_namespace = || document.namespace().is_none_or(|name| name == version.operator_namespace());
@@ -148,22 +204,22 @@ fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
         || (is_any_release(document) && chart_of(document, &version.entries) == "flux-instance")
     {
         Role::Sync
-    } else if let Some(maker) = version.makers.get(&index) {
+    } else if let Some(source) = version.sources.get(&index) {
         // The namespace of a Flux Kustomization says nothing about where its objects go.
         let is_flux = document.kind() == "source of Kustomization";
         let namespace = if is_flux { spec["targetNamespace"].as_str() } else { installed_as(document).0 };
-        let is_live = live.made.iter().any(|facts| maker.owner.owns(facts))
+        let is_live = live.made.iter().any(|facts| source.owner.owns(facts))
             || namespace
                 .map_or(entry.opaque.is_some() && !live.unclaimed.is_empty(), |it| live.unclaimed.contains(&it));
         let is_unresolved = document.kind() == "submodule"
-            || (maker.may_apply && has_unapplied_load_balancer(version))
+            || (source.may_apply && unapplied_load_balancers(version).any(|it| !is_lbstack(&it.document)))
             || spec["path"].as_str().is_some_and(|it| it.contains('{'));
-        match is_live || (may_exist && (maker.load_balancer == LoadBalancer::Known || is_unresolved || is_guessed())) {
+        match is_live || (may_exist && (source.load_balancer == LoadBalancer::Known || is_unresolved || is_guessed())) {
             true if entry.opaque.is_some() => Role::Dependency,
             true if is_any_release(document) => Role::Release,
             true => Role::Controlled,
             false if live.is_known || entry.left_out.is_some() => Role::Application,
-            false => Role::Silent,
+            false => Role::Unread,
         }
     } else if entry.is_expanded && mentions_service(&spec["postRenderers"].to_string()) {
         Role::Expanded
@@ -179,11 +235,13 @@ fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
     }
 }
 
-/// Whether the repository has a load balancer, or values for one, without showing what applies it.
-fn has_unapplied_load_balancer(version: &Desired) -> bool {
-    let is_known = |index| version.makers.get(&index).is_some_and(|it| it.load_balancer == LoadBalancer::Known);
-    let mut unapplied = version.entries.iter().enumerate().filter(|(_, entry)| entry.applied_by.is_none());
-    unapplied.any(|(index, entry)| is_load_balancer(&entry.document) || is_known(index))
+/// The load balancers, their values and lbstack's objects for which the repository does not show what applies them.
+fn unapplied_load_balancers(version: &Desired) -> impl Iterator<Item = &Object> {
+    let is_known = |index| version.sources.get(&index).is_some_and(|it| it.load_balancer == LoadBalancer::Known);
+    let unapplied = version.entries.iter().enumerate().filter(|(_, entry)| entry.applied_by.is_none());
+    unapplied
+        .filter(move |(index, it)| is_load_balancer(&it.document) || is_lbstack(&it.document) || is_known(*index))
+        .map(|it| it.1)
 }
 
 /// Whether the inputs of a build mention a load balancer. Cilium's key `loadBalancer` only opens its algorithms.
@@ -200,8 +258,26 @@ fn acts_on_services(policy: &Value) -> bool {
         && policy["kind"] != "CustomResourceDefinition"
 }
 
-/// Adds the roles of everything on which the objects at `subjects` depend, directly or not.
-pub(super) fn with_dependencies(version: &Desired, own: &[Role], subjects: impl Iterator<Item = usize>) -> Vec<Role> {
+/// Adds the roles of everything on which the objects at `holders`, the unread sources and the controllers depend.
+pub(super) fn with_dependencies(version: &Desired, own: &[Role], holders: Vec<usize>) -> Vec<Role> {
+    let with = |role| (0..own.len()).filter(move |index| own[*index] == role);
+    let mut roles = follow(version, own, holders.into_iter());
+    for (behind, role) in follow(version, own, with(Role::Controller)).into_iter().zip(&mut roles) {
+        // A controller's sources only select its version, but pruning or a deleted Namespace would remove it.
+        if *role == Role::Application {
+            *role = if matches!(behind, Role::Dependency | Role::Values) { Role::BehindUnread } else { behind };
+        }
+    }
+    for (behind, role) in follow(version, own, with(Role::Unread)).into_iter().zip(&mut roles) {
+        if *role == Role::Application && behind != Role::Application {
+            *role = Role::BehindUnread;
+        }
+    }
+    roles
+}
+
+/// Follows the references of the objects at `subjects`, directly or not, and gives each object that it reaches a role.
+fn follow(version: &Desired, own: &[Role], subjects: impl Iterator<Item = usize>) -> Vec<Role> {
     let (mut roles, mut by_name) = (own.to_vec(), HashMap::<_, Vec<_>>::new());
     for (index, Object { document, .. }) in version.entries.iter().enumerate() {
         let group = document.name().split_once('.').filter(|_| document.kind() == "CustomResourceDefinition");

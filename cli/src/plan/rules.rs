@@ -1,170 +1,194 @@
-//! The rules that account for a changed field. The first one that matches counts, and a field that none covers is a gap.
+//! The table that classifies each change. The first rule that matches counts, and a change that none covers is unverified.
 
 use std::sync::OnceLock;
 
-use operator_core::address::AddressRange;
-use operator_core::address::input::request::is_request_annotation;
 use regex::Regex;
 
-use super::outcome::Account::{self, Assumed, Built, Gap, Harmless, Simulated};
-use super::outcome::Assumption::{PodsOnly, Upgrade};
-use super::outcome::Fix;
+use self::conditions::*;
+use super::changes::Change;
+use super::changes::Kind::{self, *};
+use super::outcome::Assessment::{self, *};
+use super::outcome::Assumption::*;
+use super::outcome::Fix::*;
+use super::outcome::Line;
 use super::roles::Role::{self, *};
 
-/// The roles, a regular expression for a field or one of its parents, the account, and the reason in a plan.
-/// An empty list of roles stands for all.
-type Rule = (&'static [Role], &'static str, Account, &'static str);
+mod conditions;
 
-const READ: &str = "the simulation reads it";
+const ANY: &[Role] = &[];
+/// The simulation and the build see no hidden value, so only the other rules can cover one.
+const FIELDS: &[Kind] = &[Field, Hidden];
+
+/// The labels and annotations that Flux, Helm, kustomize and Argo CD obey.
+const TOOL_KEYS: &str = r".*(nnotations|labels)\.((kustomize|helm)\.toolkit\.fluxcd\.io/|config\.kubernetes\.io/|helm\.sh/hook|argocd\.argoproj\.io/(hook|sync-options|skip|tracking|instance)).*";
+const POD_SETTINGS: &str = r"spec\.(.*\.)?(image|imageName|imageTag|imagePullSecrets|tag|digest|env|envFrom|extraEnv|resources\.(limits|requests)|probes|\w+Probe|(podS|s)ecurityContext|persistence|podLabels|\w*[aA]nnotations)";
+const TIMING: &str = r"spec\.(interval|retryInterval|timeout|wait|healthChecks|healthCheckExprs|dependsOn|maxHistory|test|driftDetection|chart\.spec\.interval|(install|upgrade|rollback)\.(remediation|timeout|crds|cleanupOnFail|createNamespace|strategy|disableWait\w*)|syncPolicy\.retry|revisionHistoryLimit|info|refreshInterval)";
+const FLUX_BUILD: &str = r"spec\.(path|patches|components|ignoreMissingComponents|targetNamespace|namePrefix|nameSuffix|commonMetadata|images|destination\.namespace|template|generators.*\.(list\.elements|git\.(directories|files)))";
+const ARGO_BUILD: &str = r"spec\.(source|sources\[[^\]]*\])\.(path|chart|directory\.(recurse|include|exclude)|helm\.(values|valuesObject|valueFiles|parameters|releaseName)|kustomize\.(components|patches|namePrefix|nameSuffix|namespace|commonLabels|commonAnnotations|replicas|images))";
+const CHART_BUILD: &str = r"spec\.(values|valuesFrom|chart\.spec\.(chart|version)|chartName|chartRef|version|templates|dependencies|url|path|files|targetRevision)";
+/// Rendering shows what a chart and its values do, but not what the tool that installs it does.
+const RENDERED: &str = r"spec\.(values|chart|postRenderers|templates|dependencies|ref|url|files)\w*";
+const VERSION: &str = r"(.*\.)?image(PullSecrets)?|spec\.(chart\.spec\.version|ref|url|targetRevision|dependencies)";
+const STACK_OPERATION: &str = r"spec\.(interval|readyPolicy|rollout|reachabilityProbes|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))";
+const PLACEMENT: &str =
+    r"spec\.speakers\.(nodeSelector|controlPlane|ignoreExcludeLabel|excludeInterfaces|affinity\.nodeAffinity)";
+const OPERATOR_PODS: &str = r"spec\.values\.(monitoring|commonLabels|operator\.(resources|podLabels|podAnnotations))|spec\.template\.spec\.containers\[[^\]]*\]\.resources";
+const SERVICE_PROXY: &str = r"spec\.(sessionAffinity(Config)?|internalTrafficPolicy|trafficDistribution|publishNotReadyAddresses|allocateLoadBalancerNodePorts|loadBalancerSourceRanges)";
+const VALUES: &str = r"spec\.values";
+
 const BUILT: &str = "the build carries it out";
-const TIMING: &str = "it decides only when and how carefully a change is applied";
+const SIMULATED: &str = "the simulation shows its effect";
+const NO_EFFECT: &str = "it moves no address and stops no announcement";
+const NONE_SHOWN: &str = "the repository shows no load balancer in it";
+const MAY_CONFIGURE: &str = "it may configure a Service";
+const UNCOVERED: &str = "no rule covers this field";
+/// Stands for [`Change::cause`].
+const CAUSE: &str = "";
 
-const RULES: [Rule; 29] = [
-    (
-        &[],
-        r".*(nnotations|labels)\.((kustomize|helm)\.toolkit\.fluxcd\.io/|config\.kubernetes\.io/|helm\.sh/hook|argocd\.argoproj\.io/(hook|sync-options|skip|tracking|instance)).*",
-        Gap(Fix::Diff),
-        "it tells a deployment tool how to apply the object",
-    ),
-    (&[Container], r"metadata\.labels\.pod-security.*", Gap(Fix::Diff), "it may keep pods from starting"),
-    (&[Policy], r"metadata\.(labels|annotations)", Gap(Fix::Diff), "a selector or a template may read it"),
-    (&[Configuration, Service, Container], r"metadata\.labels", Simulated, READ),
-    (&[Configuration], r"spec|data|stringData|type|metadata\.annotations\.lbstack\.dev/.*", Simulated, READ),
-    (
-        &[Controlled],
-        r".*nnotations\.(external-dns|cert-manager|gethomepage|gatus).*",
-        Harmless,
-        "another controller reads it",
-    ),
-    (&[Controlled], r"metadata", Gap(Fix::Diff), "the controller may copy it to its Service"),
-    (&[Controlled], r"spec\.listeners\[[^\]]*\]\.(hostname|tls|allowedRoutes)", Harmless, "it is no part of a Service"),
-    (
-        &[Controlled],
-        r"spec\.(.*\.)?(envoyDeployment|envoyDaemonSet|telemetry|logging)",
-        Assumed(PodsOnly),
-        "it configures pods",
-    ),
-    (&[], r"metadata\.(labels|annotations)|sops|status", Harmless, "lbstack does not read it"),
-    (
-        &[Stack],
-        r"spec\.(suspend|onRemoval|drainFor|loadBalancerClass|pools|l2Advertisements|bgpPeers|bgpAdvertisements|bfdProfiles|communities|valuesFrom|requireApproval|approved|apiServer)",
-        Simulated,
-        READ,
-    ),
-    (
-        &[Stack],
-        r"spec\.(interval|readyPolicy|rollout|reachabilityProbes|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))",
-        Harmless,
-        "it moves no address and stops no announcement",
-    ),
-    (
-        &[Stack],
-        r"spec\.speakers\.(nodeSelector|controlPlane|ignoreExcludeLabel|excludeInterfaces|affinity\.nodeAffinity)",
-        Gap(Fix::Nodes),
-        "it selects nodes or interfaces, which are unknown",
-    ),
-    (&[Stack], r"spec\.nodeRules", Gap(Fix::Diff), "the return path and the API server's address may depend on it"),
-    (
-        &[Stack, OwnRelease, Installation],
-        r"(.*\.)?image(PullSecrets)?|spec\.(chart\.spec\.version|ref|url|targetRevision|dependencies)",
-        Assumed(Upgrade),
-        "it selects the version of lbstack",
-    ),
-    (&[OwnRelease], r"spec\.values\.stack", Simulated, READ),
-    (
-        &[OwnRelease, Installation],
-        r"spec\.values\.(monitoring|commonLabels|operator\.(resources|podLabels|podAnnotations))|spec\.template\.spec\.containers\[[^\]]*\]\.resources",
-        Harmless,
-        "it moves no address and stops no announcement",
-    ),
-    (
-        &[Service],
-        r"spec\.(type|loadBalancerIP|loadBalancerClass|ipFamilies|ipFamilyPolicy|externalIPs|externalTrafficPolicy|ports|selector)",
-        Simulated,
-        READ,
-    ),
-    (
-        &[Service],
-        r"spec\.(sessionAffinity(Config)?|internalTrafficPolicy|trafficDistribution|publishNotReadyAddresses|allocateLoadBalancerNodePorts|loadBalancerSourceRanges)",
-        Harmless,
-        "it is no part of the request for an address",
-    ),
-    (
-        &[Release, Unrecognized],
-        r"spec\.(.*\.)?(image|imageName|imageTag|imagePullSecrets|tag|digest|env|envFrom|extraEnv|resources\.(limits|requests)|probes|\w+Probe|(podS|s)ecurityContext|persistence|podLabels|\w*[aA]nnotations)",
-        Assumed(PodsOnly),
-        "it configures pods",
-    ),
-    (
-        &[Release, OwnRelease, Expanded, Applier, Dependency, Installation],
-        r"spec\.(interval|retryInterval|timeout|wait|healthChecks|healthCheckExprs|dependsOn|maxHistory|test|driftDetection|chart\.spec\.interval|(install|upgrade|rollback)\.(remediation|timeout|crds|cleanupOnFail|createNamespace|strategy|disableWait\w*)|syncPolicy\.retry|revisionHistoryLimit|info|refreshInterval)",
-        Harmless,
-        TIMING,
-    ),
-    (
-        &[Applier],
-        r"spec\.(path|patches|components|ignoreMissingComponents|postBuild|targetNamespace|namePrefix|nameSuffix|commonMetadata|images|destination\.namespace|template|generators.*\.(list\.elements|git\.(directories|files)))",
-        Built,
-        BUILT,
-    ),
-    (
-        &[Applier],
-        r"spec\.(source|sources\[[^\]]*\])\.(path|chart|directory\.(recurse|include|exclude)|helm\.(values|valuesObject|valueFiles|parameters|releaseName)|kustomize\.(components|patches|namePrefix|nameSuffix|namespace|commonLabels|commonAnnotations|replicas|images))",
-        Built,
-        BUILT,
-    ),
-    (&[Expanded], r"spec\.templates\.\.helmignore", Gap(Fix::Diff), "it changes which templates are read"),
-    (
-        &[Expanded],
-        r"spec\.(values|valuesFrom|chart\.spec\.(chart|version)|chartName|chartRef|version|templates|dependencies|url|path|targetRevision)",
-        Built,
-        BUILT,
-    ),
-    (&[Values], r"data|stringData|binaryData|type", Built, BUILT),
-    (&[Container], r"spec", Harmless, "only its removal deletes objects"),
-    (&[Sync], r"spec\.(values\.instance\.)?(sync|kustomize)", Gap(Fix::Diff), "it decides what Flux applies"),
-    (&[Sync], r"spec", Harmless, "it configures Flux's controllers"),
+#[rustfmt::skip]
+const RULES: &[(Matcher, Assessment, &str)] = &[
+    // New objects
+    (on(&[Added], ANY).when(redefines_object), Unverified(Review), "it defines an existing object or release again, in another way"),
+    (on(&[Added], ANY).when(acts_on_others), Unverified(Review), "it is new, and acts on objects that exist"),
+    (on(&[Added], ANY).when(is_rival), Unverified(Review), "another load balancer may take over the Services that have no class"),
+    (on(&[Added], ANY), Harmless, "a new object takes no address from another"),
+
+    // Objects without a known load balancer
+    (on(&[Removed], ANY).when(holds_live_service), Unverified(Review), "it is removed with its Services"),
+    (on(&[Removed, Edited], &[Application]), Harmless, "no load balancer depends on it"),
+    (on(&[Removed, Edited], &[BehindUnread]), Assumed(NoLoadBalancer), NONE_SHOWN),
+    (on(&[Removed], &[Unread]), Unverified(Live), "it is removed, and the plan cannot read whether it has a load balancer"),
+    (on(&[Edited, Unbuilt], &[Unread]), Built, BUILT),
+    (on(&[Field], &[Unread]).when(named_load_balancer), Unverified(Render), MAY_CONFIGURE),
+    (on(&[Hidden], &[Unread]).at("(?i).*service.*").when(is_input), Unverified(Decrypt), CAUSE),
+    (on(FIELDS, &[Unread]).at(POD_SETTINGS), Assumed(NoLoadBalancer), NONE_SHOWN),
+    (on(&[Hidden], &[Unread]).at("(?i).*service.*"), Unverified(Decrypt), CAUSE),
+    (on(&[Field], &[Unread]).when(pinned_address), Unverified(Render), MAY_CONFIGURE),
+    (on(FIELDS, &[Unread]), Assumed(NoLoadBalancer), NONE_SHOWN),
+
+    // Removed objects
+    (on(&[Removed], &[Controller]), Unverified(Review), "it is removed or moved, and may hold the controller or the CRD of a load balancer"),
+    (on(&[Removed], ANY).when(has_twin), Unverified(Review), "one of the units that have applied it no longer does, and may prune it"),
+    (on(&[Removed], &[Values]).when(supplies_variables), Unverified(Review), "it is removed, but a Flux Kustomization still takes variables from it"),
+    (on(&[Removed], &[Applier, Expanded, Values]), Built, BUILT),
+    (on(&[Removed, Input], &[Service]).when(may_hold_address), Unverified(Live), "the Service gets no address in this plan, but may have one"),
+    (on(&[Removed], &[Service]).when(|it| !is_left_out(it)), Simulated, SIMULATED),
+    (on(&[Removed], &[Configuration]).when(|it| !is_renamed_stack(it)), Simulated, SIMULATED),
+    (on(&[Removed], &[Release, Controlled]).when(removes_inferred), Simulated, SIMULATED),
+    (on(&[Removed], &[OwnRelease, Installation]).when(removes_stack), Simulated, SIMULATED),
+    (on(&[Removed], &[OwnRelease, Installation]), Unverified(Review), "a part of lbstack's operator is removed"),
+    (on(&[Removed], &[Container]), Unverified(Review), "it is removed, which deletes the objects in it"),
+    (on(&[Removed], ANY), Unverified(Review), "it is removed or renamed"),
+
+    // How an object reaches the cluster
+    (on(&[Edited], ANY).when(leaves_its_applier), Unverified(Review), "what has applied it so far no longer does, and may prune it"),
+    (on(&[Edited], ANY).when(stops_installing), Unverified(Review), "it no longer installs lbstack's operator"),
+    (on(&[Edited], &[Values]).when(may_get_other_name), Unverified(Review), "kustomize may give it another name"),
+    (on(&[Edited], ANY), Built, BUILT),
+    (on(&[Unbuilt], ANY).when(lacks_kustomize), Unverified(Kustomize), CAUSE),
+    (on(&[Unbuilt], ANY), Unverified(Render), CAUSE),
+    (on(&[Field], &[Installation]).when(is_upgrade), Assumed(Upgrade), "it comes with another version of lbstack"),
+    (on(&[Input, Field, Hidden], ANY).at(TOOL_KEYS), Unverified(Review), "it tells a deployment tool how to apply the object"),
+
+    // Fields that the simulation reads
+    (on(&[Input], &[Container]).at(r"metadata\.labels\.pod-security.*"), Unverified(Review), "it may keep pods from starting"),
+    (on(&[Input], &[Stack]).at(r"spec\.suspend").when(is_resumed), Unverified(Review), "resuming also applies every change that was made in the meantime"),
+    (on(&[Input], &[Container, Service]).at(r"metadata\.labels").when(is_unselected), Harmless, "no selector of the stack names this label"),
+    (on(&[Input], ANY).when(is_secret), Unverified(Variables), "the configuration is secret, so nothing was simulated"),
+    (on(&[Input], &[Service]).when(shares_with_inferred), Unverified(Live), "it may conflict with the Service of a chart that shares its address"),
+    (on(&[Input], &[Service]).when(is_left_out), Unverified(Review), "the Service is left out of the simulation"),
+    (on(&[Input], &[Service, Release, Controlled]).when(is_encrypted), Unverified(Review), "its ciphertext changed"),
+    (on(&[Input], ANY), Simulated, SIMULATED),
+    (on(&[Hidden], ANY).when(is_input), Unverified(Decrypt), CAUSE),
+
+    // Metadata
+    (on(FIELDS, &[Policy]).at(r"metadata\.(labels|annotations)"), Unverified(Review), "a selector or a template may read it"),
+    (on(FIELDS, &[Controlled]).at(r".*nnotations\.(external-dns|cert-manager|gethomepage|gatus).*"), Harmless, "another controller reads it"),
+    (on(FIELDS, &[Controlled]).at("metadata"), Unverified(Review), "the controller may copy it to its Service"),
+    (on(FIELDS, ANY).at(r"metadata\.(labels|annotations)|sops|status"), Harmless, "lbstack does not read it"),
+
+    // lbstack itself
+    (on(FIELDS, &[Stack]).at(STACK_OPERATION), Harmless, NO_EFFECT),
+    (on(&[Field], &[Stack]).at(PLACEMENT).when(knows_nodes), Simulated, SIMULATED),
+    (on(&[Field], &[Stack]).at(PLACEMENT), Unverified(Live), "it selects nodes or interfaces, which are unknown"),
+    (on(&[Field], &[Stack]).at(r"spec\.nodeRules"), Unverified(Review), "the return path and the API server's address may depend on it"),
+    (on(FIELDS, &[Stack, OwnRelease, Installation]).at(VERSION), Assumed(Upgrade), "it selects the version of lbstack"),
+    (on(FIELDS, &[OwnRelease, Installation]).at(OPERATOR_PODS), Harmless, NO_EFFECT),
+
+    // Deployment tools
+    (on(FIELDS, &[Release, Controller, OwnRelease, Expanded, Applier, Dependency, Installation]).at(TIMING), Harmless, "it decides only when and how carefully a change is applied"),
+    (on(FIELDS, &[Applier]).at(r"spec\.postBuild"), Built, BUILT),
+    (on(&[Field], &[Applier]).at(FLUX_BUILD), Built, BUILT),
+    (on(&[Field], &[Applier]).at(ARGO_BUILD), Built, BUILT),
+    (on(&[Field], &[Expanded]).at(r"spec\.templates\.\.helmignore"), Unverified(Review), "it changes which templates are read"),
+    (on(&[Field], &[Expanded]).at(CHART_BUILD), Built, BUILT),
+    (on(FIELDS, &[Values]).at("data|stringData|binaryData|type"), Built, BUILT),
+    (on(FIELDS, &[Container]).at("spec"), Harmless, "only its removal deletes objects"),
+    (on(FIELDS, &[Sync]).at(r".*kustomize\.patches").when(patches_pods), Harmless, "it configures Flux's controllers"),
+    (on(FIELDS, &[Sync]).at(r"spec\.(values\.instance\.)?(sync|kustomize)"), Unverified(Review), "it decides what Flux applies"),
+    (on(FIELDS, &[Sync]).at("spec"), Harmless, "it configures Flux's controllers"),
+
+    // Services, and the charts and controllers that make them
+    (on(FIELDS, &[Service]).at(SERVICE_PROXY), Harmless, "it is no part of the request for an address"),
+    (on(FIELDS, &[Controlled]).at(r"spec\.listeners\[[^\]]*\]\.(hostname|tls|allowedRoutes)"), Harmless, "it is no part of a Service"),
+    (on(&[Field], &[Controlled]).at(r"spec\.listeners").when(keeps_ports), Harmless, "the Gateway keeps its ports"),
+    (on(&[Field], &[Release]).at(RENDERED).when(is_about_services), Unverified(Render), MAY_CONFIGURE),
+    (on(&[Field], &[Release, Controlled, Controller, Unrecognized]).when(is_about_services), Unverified(Review), MAY_CONFIGURE),
+    (on(FIELDS, &[Controlled]).at(r"spec\.(.*\.)?(envoyDeployment|envoyDaemonSet|telemetry|logging)"), Assumed(OtherSettings), "it configures pods"),
+    (on(FIELDS, &[Release, Controller, Unrecognized]).at(POD_SETTINGS), Assumed(OtherSettings), "it configures pods"),
+    (on(FIELDS, &[Release]).at(VALUES).when(|it| !may_reach_service(it) && !pinned_address(it)), Assumed(OtherSettings), "it is not about a Service"),
+    (on(FIELDS, &[Controller]).at(VALUES).when(|it| !may_reach_controller(it)), Assumed(OtherSettings), "it is not about a Service"),
+    (on(&[Field], &[Controller]).at(VERSION).when(stays_controller), Assumed(ControllerUpgrade), "it selects the version of a controller"),
+    (on(&[Field], &[Controller]), Unverified(Review), "it may configure the controller of a load balancer"),
+    (on(&[Field], &[Release]).at(VALUES), Unverified(Render), MAY_CONFIGURE),
+    (on(&[Field], &[Release, Dependency, Expanded]).at(RENDERED), Unverified(Render), "only the rendered output shows its effect"),
+    (on(&[Hidden], ANY), Unverified(Decrypt), CAUSE),
 ];
 
-/// The account of a changed field, and its reason.
-pub(super) fn of_field(role: Role, field: &str) -> (Account, &'static str) {
+/// Selects the changes of a rule.
+#[derive(Clone, Copy)]
+struct Matcher {
+    kinds: &'static [Kind],
+    roles: &'static [Role],
+    /// A regular expression for the field or one of its parents.
+    field: Option<&'static str>,
+    condition: fn(&Change<'_>) -> bool,
+}
+
+const fn on(kinds: &'static [Kind], roles: &'static [Role]) -> Matcher {
+    Matcher { kinds, roles, field: None, condition: |_| true }
+}
+
+impl Matcher {
+    const fn at(self, field: &'static str) -> Self {
+        Self { field: Some(field), ..self }
+    }
+
+    const fn when(self, condition: fn(&Change<'_>) -> bool) -> Self {
+        Self { condition, ..self }
+    }
+
+    fn matches(&self, change: &Change<'_>, compiled: &OnceLock<Option<Regex>>) -> bool {
+        let regex = |pattern| compiled.get_or_init(|| Regex::new(&format!(r"^(?:{pattern})(?:$|[.\[])")).ok());
+        self.kinds.contains(&change.kind)
+            && (self.roles.is_empty() || self.roles.contains(&change.role))
+            && self.field.is_none_or(|pattern| regex(pattern).as_ref().is_some_and(|it| it.is_match(&change.field)))
+            && (self.condition)(change)
+    }
+}
+
+pub(super) fn classify(change: &Change<'_>) -> Line {
     static COMPILED: [OnceLock<Option<Regex>>; RULES.len()] = [const { OnceLock::new() }; RULES.len()];
-    let found = RULES.iter().zip(&COMPILED).find(|((roles, pattern, ..), regex)| {
-        let compile = || Regex::new(&format!(r"^(?:{pattern})(?:$|[.\[])")).ok();
-        (roles.is_empty() || roles.contains(&role))
-            && regex.get_or_init(compile).as_ref().is_some_and(|it| it.is_match(field))
-    });
-    found.map_or((Gap(fix_for(role, field)), "no rule covers this field"), |((.., account, reason), _)| {
-        (*account, reason)
-    })
-}
-
-/// Rendering settles what a chart and its values do, but not what the tool that installs it does.
-pub(super) fn fix_for(role: Role, field: &str) -> Fix {
-    let is_chart = [
-        "spec.values",
-        "spec.chart",
-        "spec.postRenderers",
-        "spec.templates",
-        "spec.dependencies",
-        "spec.ref",
-        "spec.url",
-    ];
-    let is_chart = is_chart.iter().any(|prefix| field.starts_with(prefix));
-    if is_chart && [Release, Dependency, Silent, Expanded].contains(&role) { Fix::Render } else { Fix::Diff }
-}
-
-/// Whether a text names a load balancer, one of its annotations, or one of lbstack's kinds.
-pub(super) fn mentions_service(text: &str) -> bool {
-    let words = text.split(|it: char| !it.is_ascii_alphanumeric() && !"./-".contains(it));
-    ["oadBalancer", "\"loadbalancer\"", "load_balancer", "lbstack.dev"].iter().any(|word| text.contains(word))
-        || words.filter(|word| word.contains('/')).any(is_request_annotation)
-}
-
-/// Whether a text has an address of one of the ranges.
-pub(super) fn has_address(text: &str, ranges: &[AddressRange]) -> bool {
-    let words = text.split(|it: char| !it.is_ascii_hexdigit() && !".:".contains(it));
-    words.filter_map(|word| word.parse().ok()).any(|address| ranges.iter().any(|range| range.contains(address)))
+    let rule = RULES.iter().zip(&COMPILED).find(|((matcher, ..), compiled)| matcher.matches(change, compiled));
+    let (assessment, reason) =
+        rule.map_or((Unverified(Review), UNCOVERED), |((_, assessment, reason), _)| (*assessment, *reason));
+    let (document, reason) = (&change.new.object.document, if reason == CAUSE { &change.cause } else { reason });
+    Line {
+        place: change.place.clone(),
+        object: if change.role == Stack { document.title() } else { document.qualified_title() },
+        reason: if change.field.is_empty() { reason.to_owned() } else { format!("{}: {reason}", change.field) },
+        assessment,
+    }
 }
 
 #[cfg(test)]

@@ -7,14 +7,14 @@ use gitops::cluster::Layout;
 use operator_core::simulation::{Commit, Decision, Simulation};
 use operator_core::stack::configuration::accept::digest_of_offered;
 
-use super::account::Accounts;
-use super::clusters::Change;
+use super::clusters::ClusterChange;
+use super::context::Context;
 use super::matching::{self, Matches};
 use super::outcome::{Effects, Impact};
 use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
-use super::{approval, services, unknown};
+use super::{advice, approval, changes, requests, rules, services, unknown};
 use crate::repository::desired::Desired;
 use crate::repository::finding::Finding;
 use crate::repository::schema::Schemas;
@@ -32,7 +32,7 @@ pub(super) struct History<'a, 'options> {
 /// Works out the effect of a change, and writes it into `plan`.
 pub(super) fn fill(
     plan: &mut Plan,
-    Change { index, mut old, mut new, files: mut lines, .. }: Change,
+    ClusterChange { index, mut old, mut new, files: mut lines, .. }: ClusterChange,
     mut world: World,
     history: History<'_, '_>,
     schemas: &mut Schemas,
@@ -46,8 +46,10 @@ pub(super) fn fill(
     if is_sealed_and_unchanged(&old, &new) {
         new.findings = new.findings.into_iter().map(Finding::into_warning).collect();
         new.report(app_findings(&old, &new));
-        lines.extend(Accounts { versions: [&old, &new], live, matched: &matched, waiting: None }.of_objects());
+        let context = Context { old: &old, new: &new, live, matched: &matched, waiting: None, nodes: &[] };
+        lines.extend(changes::of_objects(&context).iter().map(rules::classify));
         plan.notes.push("The configuration has a secret variable, so no address was simulated.".to_owned());
+        plan.notes.extend(advice::notes(&lines, false, history.reader.options, &old));
         plan.conclude(lines, Effects::Harmless);
         plan.result = if new.has_errors() { Impact::Invalid } else { plan.result };
         plan.findings = new.findings;
@@ -90,13 +92,18 @@ pub(super) fn fill(
             unknown::add_unlabelled(&mut old, &before);
         }
         let waiting = Some(services::waiting(&before).collect());
-        let accounts = Accounts { versions: [&old, &new], live, matched: &matched, waiting };
-        lines.extend(accounts.of_objects());
-        lines.extend(accounts.of_stack([&before, &after], &world.nodes));
+        let context = Context { old: &old, new: &new, live, matched: &matched, waiting, nodes: &world.nodes };
+        let stack = new.stack().map(|stack| gitops::Object::new(stack.document.clone()));
+        let of_stack = stack.iter().flat_map(|stack| changes::of_stack(&context, stack, [&before, &after]));
+        lines.extend(changes::of_objects(&context).into_iter().chain(of_stack).map(|it| rules::classify(&it)));
         let effects = plan.compare(&before, &after, &world.nodes, (&old, &new));
         if matches!(effects, Effects::Harmless) {
             lines.extend(unknown::abandoned(&old, &before, &after));
         }
+        let (unmet, warnings) = requests::unmet((&old, &before), (&new, &after));
+        plan.unmet = unmet;
+        new.report(warnings);
+        plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, &old));
         plan.conclude(lines, effects);
         approval::add(plan, &before, &after, new.stack().is_some());
     }

@@ -6,7 +6,7 @@ use operator_core::stack::configuration::approval::losses::{PoolChange, includes
 use serde::Serialize;
 
 use super::announcements::content_of;
-use super::outcome::{Account, Fix, Line};
+use super::outcome::{Assessment, Fix, Line};
 use super::services::{is_served, waiting};
 use crate::repository::desired::Desired;
 use crate::repository::unread::{LoadBalancer, Unread};
@@ -44,14 +44,14 @@ pub(super) fn keep_left_out(old: &Desired, new: &mut Desired) -> Vec<Line> {
         let key = service.filter(|key| !new.services.contains_key(key));
         if let Some((key, former)) = key.and_then(|key| old.services.get_key_value(&key)) {
             new.services.insert(key.clone(), former.clone());
-            lines.push(Line { place, object, reason, account: Account::Gap(Fix::Diff) });
+            lines.push(Line { place, object, reason, assessment: Assessment::Unverified(Fix::Review) });
         }
     }
     lines
 }
 
-/// The gaps for Services that keep an address which lbstack no longer manages. No announcement of it may be withdrawn,
-/// as when a static route leads to it, but another Service can now get it.
+/// The Services that keep an address which lbstack no longer manages. Another Service can now get that address, even if
+/// no announcement is withdrawn because a static route leads to it.
 pub(super) fn abandoned(old: &Desired, before: &Decision, after: &Decision) -> Vec<Line> {
     let was_served = |key| before.services.get(key).is_some_and(is_served);
     let left =
@@ -59,7 +59,7 @@ pub(super) fn abandoned(old: &Desired, before: &Decision, after: &Decision) -> V
     let line = |key| {
         let place = old.services.get(key).map(|it| it.place.clone()).or_else(|| Some(old.stack()?.document.place()))?;
         let reason = "lbstack no longer reserves its address".to_owned();
-        Some(Line { place, object: format!("Service {key}"), reason, account: Account::Gap(Fix::Diff) })
+        Some(Line { place, object: format!("Service {key}"), reason, assessment: Assessment::Unverified(Fix::Review) })
     };
     left.filter_map(|(key, _)| line(key)).collect()
 }

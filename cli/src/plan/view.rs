@@ -108,7 +108,7 @@ impl<'a> View<'a> {
 }
 
 /// A template that names its kinds cannot make a Service unless that is one of them, or it defines a part of others.
-fn may_make_service(template: &str) -> bool {
+pub(super) fn may_make_service(template: &str) -> bool {
     let kinds = template.lines().filter_map(|line| line.strip_prefix("kind:")?.split_whitespace().next());
     let kinds = Vec::from_iter(kinds.map(|kind| kind.trim_matches(['"', '\''])));
     kinds.is_empty()

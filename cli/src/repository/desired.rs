@@ -106,7 +106,7 @@ pub(crate) struct Desired {
     pub(crate) apps: AppFindings,
     pub(crate) unread: Vec<Unread>,
     /// The charts, Gateways and other objects that can make Services, by their index in `entries`.
-    pub(crate) makers: BTreeMap<usize, inferred::Maker>,
+    pub(crate) sources: BTreeMap<usize, inferred::ServiceSource>,
     /// The indices in `entries` of the objects that install lbstack's operator.
     pub(crate) installation: BTreeSet<usize>,
     pub(crate) configuration: Configuration,
@@ -141,7 +141,7 @@ impl Desired {
             } else if entry.opaque.is_some()
                 || [is_any_release, is_gateway, embeds_load_balancer].iter().any(|is| is(document))
             {
-                desired.add_maker(index, &entries);
+                desired.add_source(index, &entries);
             }
         }
         desired.entries = entries;

@@ -115,6 +115,11 @@ impl Configuration {
         found
     }
 
+    /// Whether the text of some manifests may define a part of the configuration.
+    pub(crate) fn is_named_in(&self, text: &str) -> bool {
+        mentions_lbstack(text) || self.referenced.iter().any(|name| text.contains(name))
+    }
+
     pub(crate) fn has(&self, document: &Document) -> bool {
         is_lbstack(document)
             || is_release(document, &self.charts)

@@ -16,7 +16,7 @@ use super::values;
 
 /// The real kustomize builds the units that read a `changed` file, and those that cannot be built without it.
 pub(crate) fn options(vars: Vars, changed: BTreeSet<PathBuf>) -> Options {
-    Options { vars, changed: Some(changed), interest: Some(interest) }
+    Options { vars, changed: Some(changed), interest: Some(interest), keeps_variables: false }
 }
 
 fn interest(objects: &[Object]) -> Interest {

@@ -23,6 +23,11 @@ impl VarArgs {
         self.load_with(&self.vars_from, |path| read_bytes(path, MAX_FILE_BYTES))
     }
 
+    /// The names that `--var` sets.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.vars.iter().filter_map(|text| Some(assignment(text)?.0))
+    }
+
     /// Like [`Self::load`], with other files and another way to read them.
     pub(crate) fn load_with(
         &self,

@@ -174,3 +174,12 @@ fn the_action_settles_a_chart_upgrade_with_rendered_versions() {
     runner.script("new render.yaml", &rendered("shop-server"));
     runner.push("release.yaml", &release(5)).expect(3, &["lbstack plan: disruptive", "web/shop"]);
 }
+
+#[test]
+fn the_action_fails_on_a_request_that_cannot_be_met_only_if_it_is_strict() {
+    let Some(mut runner) = Runner::new() else { return };
+    let outside = |name| service(name, "annotations: {lbstack.dev/loadBalancerIPs: 198.51.100.1}");
+    runner.push("new.yaml", &outside("c")).expect(0, &["lbstack plan: safe, but 1 new request cannot be met"]);
+    runner.inputs.push(("INPUT_STRICT", "true"));
+    runner.push("new.yaml", &outside("d")).expect(3, &["web/d"]);
+}

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::layouts::release;
 use crate::{Checkout, Run, lbstack};
 
 /// A repository with one commit of a case's files.
@@ -171,4 +172,115 @@ fn convert_hides_a_password_in_braces() {
 #[test]
 fn convert_warns_that_kube_vip_keeps_its_session() {
     case("convert-kube-vip-bgp-api").run("convert kube-vip.yaml").expect(0, &["only one session per node address"]);
+}
+
+fn plan_of(name: &str, flags: &str) -> Run {
+    case(&format!("plan-{name}")).run(&format!("plan ./before ./after --offline{flags}"))
+}
+
+#[test]
+fn controller_is_part_of_its_load_balancer() {
+    plan_of("gateway-controller-moved", "")
+        .expect(3, &["HelmRelease edge/envoy-gateway", "Namespace edge", "controller"]);
+    plan_of("cilium-ingress-off", "").expect(3, &["ingressController.enabled", "Unknown: "]);
+    for (old, new, code) in [
+        ("1.0.0", "1.1.0", 0),
+        ("replicas: 2", "replicas: 3", 0),
+        ("interval: 1h", "targetNamespace: other", 3),
+        (
+            "deployment: {replicas: 2}",
+            "config: {envoyGateway: {provider: {kubernetes: {deploy: {type: GatewayNamespace}}}}}",
+            3,
+        ),
+    ] {
+        let clone = case("plan-gateway-controller-moved/before");
+        clone.edit("apps/controller.yaml", old, new).run("plan").expect(code, &["HelmRelease edge/envoy-gateway"]);
+    }
+}
+
+#[test]
+fn listener_on_a_port_that_the_gateway_has_is_safe() {
+    for (port, code) in [(80, 0), (81, 3)] {
+        let listeners = format!("listeners:\n    - {{name: more, protocol: HTTP, port: {port}}}");
+        case("plan-gateway-controller-moved/before")
+            .edit("apps/web.yaml", "listeners:", &listeners)
+            .run("plan")
+            .expect(code, &[]);
+    }
+}
+
+#[test]
+fn new_request_that_cannot_be_met_is_in_the_headline_and_fails_a_strict_plan() {
+    for name in ["new-service-waits", "foreign-request-edited"] {
+        plan_of(name, "").expect(0, &["Safe, but 1 new request cannot be met: "]);
+        plan_of(name, " --strict -o json").expect(3, &["\"result\": \"safe\"", "\"changed\": true", "\"unmet\": ["]);
+        case(&format!("plan-{name}/after")).run("plan --strict").expect(0, &["Safe: "]);
+    }
+    plan_of("foreign-request-edited", "").expect(0, &["has no effect", "lbstack.dev/loadBalancerIPs"]);
+}
+
+#[test]
+fn edit_that_cannot_reach_a_service_is_safe_and_has_one_row() {
+    for name in ["harmless-dashboard-url", "harmless-sops-flux-upgrade"] {
+        plan_of(name, "").expect(0, &["Safe: "]);
+    }
+    let run = plan_of("list-entry-inserted", "");
+    assert_eq!(run.expect(0, &["This plan assumes", "Safe: "]).text.matches("HelmRelease shop/dns").count(), 1);
+}
+
+#[test]
+fn losses_come_first() {
+    let text = case("plan-safe-without-services").run("plan ./old ./new").text;
+    assert!(text.find("No longer announced").unwrap() < text.find("Configuration").unwrap(), "{text}");
+    assert!(text.contains("Disruptive: 1 address is withdrawn"), "{text}");
+}
+
+#[test]
+fn convert_announces_from_the_nodes_that_cilium_used() {
+    case("convert-exclude-label")
+        .run("convert .")
+        .expect(0, &["ignoreExcludeLabel: true", "operator: Exists"])
+        .hides("warning");
+}
+
+#[test]
+fn convert_reads_what_the_repository_applies() {
+    let clone = case("convert-unlisted-file");
+    clone.run("convert .").expect(0, &["bgpAdvertisements", "warning: retired.yaml:1"]).hides("l2Advertisements");
+    clone.run("convert . retired.yaml").expect(0, &["l2Advertisements"]);
+    let patch =
+        "patches: [{target: {name: lan}, patch: '[{op: replace, path: /spec/blocks/0/stop, value: 192.0.2.245}]'}]";
+    clone.write(
+        "kustomization.yaml",
+        &format!("resources: [pool.yaml, routed.yaml, retired.yaml, cilium.yaml]\n{patch}")
+            .replace("name: lan", "kind: CiliumLoadBalancerIPPool"),
+    );
+    for (on, kept, left_out) in
+        [("l2announcements", "l2Advertisements", "bgpPeers"), ("bgpControlPlane", "bgpPeers", "l2Advertisements")]
+    {
+        clone.write("cilium.yaml", &release("cilium", &format!("values: {{{on}: {{enabled: true}}}}")));
+        clone.run("convert .").expect(0, &["192.0.2.240-192.0.2.245", kept, "Cilium ignores it"]).hides(left_out);
+    }
+}
+
+#[test]
+fn convert_names_our_chart_values_and_lists_the_others_on_one_line() {
+    let clone = case("convert-chart-monitoring");
+    let run =
+        clone.edit("input.yaml", "values:", "values:\n    fullnameOverride: lb\n    tls: {min: 3}").run("convert .");
+    let ours =
+        ["monitoring.podMonitors", "monitoring.alerts", "operator.resources", "carried over: fullnameOverride, tls\n"];
+    assert_eq!(warnings(run.expect(0, &ours).hides("misspelt")), 4);
+    clone
+        .edit("input.yaml", "tls: {min: 3}", "speaker: {enabled: false}")
+        .run("convert .")
+        .expect(0, &["advertise: None"]);
+}
+
+#[test]
+fn convert_names_a_template_and_a_refused_block() {
+    case("convert-chart-template")
+        .run("convert .")
+        .expect(1, &["templates/pool.yaml", "`helm template . | lbstack convert -`"]);
+    case("convert-mapped-block").run("convert .").expect(1, &["input.yaml:5", "IPv4-mapped"]).hides("must be a CIDR");
 }

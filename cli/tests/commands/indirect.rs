@@ -1,7 +1,7 @@
 //! Commits that can take an address away without an edit of a Service's own manifest, or of values that look like one.
 
-use crate::accounts::manifest;
 use crate::layouts::{argo, flux, pinned, release, with_stack};
+use crate::rules::manifest;
 use crate::{Checkout, pool, service, stack};
 
 /// The text of a file, and the text that the commit gives it.
@@ -291,7 +291,11 @@ fn source_that_may_hold_the_crd_of_a_gateway_is_not_safe_to_remove() {
         format!("resources: {:?}", Vec::from_iter(paths.iter().map(|it| format!("https://example.com/{it}"))))
     };
     let old = remote(&["gateway-api/v1", "other"]);
-    let plan = |new| edited(&[same("a.yaml", &gateway), ("crds/kustomization.yaml", &old, &remote(new))]).plan("");
+    let plan = |new| {
+        edited(&[same("a.yaml", &gateway), ("crds/kustomization.yaml", &old, &remote(new))])
+            .write("live.txt", "{kind: List, items: []}")
+            .plan("--services live.txt")
+    };
     assert_eq!(
         [plan(&["other"]), plan(&["gateway-api/v2", "other"]), plan(&["gateway-api/v1"])],
         ["3: ", "0: ", "0: "]
@@ -312,4 +316,35 @@ fn service_that_loses_its_namespace_is_another_service() {
     let old = service("a", "");
     let plan = edited(&[("a.yaml", &old, &old.replace("namespace: web, ", ""))]).plan("");
     assert!(plan.starts_with("3: lose web/a, gain default/a"), "{plan}");
+}
+
+#[test]
+fn flux_operator_matters_only_where_it_can_reach_a_load_balancer() {
+    let of = |kind: &str, spec: &str| manifest("fluxcd.controlplane.io/v1", kind, "a", &format!("spec: {spec}"));
+    let web = service("a", "");
+    for (path, target, code) in
+        [("./deploy/<< inputs.id >>", "Deployment", 0), ("./<< inputs.id >>", "Kustomization", 3)]
+    {
+        let set = of("ResourceSet", &format!("{{resources: [{{kind: Kustomization, spec: {{path: '{path}'}}}}]}}"));
+        let old = set + &of("ResourceSetInputProvider", "{url: old}");
+        let instance =
+            of("FluxInstance", &format!("{{kustomize: {{patches: [{{target: {{kind: {target}}}, patch: old}}]}}}}"));
+        for text in [old, instance] {
+            assert_exit_code(
+                code,
+                "plan",
+                &[&[same("web/a.yaml", &web), ("flux/a.yaml", &text, &text.replace("old", "new"))]],
+            );
+        }
+    }
+}
+
+#[test]
+fn chart_that_only_names_the_fields_of_appliers_applies_nothing() {
+    let with = |chart| release(chart, "values: {metric: [spec, sourceRef, name]}");
+    assert_exit_code(
+        0,
+        "plan",
+        &[&[same("b/b.yaml", &service("b", "")), ("a.yaml", &with("app"), &with("app, version: 2.0.0"))]],
+    );
 }

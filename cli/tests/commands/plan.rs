@@ -181,3 +181,16 @@ fn api_server_address_is_safe_to_add_and_disruptive_to_change() {
         clone.run("plan --offline").expect(3, &["Disruptive", effect]);
     }
 }
+
+#[test]
+fn manifests_of_the_guides_give_the_addresses_that_they_promise() {
+    let blocks = |page| {
+        Vec::from_iter(crate::read(page).split("```").filter_map(|it| it.strip_prefix("yaml")).map(str::to_owned))
+    };
+    let ingress = blocks("docs/ingress.md");
+    let plan = Checkout::with(&[("all.yaml", &ingress[0])]).write("all.yaml", &ingress.join("---")).plan("--strict");
+    assert_eq!(plan, "0: gain ingress/traefik 192.0.2.250, gain ingress/web 192.0.2.251, gain mail/mail 192.0.2.240");
+    for page in ["README.md", "docs/sizing.md", "docs/stack.md"] {
+        Checkout::with(&[("stack.yaml", &blocks(page)[0])]).run("validate .").expect(0, &["Valid: 1 lbstack object"]);
+    }
+}

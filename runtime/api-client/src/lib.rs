@@ -6,6 +6,7 @@
 //! The client repeats no request. kube's own retries would hide a failing server from the caller for minutes.
 
 pub mod error;
+mod proxy;
 mod utf8;
 pub mod watch;
 
@@ -55,23 +56,30 @@ impl Timeouts {
 pub fn new(mut config: Config, timeouts: Timeouts) -> kube::Result<Client> {
     (config.connect_timeout, config.read_timeout) = (Some(timeouts.connect), Some(timeouts.read));
     (config.default_retry, config.reset_reader_on_write) = (false, true);
-    // Keepalive probes would reach only the proxy.
-    let client = if config.proxy_url.is_some() { Client::try_from(config)? } else { direct(config, timeouts.dead)? };
+    let client = layers(config, timeouts.dead)?;
     let namespace = client.default_namespace().to_owned();
     let service = tower::service_fn(move |request| send(client.clone(), request));
     Ok(ClientBuilder::new(service, namespace).with_layer(&utf8::layer()).build())
 }
 
 /// kube's builder offers no way to configure the TCP connector, so this stacks the same layers on our own.
-fn direct(config: Config, dead: Duration) -> kube::Result<Client> {
+fn layers(config: Config, dead: Duration) -> kube::Result<Client> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_keepalive(Some(KEEPALIVE));
     tcp.set_keepalive_interval(Some(KEEPALIVE));
     tcp.set_tcp_user_timeout(Some(dead));
+    let proxy = proxy::of(&config, |name| std::env::var(name).ok())?;
     let tcp = tower::service_fn(move |server: Uri| {
-        let tcp = tcp.clone();
-        hedged(CONNECT_INTERVAL, CONNECT_REPEATS, move || tcp.clone().oneshot(server.clone()))
+        let (tcp, proxy) = (tcp.clone(), proxy.clone());
+        async move {
+            match proxy {
+                Some(proxy) => proxy::connect(proxy, tcp, server).await,
+                None => {
+                    Ok(hedged(CONNECT_INTERVAL, CONNECT_REPEATS, move || tcp.clone().oneshot(server.clone())).await?)
+                }
+            }
+        }
     });
     let mut connector = TimeoutConnector::new(config.rustls_https_connector_with_connector(tcp)?);
     connector.set_connect_timeout(config.connect_timeout);

@@ -4,12 +4,13 @@ use e2e::harness::Suite;
 use e2e::lab::LabOptions;
 
 mod cluster;
+mod connection;
 mod flux;
 mod from_git;
 mod helm;
 mod helm_release;
 mod manifests_to_chart;
-mod manual;
+pub(crate) mod manual;
 mod metallb;
 mod mistake;
 mod monitoring;
@@ -20,6 +21,7 @@ mod terraform;
 pub(crate) const SUITE: Suite = Suite {
     name: "install",
     areas: &[
+        ("connection", connection::TESTS),
         ("quick_start", quick_start::TESTS),
         ("release", release::TESTS),
         ("helm_release", helm_release::TESTS),

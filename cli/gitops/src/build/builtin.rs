@@ -20,7 +20,7 @@ const MAX_KUSTOMIZATIONS: usize = 5000;
 const EXACT_FIELDS: &str = "apiVersion kind metadata resources bases components namespace namePrefix nameSuffix labels \
     commonLabels commonAnnotations patches patchesStrategicMerge patchesJson6902 configMapGenerator secretGenerator \
     generatorOptions helmCharts images replicas replacements vars transformers configurations sortOptions";
-/// The kind of the stand-in for the output of a kustomization's `generators`.
+/// The kind of the stand-in for the output of a kustomization's built-in `generators`.
 pub(super) const GENERATORS: &str = "generators of";
 
 /// An object during a build.
@@ -103,13 +103,17 @@ impl Builder<'_> {
         self.add_listed(&mut layer, "bases")?;
         generate::run(&mut layer);
         layer.add(helm::of_kustomization(self.files, directory, kustomization, &mut self.problems));
+        let external = generate::external(self.files, directory, kustomization);
         if let Some(entry) = kustomization.part("generators") {
-            layer.add([Object::stand_in(&entry, (GENERATORS, &layer.name()), json!({}), "only kustomize runs them")]);
+            let (kind, spec) =
+                external.as_ref().map_or((GENERATORS, json!({})), |it| ("plugin of", json!({"files": it})));
+            layer.add([Object::stand_in(&entry, (kind, &layer.name()), spec, "only kustomize runs its generators")]);
         }
         self.add_listed(&mut layer, "components")?;
         transform::run(&mut layer);
         for field in kustomization.value.as_object().into_iter().flat_map(|fields| fields.keys()) {
-            let is_exact = EXACT_FIELDS.split(' ').any(|known| known == field);
+            let is_exact =
+                EXACT_FIELDS.split(' ').any(|known| known == field) || (field == "generators" && external.is_some());
             layer.guess(field, Accuracy::Approximate, |_| !is_exact);
         }
         self.parents.pop();

@@ -5,11 +5,11 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::builtin::{Layer, Resource};
-use super::texts;
+use super::{references, texts};
 use crate::files::Files;
 use crate::tree::{name_of, normalize};
-use crate::yaml::Document;
 use crate::yaml::field::items;
+use crate::yaml::{self, Document};
 use crate::{Accuracy, Guess, Object};
 
 /// Each generator, the kind that it makes, and the field for the data.
@@ -43,8 +43,43 @@ pub(super) fn run(layer: &mut Layer<'_>) {
             fill(document, data_field, generator, (layer.files, layer.directory));
             let has_hash = option("disableNameSuffixHash") != Some(&Value::Bool(true));
             guesses.extend(has_hash.then(|| Guess::new(owner, field, Accuracy::Names)));
+            let remote =
+                |entry: &str| Guess { basis: Some(entry.into()), ..Guess::new(owner, field, Accuracy::Remote) };
+            guesses.extend(texts(&generator["files"]).filter(|entry| is_remote_file(entry)).map(remote));
         }
     }
+}
+
+/// Removes the files that the generators of a kustomization would fetch. A step that needs such a file then fails.
+pub(super) fn remove_remote_files(kustomization: &mut Value) {
+    for (field, ..) in GENERATORS {
+        let generators = kustomization.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten();
+        let lists = generators.filter_map(|generator| generator.get_mut("files")?.as_array_mut());
+        lists.for_each(|files| files.retain(|entry| !entry.as_str().is_some_and(is_remote_file)));
+    }
+}
+
+fn is_remote_file(entry: &str) -> bool {
+    entry.contains("://")
+}
+
+/// If all `generators` of a kustomization are programs of their own, such as KSOPS: the text of their configurations and
+/// of the files that those name. Such generators only add objects, so the rest can be built without them.
+pub(super) fn external(files: &Files<'_>, directory: &Path, kustomization: &Document) -> Option<Value> {
+    let mut inputs = Vec::new();
+    for entry in texts(kustomization.value.get("generators")?) {
+        let text = files.text(&normalize(&directory.join(entry))).unwrap_or_else(|| entry.to_owned());
+        for plugin in yaml::parse("", &text).ok()? {
+            if ["", "builtin"].contains(&plugin.api_version()) {
+                return None;
+            }
+            inputs.extend(
+                references::of(&plugin).iter().filter_map(|(_, name)| files.text(&normalize(&directory.join(name)))),
+            );
+        }
+        inputs.push(text);
+    }
+    Some(inputs.concat().into())
 }
 
 fn fill(document: &mut Document, data_field: &str, generator: &Value, (files, directory): (&Files<'_>, &Path)) {

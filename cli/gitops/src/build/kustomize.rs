@@ -5,23 +5,25 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::rc::Rc;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use serde_json::{Value, json};
 
 use super::references::{self, is_remote};
-use super::{Build, FILE_NAMES, PLUGIN_FIELDS, RESOURCE_FIELDS, builtin, is_kustomization, kustomization_in, texts};
+use super::{
+    Build, FILE_NAMES, PLUGIN_FIELDS, RESOURCE_FIELDS, builtin, generate, is_kustomization, kustomization_in, texts,
+};
 use crate::files::{self, Files};
 use crate::tree::absolute;
 use crate::yaml::{self, Document};
 
 /// kustomize's time grows with the square of the number of objects.
 pub(super) const MAX_OBJECTS: usize = 1000;
-pub(super) const NOT_INSTALLED: &str = "neither kustomize nor kubectl is installed to render it; install one of them";
+/// The [failure](crate::Guess::failure) of a guess on a machine without a working kustomize.
+pub const NOT_INSTALLED: &str = "neither kustomize nor kubectl is installed to render it; install one of them";
 /// Flux builds with the same option.
 const OPTIONS: [&str; 2] = ["--load-restrictor", "LoadRestrictionsNone"];
 
@@ -65,8 +67,12 @@ pub(super) fn build(
     Ok(documents)
 }
 
-/// The text of a kustomization without its charts and remote resources, and with its plugins inline.
+/// The text of a kustomization without its charts, remote parts and external generators, and with its plugins inline.
 fn localize(files: &Files<'_>, directory: &Path, mut kustomization: Document) -> Result<Vec<u8>, Failure> {
+    if generate::external(files, directory, &kustomization).is_some() {
+        kustomization.value["generators"] = Value::Null;
+    }
+    generate::remove_remote_files(&mut kustomization.value);
     if let Some(fields) = kustomization.value.as_object_mut() {
         fields.retain(|key, value| !key.starts_with("helm") && key != "<<" && !value.is_null());
         // kustomize refuses a kustomization without any field.
@@ -136,15 +142,18 @@ fn run(copy: &BTreeMap<PathBuf, Vec<u8>>, directory: &Path, name: &str) -> anyho
         let mut command = Command::new(program);
         // kustomize runs git for more forms of address than `is_remote` knows.
         command.env("GIT_ALLOW_PROTOCOL", "none");
-        let output = match command.arg(verb).args(OPTIONS).arg(place(directory)).stdin(Stdio::null()).output() {
-            Err(error) if error.kind() == ErrorKind::NotFound => continue,
-            output => output.with_context(|| format!("{program} cannot be started"))?,
+        let Ok(output) = command.arg(verb).args(OPTIONS).arg(place(directory)).stdin(Stdio::null()).output() else {
+            continue;
         };
         if output.status.success() {
             return Ok(files::parse(name, output.stdout)?
                 .into_iter()
                 .map(|it| Document::new(name, it.value))
                 .collect());
+        }
+        // The shim of a version manager fails in the same way when no version is selected.
+        if !Command::new(program).args([verb, "--help"]).stdin(Stdio::null()).output()?.status.success() {
+            continue;
         }
         // kustomize quotes the patches and objects that it cannot handle.
         let stderr = String::from_utf8_lossy(&output.stderr).replace(&*root.to_string_lossy(), "");

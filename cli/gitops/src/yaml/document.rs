@@ -97,7 +97,7 @@ pub struct Document {
     pub(super) file: Arc<str>,
     pub(super) lines: Lines,
     /// For a generated ConfigMap, the file from which each key was made.
-    pub(crate) key_files: Vec<(String, String)>,
+    pub key_files: Vec<(String, String)>,
 }
 
 impl Document {

@@ -2,6 +2,9 @@
 
 use serde_json::Value;
 
+/// Maximum nesting of maps and lists.
+pub(super) const MAX_DEPTH: usize = 64;
+
 /// One step of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step<'a> {
@@ -35,7 +38,7 @@ pub fn nest(path: &str, value: Value) -> Value {
 
 /// Sets a value as `helm --set` does: `[0]` is an item of a list, and `\.` is a dot within a key.
 pub fn set(mut target: &mut Value, path: &str, value: Value) {
-    for step in path.replace("\\.", "\0").split(['.', '[']).take(super::load::MAX_DEPTH) {
+    for step in path.replace("\\.", "\0").split(['.', '[']).take(MAX_DEPTH) {
         let index = step.strip_suffix(']').and_then(|index| index.parse::<u16>().ok()).map(usize::from);
         if let Some(index) = index {
             let mut list = target.as_array_mut().map(std::mem::take).unwrap_or_default();

@@ -11,9 +11,8 @@ use serde_json::{Map, Number, Value};
 use serde_yaml::granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, StrInput, Tag};
 
 use super::document::{Document, Error, Lines, Place};
+use super::field::MAX_DEPTH;
 
-/// Maximum nesting of maps and lists.
-pub(super) const MAX_DEPTH: usize = 64;
 /// Maximum size of one object in memory. etcd stores no object of more than 1.5 MiB.
 const MAX_OBJECT_BYTES: usize = 64 << 20;
 /// Maximum size of everything that the anchors and aliases of one file copy.

@@ -94,6 +94,28 @@ pub(super) fn node_address(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     findings.collect()
 }
 
+/// Cilium's eBPF programs handle some packets before nftables can.
+pub(super) fn node_rules(platform: &Platform, usage: &Usage) -> Vec<Finding> {
+    let cilium = Cilium::find(platform).filter(|cilium| cilium.replaces_kube_proxy() && usage.content.node_rules);
+    let Some(cilium) = cilium else { return Vec::new() };
+    let finding = |message: &str, fix| Finding::warning(Reason::NodeRulesBypassed, Product::Cilium, message, fix);
+    let with_gateways = usage.content.l2_advertisements.iter().filter(|it| !it.spec.gateways.is_empty());
+    let mut findings = Vec::from_iter(with_gateways.map(|advertisement| {
+        let message = format!(
+            "Cilium routes replies itself, so the gateways of L2Advertisement {} have no effect",
+            advertisement.name
+        );
+        finding(&message, "give the nodes a route to the clients through that interface, or use BGP")
+    }));
+    let drops_ports = cilium.agent.version().is_none_or(|version| version >= *DROPS_OTHER_PORTS.start());
+    if drops_ports && usage.class().is_empty() && cilium.default_ipam() == "lbipam" {
+        let message = "Cilium drops packets to a wrong port before the node rules can refuse them";
+        findings
+            .push(finding(message, "set Cilium's Helm value defaultLBServiceIPAM: none").with_severity(Severity::Note));
+    }
+    findings
+}
+
 /// Without `devices` Cilium detects the interfaces itself, and the API does not show the result.
 pub(super) fn devices(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     let Some(cilium) = Cilium::find(platform).filter(Cilium::replaces_kube_proxy) else { return Vec::new() };

@@ -107,6 +107,20 @@ fn cilium_of_unknown_version_is_a_warning() {
 }
 
 #[test]
+fn cilium_bypasses_gateways_and_with_its_own_ipam_the_refusal_of_ports() {
+    let (rules, no_ipam) = (stack(json!({"nodeRules": true})), platform("cilium", &[("ipam: lbipam", "ipam: none")]));
+    only(&platform("cilium", &[]), &rules, Reason::NodeRulesBypassed, "wrong port");
+    none(&no_ipam, &rules);
+    let dmz = json!({"name": "dmz", "interfaces": ["eth1"], "gateways": ["192.0.2.1"]});
+    only(
+        &no_ipam,
+        &stack(json!({"nodeRules": true, "l2Advertisements": [dmz]})),
+        Reason::NodeRulesBypassed,
+        "gateways of",
+    );
+}
+
+#[test]
 fn ciliums_devices_must_match_the_interface_of_an_advertisement() {
     let usage = stack(json!({"l2Advertisements": [{"name": "lan", "interfaces": ["eth1"]}]}));
     for devices in ["eth0", "eth0 br+", "eth", "'!eth1,eth+'"] {

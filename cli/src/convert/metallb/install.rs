@@ -8,7 +8,7 @@ use super::{GROUP, legacy};
 use crate::cluster::platform::is_metallb_speaker;
 use crate::convert::draft::Draft;
 use crate::convert::source::{Field, Object, of_kind};
-use crate::convert::{helm, workload};
+use crate::convert::{chart, helm, workload};
 
 /// The interfaces that MetalLB's own manifests exclude, and lbstack as well.
 const USUAL_EXCLUSIONS: &str = "^docker.* ^cbr.* ^dummy.* ^virbr.* ^lxcbr.* ^veth.* ^lo$ ^cali.* ^tunl.* ^flannel.* \
@@ -87,6 +87,12 @@ fn chart_values(values: &Object, draft: &mut Draft) {
     } else {
         legacy::config(&inline, draft);
     }
+    if !speaker.get("enabled").is_on(true) {
+        speaker
+            .get("enabled")
+            .warn("MetalLB announces nothing without speakers, so its advertisements and peers are left out");
+        draft.remove_announcements();
+    }
     speaker_pods(&speaker, draft);
     log_level(&speaker.get("logLevel"), draft);
     ignore_exclude_label(&speaker.get("ignoreExcludeLB"), draft);
@@ -98,7 +104,7 @@ fn chart_values(values: &Object, draft: &mut Draft) {
     root.skip_all(&["speaker.frr.enabled", "frrk8s.enabled", "extraDeploy", "extraObjects"]);
     root.skip_defaults(&chart_defaults());
     root.entries().iter().filter(|(key, _)| *key != "configInline").for_each(|(_, field)| field.skip_disabled());
-    values.report_unread();
+    chart::report_unread(values);
 }
 
 fn speaker_pods(source: &Field<'_>, draft: &mut Draft) {

@@ -11,7 +11,6 @@ use operator_core::address::input::view::ServiceView;
 use operator_core::stack::children::api_server;
 
 use super::chain::{Facts, Link, PEER, Rule, State};
-use super::warnings::is_api_server;
 use crate::cluster::installation::DECLARED_DEAD;
 use crate::output::list;
 
@@ -186,4 +185,9 @@ fn named(nodes: &[&str]) -> String {
     let more = nodes.len().saturating_sub(MAX_NODES);
     let shown = list(nodes.iter().take(MAX_NODES));
     if more == 0 { shown } else { format!("{shown} and {more} more") }
+}
+
+/// Whether this is an address of `spec.apiServer`.
+pub(super) fn is_api_server(facts: &Facts<'_>, address: IpAddr) -> bool {
+    facts.content.api_server.as_ref().is_some_and(|settings| settings.addresses.contains(&address))
 }

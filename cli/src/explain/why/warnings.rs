@@ -7,7 +7,7 @@ use crds::speaker::{AddressFamily, Protocol, SessionState};
 use operator_core::address::status::warnings::Warning;
 
 use super::chain::{Facts, Link, State};
-use super::nodes;
+use super::nodes::{self, is_api_server};
 use crate::cluster::platform::{Finding, Severity};
 
 /// The warnings of a node that cannot take over, which matter although another node announces the address.
@@ -50,11 +50,6 @@ pub(super) fn add(facts: &Facts<'_>, address: IpAddr, peers: &[&str], links: &mu
 pub(super) fn of_platform(finding: Finding) -> Link {
     let state = if finding.severity == Severity::Note { State::Info } else { State::Warning };
     Link { fix: Some(finding.fix), ..Link::new("Platform", state, finding.message) }
-}
-
-/// Whether this is an address of `spec.apiServer`.
-pub(super) fn is_api_server(facts: &Facts<'_>, address: IpAddr) -> bool {
-    facts.content.api_server.as_ref().is_some_and(|settings| settings.addresses.contains(&address))
 }
 
 /// Whether some established session with the peer cannot send this family.

@@ -63,16 +63,18 @@ struct Block {
 
 /// An object that can make Services which have no manifest: a chart, a remote source, a Gateway or a custom resource.
 #[derive(Debug)]
-pub(crate) struct Maker {
+pub(crate) struct ServiceSource {
     pub(crate) owner: Owner,
     pub(crate) load_balancer: LoadBalancer,
     /// It may apply other files of the repository, as helmfile does, or a chart that makes Applications.
     pub(crate) may_apply: bool,
+    /// The paths of the values that describe its `LoadBalancer` Services.
+    pub(crate) blocks: Vec<String>,
 }
 
 impl Desired {
     /// Adds the Services that can be inferred from `entries[index]`, and the object itself as unread.
-    pub(super) fn add_maker(&mut self, index: usize, entries: &[Object]) {
+    pub(super) fn add_source(&mut self, index: usize, entries: &[Object]) {
         let (entry, document) = (&entries[index], &entries[index].document);
         let (spec, owner) = (&document.value["spec"], owner_of(entry));
         let mut values = Values { layers: vec![document.clone()], ..Values::default() };
@@ -81,13 +83,19 @@ impl Desired {
             return;
         } else if let Some(reason) = entry.opaque {
             let text = spec.to_string();
-            (Vec::new(), text.contains("oadBalancer") || names_load_balancer_chart(&text), reason)
+            let is_known = match spec.get("files") {
+                // A generator such as KSOPS may make the Secret of a password.
+                Some(_) => self.configuration.is_named_in(&text),
+                None => names_load_balancer_chart(&text),
+            };
+            (Vec::new(), is_known || text.contains("oadBalancer"), reason)
         } else if is_any_release(document) {
             values = all_values(entry, |kind, name| Some(&find(entries, kind, name, document.namespace())?.document));
             add_defaults(&mut values.merged, helm::dependencies(entry).chain([(chart_of(document, entries), "")]));
             let templates = text(&spec["templates"]).replace("\\\"", "");
             let all = templates.clone() + &values.merged.to_string();
-            may_apply = APPLIER_WORDS.iter().any(|word| all.contains(word));
+            // Only a key counts. The values for Flux's metrics, for example, name these fields too.
+            may_apply = APPLIER_WORDS.iter().any(|word| all.replace('"', "").contains(&format!("{word}:")));
             let is_known = TEMPLATE_WORDS.iter().any(|word| templates.contains(word))
                 || (may_apply && names_load_balancer_chart(&all))
                 || json!([spec["postRenderers"], spec["set"]]).to_string().contains("oadBalancer")
@@ -99,11 +107,12 @@ impl Desired {
             (blocks(&json!({"spec": spec})), true, "its controller makes the Service")
         };
         let load_balancer = if is_known || !blocks.is_empty() { LoadBalancer::Known } else { LoadBalancer::Possible };
+        let paths = blocks.iter().map(|block| block.path.clone()).collect();
         blocks.into_iter().for_each(|block| self.add_block(entry, block, (&values, &owner)));
         if entry.left_out.is_none() || (is_known && entry.opaque.is_some()) {
             self.unread.push(Unread { load_balancer, ..Unread::of(document, reason) });
         }
-        self.makers.insert(index, Maker { owner, load_balancer, may_apply });
+        self.sources.insert(index, ServiceSource { owner, load_balancer, may_apply, blocks: paths });
     }
 
     fn add_block(&mut self, entry: &Object, block: Block, (values, owner): (&Values, &Owner)) {
@@ -127,14 +136,14 @@ impl Desired {
     }
 }
 
-/// The namespace and the name under which a maker installs its objects.
+/// The namespace and the name under which a source installs its objects.
 pub(crate) fn installed_as(document: &Document) -> (Option<&str>, &str) {
     let spec = &document.value["spec"];
     let namespace = spec["targetNamespace"].as_str().or(spec["destination"]["namespace"].as_str());
     (namespace.or(document.namespace()), spec["releaseName"].as_str().unwrap_or(document.name()))
 }
 
-/// The labels by which the objects of a maker are recognized.
+/// The labels by which the objects of a source are recognized.
 pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
     let (prefix, labels) = if is_gateway(document) {
         let labels = ["gateway.networking.k8s.io/gateway-name", "io.cilium.gateway/owning-gateway"];

@@ -215,7 +215,7 @@ impl Evidence {
         let (queue, pause) = match leg {
             _ if self.target.path.is_err() => return None,
             Leg::Control if !self.is_failing() || self.target.control.is_none() => return None,
-            _ if !self.differs && self.is_control_partial() && self.main.failed(1) => (Queue::Compare, QUICK / 3),
+            _ if !self.differs && self.is_control_partial() && self.main.failed(1) => (Queue::Compare, QUICK / 5),
             Leg::Control if self.control.failures < 1 << COMPARED_FAILURES && !self.control_answers() => {
                 (Queue::Compare, QUICK / 2)
             }

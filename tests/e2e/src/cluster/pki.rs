@@ -43,6 +43,7 @@ impl Authority {
         let key = KeyPair::generate().context("make the lab's root key")?;
         let certificate = parameters.self_signed(&key).context("sign the lab's root certificate")?;
         write(&directory.join("ca.crt"), certificate.pem())?;
+        write(&directory.join("ca.key"), key.serialize_pem())?;
         let tokens = KeyPair::generate().context("make the service account key")?;
         write(&directory.join("service-accounts.key"), tokens.serialize_pem())?;
         write(&directory.join("service-accounts.pub"), tokens.public_key_pem())?;

@@ -41,16 +41,14 @@ fn in_checkout(lab: &Lab) -> Result<Shell<'_>> {
 
 /// Runs every shell block of both pages, except for `make demo` and `make test`, which `make ci` runs itself.
 fn printed_commands(lab: &Lab) -> Result<()> {
-    let [install, without_a_cluster] = manual::blocks("README.md", "", "sh")?;
+    let [_run_by_ci, install, without_a_cluster] = manual::blocks("README.md", "", "sh")?;
     let [expose, remove, manifests] = manual::blocks("docs/quick-start.md", "", "sh")?;
     let shell = in_checkout(lab)?;
     install_lbstack(lab, &shell, &install)?;
     expose_a_service(lab, &shell, &expose)?;
     cluster::remove(lab, || shell.run_block(&remove).map(drop))?;
 
-    let mut commands = manual::commands(&without_a_cluster);
-    commands.retain(|line| !["make demo ", "make test "].iter().any(|recipe| line.starts_with(recipe)));
-    let shown = shell.run_block(&commands.join("\n"))?;
+    let shown = shell.run_block(&without_a_cluster)?;
     ensure!(shown.contains("1 Service drains, 1 Service gains an address"), "`plan` printed {shown}");
 
     let [archive, named] =

@@ -1,9 +1,9 @@
-//! Every changed file, object and field needs an account, and a change that has none is Unknown.
+//! Every changed file, object and field needs a rule, and a change that has none is Unknown.
 
 use crate::layouts::{argo, flux, live, pinned, release, with_stack};
 use crate::{Checkout, pool, service, stack};
 
-const GAP: [&str; 2] = ["Changed, with an unknown effect", "Unknown: "];
+const UNKNOWN: [&str; 2] = ["Changed, with an unknown effect", "Unknown: "];
 
 pub(crate) fn manifest(api_version: &str, kind: &str, metadata: &str, more: &str) -> String {
     format!("---\napiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: {metadata}}}\n{more}\n")
@@ -59,12 +59,13 @@ fn change_that_no_rule_covers_is_unknown_and_names_its_place() {
             manifest("example.com/v1", "Exposure", "a, namespace: web", "spec: {public: false}"),
             "other.yaml:5",
         ),
+        ("blog/release.yaml", String::new(), "blog/release.yaml:1"),
         ("blog/policy.yaml", policy, "blog/policy.yaml:2"),
         ("blog/twin.yaml", service("b", "").replace("LoadBalancer", "ClusterIP"), "blog/twin.yaml:2"),
         ("scripts/expose.sh", "true\n".to_owned(), "scripts/expose.sh:1"),
         (".sourceignore", "*.md\n".to_owned(), ".sourceignore:1"),
     ] {
-        cluster().write(file, &text).run("plan").expect(3, &[GAP[0], GAP[1], place]);
+        cluster().write(file, &text).run("plan").expect(3, &[UNKNOWN[0], UNKNOWN[1], place]);
     }
 }
 
@@ -78,7 +79,6 @@ fn everyday_changes_are_safe() {
         ("web/service.yaml", service("b", "annotations: {example.com/team: shop}")),
         ("flux/sync.yaml", sync("interval: 5m, dependsOn: [{name: lb}]")),
         ("blog/release.yaml", other),
-        ("blog/release.yaml", String::new()),
         ("blog/service.yaml", service("c", "")),
         ("blog/other.yaml", manifest("example.com/v1", "Database", "a", "spec: {size: 1}")),
     ] {
@@ -94,14 +94,17 @@ fn assumption_is_printed_until_the_live_services_settle_it() {
     clone.run("plan -o json").expect(0, &["\"assumed\": ["]);
     clone.run("plan --services live.txt --all").expect(0, &["Harmless"]).hides("assume");
     // No label shows which release has made this Service.
-    clone.write("live.txt", &service("proxy", "")).run("plan --services live.txt").expect(3, &GAP);
+    clone.write("live.txt", &service("proxy", "")).run("plan --services live.txt").expect(3, &UNKNOWN);
 }
 
 #[test]
 fn request_that_moves_to_another_key_or_loses_its_type_is_unknown() {
     let clone = with_stack(&[("a.yaml", &release("app", &format!("values: {}", pinned("192.0.2.5"))))]);
     for values in ["{type: LoadBalancer, spec: {loadBalancerIP: 192.0.2.5}}", "{loadBalancerIP: 192.0.2.5}"] {
-        clone.write("a.yaml", &release("app", &format!("values: {{service: {values}}}"))).run("plan").expect(3, &GAP);
+        clone
+            .write("a.yaml", &release("app", &format!("values: {{service: {values}}}")))
+            .run("plan")
+            .expect(3, &UNKNOWN);
     }
 }
 
@@ -114,7 +117,7 @@ fn rendered_output_settles_a_new_chart_version() {
         service(name, "labels: {app.kubernetes.io/instance: a}").replace("LoadBalancer", &requested)
     };
     let clone = with_stack(&[("a.yaml", &version(1))]);
-    clone.write("a.yaml", &version(2)).run("plan").expect(3, &["--rendered OLD NEW", "Unknown: "]);
+    clone.write("a.yaml", &version(2)).run("plan").expect(3, &["--rendered old.yaml new.yaml", "Unknown: "]);
     let plan = |new: &str| {
         clone.write("old.yaml", &output("app", 5)).write("new.yaml", new).plan("--rendered old.yaml new.yaml")
     };
@@ -139,7 +142,7 @@ fn encrypted_pool_blocks_only_the_changes_that_need_it() {
         ("web/service.yaml", &service("a", "")),
     ]);
     clone.write("web/deployment.yaml", &deployment("one")).run("plan").expect(0, &["Safe: "]);
-    clone.write("web/service.yaml", "").run("plan").expect(3, &GAP);
+    clone.write("web/service.yaml", "").run("plan").expect(3, &UNKNOWN);
     clone.write("web/service.yaml", &service("a", "")).write("flux/site.yaml", &secret("b"));
     for arguments in ["plan", "plan --var POOL=192.0.2.0/28"] {
         clone.run(arguments).expect(3, &["ciphertext", "--base-vars-from", "Unknown: "]);
@@ -154,7 +157,7 @@ fn file_that_moves_to_a_name_which_the_applier_skips_is_not_safe() {
     for (applier, ignore) in [(flux("web", "web", ""), "*.old.yaml"), (application, "")] {
         let clone =
             with_stack(&[("sync/a.yaml", &applier), (".sourceignore", ignore), ("web/a.yaml", &service("a", ""))]);
-        clone.write("web/a.yaml", "").write("web/a.old.yaml", &service("a", "")).run("plan").expect(3, &GAP);
+        clone.write("web/a.yaml", "").write("web/a.old.yaml", &service("a", "")).run("plan").expect(3, &UNKNOWN);
     }
 }
 

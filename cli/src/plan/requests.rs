@@ -1,0 +1,43 @@
+//! Finds the requests that a change adds and that the operator will not meet.
+
+use operator_core::address::ServiceKey;
+use operator_core::address::input::request::is_request_annotation;
+use operator_core::simulation::{Decision, Outcome};
+
+use crate::repository::desired::Desired;
+use crate::repository::finding::Finding;
+
+/// The names of the Services with such a request, and a warning for each annotation or field that will have no effect.
+pub(super) fn unmet(
+    (old, before): (&Desired, &Decision),
+    (new, after): (&Desired, &Decision),
+) -> (Vec<String>, Vec<Finding>) {
+    let (mut names, mut warnings) = (Vec::new(), Vec::new());
+    for (key, service) in &new.services {
+        let Some(Outcome { allocation, .. }) = after.services.get(key) else { continue };
+        let former = before
+            .services
+            .get(key)
+            .map(|outcome| &outcome.allocation)
+            .filter(|_| request(old, key) == request(new, key));
+        let is_new = |remark: &&String| former.is_none_or(|former| !former.ignored().contains(remark));
+        let ignored: Vec<_> = allocation.ignored().iter().filter(is_new).collect();
+        let starts_waiting =
+            allocation.waits_for().is_some() && former.is_none_or(|former| former.waits_for().is_none());
+        let is_edited = old.services.get(key).is_none_or(|former| former.facts != service.facts);
+        let is_guess = || old.unread.iter().any(|unread| unread.service.as_ref() == Some(key));
+        if is_edited && !is_guess() && (starts_waiting || !ignored.is_empty()) {
+            names.push(service.name());
+            warnings.extend(
+                ignored.iter().map(|it| service.error(format!("this request has no effect: {it}")).into_warning()),
+            );
+        }
+    }
+    (names, warnings)
+}
+
+fn request<'a>(version: &'a Desired, key: &ServiceKey) -> Option<impl PartialEq + 'a> {
+    let facts = &version.services.get(key)?.facts;
+    let annotations = Vec::from_iter(facts.annotations.iter().filter(|(key, _)| is_request_annotation(key)));
+    Some((&facts.load_balancer_ip, annotations))
+}

@@ -1,0 +1,221 @@
+//! The conditions of the rules.
+
+use std::collections::BTreeSet;
+
+use gitops::yaml::field::{follow, items};
+use gitops::{Object, helm};
+use operator_core::address::ServiceKey;
+use operator_core::address::input::request::sharing_key;
+use serde_json::{Value, json};
+
+use crate::plan::changes::Change;
+use crate::plan::context::inferred_from;
+use crate::plan::roles::Role;
+use crate::plan::text::{has_address, mentions_service};
+use crate::plan::values;
+use crate::plan::view::may_make_service;
+use crate::repository::desired::{Desired, Service, inferred, service};
+use crate::repository::kinds::{STACK, is_any_release, is_gateway};
+use crate::repository::unread::{LoadBalancer, Unread};
+
+/// The pools and charts with which another load balancer starts to give out addresses.
+const RIVAL_POOLS: [(&str, &str); 4] = [
+    ("metallb.io", "IPAddressPool"),
+    ("cilium.io", "CiliumLoadBalancerIPPool"),
+    ("purelb.io", "ServiceGroup"),
+    ("network.kubesphere.io", "Eip"),
+];
+const RIVAL_CHARTS: [&str; 4] = ["metallb", "kube-vip-cloud-provider", "purelb", "openelb"];
+
+pub(super) fn redefines_object(Change { new, twin, role, .. }: &Change<'_>) -> bool {
+    let Object { document, left_out, opaque, .. } = new.object;
+    let is_counted =
+        left_out.is_none() && opaque.is_none() && *role != Role::Container && document.kind() != helm::RELEASE;
+    is_counted && twin.is_some_and(|twin| twin.document.value != document.value || twin.bases().ne(new.object.bases()))
+}
+
+pub(super) fn acts_on_others(Change { new, .. }: &Change<'_>) -> bool {
+    new.own_role == Role::Policy
+        || (new.role == Role::Release && new.object.document.kind() == "HelmChartConfig")
+        || (new.role == Role::Dependency && new.own_role != new.role)
+}
+
+pub(super) fn is_rival(Change { new, context, .. }: &Change<'_>) -> bool {
+    let document = &new.object.document;
+    let is_rival = RIVAL_POOLS.contains(&(document.group(), document.kind()))
+        || (is_any_release(document) && RIVAL_CHARTS.contains(&inferred::chart_of(document, &context.new.entries)));
+    is_rival && new.object.left_out.is_none() && !context.old.objects.is_empty()
+}
+
+pub(super) fn holds_live_service(Change { old, context, .. }: &Change<'_>) -> bool {
+    let (document, mut services) = (&old.object.document, context.live.unwrap_or_default().iter());
+    document.kind() == "Namespace" && services.any(|service| service.key.namespace() == document.name())
+}
+
+/// Whether another unit applies the removed object too.
+pub(super) fn has_twin(change: &Change<'_>) -> bool {
+    change.twin.is_some() && change.old.object.applied_by.is_some()
+}
+
+pub(super) fn supplies_variables(Change { old, context, .. }: &Change<'_>) -> bool {
+    let mut sources =
+        context.new.entries.iter().flat_map(|it| items(&it.document.value["spec"]["postBuild"]["substituteFrom"]));
+    sources.any(|source| source["name"] == old.object.document.name())
+}
+
+pub(super) fn is_renamed_stack(change: &Change<'_>) -> bool {
+    change.old.object.document.kind() == STACK && change.context.new.stack().is_some()
+}
+
+pub(super) fn removes_stack(Change { context, .. }: &Change<'_>) -> bool {
+    context.old.stack().is_some() && context.new.stack().is_none()
+}
+
+pub(super) fn removes_inferred(Change { old, context, .. }: &Change<'_>) -> bool {
+    context.has_all_services_of(*old)
+        && inferred_from(context.old, old.object).all(|service| !context.new.services.contains_key(&service.facts.key))
+}
+
+pub(super) fn leaves_its_applier(change: &Change<'_>) -> bool {
+    let (old, new) = (change.old.object, change.new.object);
+    (old.applied_by.is_some() && old.applied_by != new.applied_by)
+        || (old.left_out.is_none() && new.left_out.is_some())
+        || (new.may_be_skipped() && !old.may_be_skipped())
+}
+
+pub(super) fn stops_installing(Change { old, new, .. }: &Change<'_>) -> bool {
+    old.own_role == Role::Installation && new.own_role != Role::Installation
+}
+
+pub(super) fn may_get_other_name(Change { old, new, .. }: &Change<'_>) -> bool {
+    old.object.guessed_fields().ne(new.object.guessed_fields())
+}
+
+pub(super) fn lacks_kustomize(change: &Change<'_>) -> bool {
+    change.cause.ends_with(gitops::NOT_INSTALLED)
+}
+
+pub(super) fn is_resumed(change: &Change<'_>) -> bool {
+    change.values[0] == true
+}
+
+/// Whether a secret variable keeps the configuration from being simulated.
+pub(super) fn is_secret(change: &Change<'_>) -> bool {
+    change.context.waiting.is_none()
+}
+
+/// Whether the changed label is one that the configuration does not name. The simulation would show the same.
+pub(super) fn is_unselected(change: &Change<'_>) -> bool {
+    let key = change.field.trim_start_matches("metadata.labels.");
+    is_secret(change) && !json!(change.context.new.commit().manifests).to_string().contains(key)
+}
+
+pub(super) fn knows_nodes(Change { context, field, .. }: &Change<'_>) -> bool {
+    context.nodes.iter().any(|node| node.interfaces.is_some() || !field.contains("Interfaces"))
+}
+
+/// Whether the simulation lacks the old version of a Service, or something that decides its address.
+pub(super) fn is_left_out(change: &Change<'_>) -> bool {
+    let (version, key, place) = (change.context.old, key_of(change), change.old.object.document.place());
+    let is_unread =
+        |it: &Unread| it.service.as_ref() == Some(&key) && it.load_balancer == LoadBalancer::Known && it.place == place;
+    is_secret(change)
+        || version.services.get(&key).is_none_or(|it| it.place != place)
+        || version.unread.iter().any(is_unread)
+}
+
+/// Whether the change would take an address from a Service that gets none in a new cluster. The real cluster may have
+/// given it one earlier.
+pub(super) fn may_hold_address(change @ Change { context, field, .. }: &Change<'_>) -> bool {
+    let waits = context.waiting.as_ref().is_some_and(|waiting| waiting.contains(&key_of(change)));
+    context.live.is_none() && waits && (field.is_empty() || field == "spec.type" || is_left_out(change))
+}
+
+/// Whether a Service has the sharing key of an inferred one, whose ports and traffic policy are unknown.
+pub(super) fn shares_with_inferred(change @ Change { context, field, .. }: &Change<'_>) -> bool {
+    let services = &context.old.services;
+    let key = services.get(&key_of(change)).and_then(|it| sharing_key(&it.facts.annotations));
+    let is_partner = |other: &Service| other.origin.is_some() && sharing_key(&other.facts.annotations) == key;
+    context.live.is_none() && !service::affects_address(field) && key.is_some() && services.values().any(is_partner)
+}
+
+pub(super) fn is_encrypted(change: &Change<'_>) -> bool {
+    json!(change.values).to_string().contains("ENC[")
+}
+
+pub(super) fn is_input(Change { context, role, old, new, field, .. }: &Change<'_>) -> bool {
+    inferred::is_request(field) || service::affects_address(field) || context.reads(*role, [*old, *new], field)
+}
+
+pub(super) fn is_upgrade(Change { context, .. }: &Change<'_>) -> bool {
+    operator_images(context.old).ne(operator_images(context.new))
+}
+
+/// Whether the key or a value has the type or the request of a Service.
+pub(super) fn is_about_services(Change { field, values, .. }: &Change<'_>) -> bool {
+    let has_type = ["ClusterIP", "NodePort"].iter().any(|name| values.contains(&json!(name)));
+    let is_request = inferred::is_request(field) && !field.contains(".labels.");
+    is_request || has_type || mentions_service(&json!([field, values]).to_string())
+}
+
+/// Whether the old value of a source without a known load balancer suggests one under keys of its own.
+pub(super) fn named_load_balancer(Change { field, values: [old, _], new, .. }: &Change<'_>) -> bool {
+    new.own_role == Role::Unread && !old.is_null() && (mentions_service(field) || mentions_service(&old.to_string()))
+}
+
+/// Whether the old value was one address of a pool. In a longer text or a list of records, an address is only mentioned.
+pub(super) fn pinned_address(Change { field, values: [old, _], context, old: before, new, .. }: &Change<'_>) -> bool {
+    let is_bare = old.as_str().is_some_and(|text| text.split(',').all(|part| crds::resolve::range(part).is_ok()));
+    before.own_role == new.own_role
+        && is_bare
+        && !field.contains("].")
+        && has_address(&old.to_string(), &context.old.ranges())
+}
+
+pub(super) fn may_reach_service(Change { field, old, new, .. }: &Change<'_>) -> bool {
+    let path = field.strip_prefix("spec.values.").unwrap_or_default();
+    let blocks = Vec::from_iter(old.source.iter().chain(&new.source).flat_map(|it| &it.blocks).map(String::as_str));
+    // The templates of a local chart show which values they read, and so does a value that is a template itself.
+    let (spec, top) = (&old.object.document.value["spec"], path.split(['.', '[']).next().unwrap_or_default());
+    let templates = spec["templates"].as_object().into_iter().flatten().filter_map(|(_, text)| text.as_str());
+    let inline = json!([spec["values"], Vec::from_iter(old.object.values.iter().map(|it| &it.value))]).to_string();
+    let reads = |text: &str| text.contains(&format!(".Values.{top}"));
+    path.is_empty()
+        || values::may_reach_service(path, &blocks)
+        || templates.filter(|text| may_make_service(text)).chain([&*inline]).any(reads)
+        || items(&spec["dependencies"]).any(|it| it["condition"].as_str().is_some_and(|paths| paths.contains(path)))
+}
+
+pub(super) fn may_reach_controller(change: &Change<'_>) -> bool {
+    change.field.strip_prefix("spec.values.").is_none_or(values::may_reach_controller)
+}
+
+pub(super) fn keeps_ports(Change { old, new, .. }: &Change<'_>) -> bool {
+    let [before, after] = [old, new].map(|side| {
+        let listeners = items(&side.object.document.value["spec"]["listeners"]);
+        BTreeSet::from_iter(listeners.map(|it| json!([it["port"], it["protocol"]]).to_string()))
+    });
+    is_gateway(&old.object.document) && before == after
+}
+
+/// Whether the edited item of a list of patches is for a Deployment or its account, in each version that has the item.
+pub(super) fn patches_pods(Change { old, new, field, .. }: &Change<'_>) -> bool {
+    let item = field.split_inclusive(']').next().unwrap_or_default();
+    let patches: Vec<_> = [old, new].iter().filter_map(|side| follow(&side.object.document.value, item).1).collect();
+    !patches.is_empty()
+        && patches.iter().all(|it| ["Deployment", "ServiceAccount"].iter().any(|kind| it["target"]["kind"] == *kind))
+}
+
+pub(super) fn stays_controller(change: &Change<'_>) -> bool {
+    change.new.own_role == Role::Controller
+}
+
+fn key_of(change: &Change<'_>) -> ServiceKey {
+    let document = &change.old.object.document;
+    ServiceKey::new(document.namespace().unwrap_or("default"), document.name())
+}
+
+fn operator_images(version: &Desired) -> impl Iterator<Item = &Value> {
+    let pods = version.installation.iter().map(|index| &version.entries[*index].document.value["spec"]["template"]);
+    pods.filter_map(|pod| pod["spec"]["containers"][0].get("image"))
+}

@@ -1,0 +1,83 @@
+//! Decides whether a Helm value can reach a `LoadBalancer` Service, without the chart.
+//!
+//! A chart builds a Service from the values that describe it, from the switches above those, and from the names, labels
+//! and ports that the Service shares with other objects. The keys for these use the same few words in all charts.
+
+use super::context::is_within;
+
+/// Words of the keys that describe, name or select a Service, at any depth.
+const SERVICE_WORDS: &str = "service services svc lb balancer loadbalancer vip expose exposed exposure fullname family families \
+    dual dualstack";
+/// The same near the top of the values. Further down, these words belong to the application's own settings.
+const TOP_WORDS: &str = "override namespace labels tags ports listeners tcp udp external";
+/// Words of the switches that choose which objects a chart makes.
+const SWITCH_WORDS: &str = "enabled enable disabled disable create install use mode kind type architecture name suffix prefix \
+    port protocol network ip ips address ipv4 ipv6";
+/// Words of the keys that turn a controller of Gateways or Ingresses on, or select what it serves.
+const CONTROLLER_WORDS: &str = "gateway gateways ingress class provider providers watch deploy envoy replacement crds";
+/// Kinds whose names begin with "service".
+const OTHER_KINDS: [&str; 4] = ["serviceAccount", "ServiceAccount", "serviceMonitor", "ServiceMonitor"];
+
+/// Whether the value at `path` can change a Service of its chart. `blocks` are the paths of the values that are known to
+/// describe one; if there are none, any section may have it.
+pub(super) fn may_reach_service(path: &str, blocks: &[&str]) -> bool {
+    // Below a list, a word such as "service" is a reference, as in the rules of an Ingress.
+    let keys: Vec<_> = path.split('[').next().unwrap_or_default().split('.').collect();
+    let (parent, leaf) = path.rsplit_once('.').unwrap_or(("", path));
+    let is_above_service = ["", "global"].contains(&parent)
+        || blocks.iter().any(|block| is_within(block, parent))
+        || (blocks.is_empty() && keys.len() <= 2);
+    blocks.iter().any(|block| is_within(path, block) || is_within(block, path))
+        || keys.iter().any(|key| has_word(key, SERVICE_WORDS))
+        || keys.iter().take(2).any(|key| has_word(key, TOP_WORDS)) && (keys.len() <= 3 || has_word(leaf, SWITCH_WORDS))
+        || (has_word(leaf, SWITCH_WORDS) && (is_above_service || has_word(parent, "gateway gateways")))
+        || is_controller_switch(path)
+}
+
+/// Whether the value at `path` can change the Services that the chart's controller makes for other objects.
+pub(super) fn may_reach_controller(path: &str) -> bool {
+    let (top, leaf) = (path.split('.').next().unwrap_or_default(), path.rsplit('.').next().unwrap_or_default());
+    has_word(top, CONTROLLER_WORDS) && !path.contains('.')
+        || has_word(path, CONTROLLER_WORDS)
+            && (has_word(path, TOP_WORDS) || has_word(leaf, SWITCH_WORDS) || has_word(path, "watch"))
+        || has_word(path, SERVICE_WORDS)
+        || has_word(top, "enabled override namespace revision")
+}
+
+/// Whether `path` turns on a controller that a chart with another purpose can bring along, as Cilium's does.
+pub(super) fn is_controller_switch(path: &str) -> bool {
+    ["ingresscontroller.enabled", "ingressgateway.enabled", "ingressgateways.enabled"]
+        .iter()
+        .any(|it| path.to_lowercase().ends_with(it))
+}
+
+/// Whether a key such as `externalIPs` or `load_balancer` has one of the `words`.
+fn has_word(key: &str, words: &str) -> bool {
+    let key = OTHER_KINDS.iter().fold(key.to_owned(), |key, kind| key.replace(kind, ""));
+    let mut spaced = String::new();
+    for (letter, previous) in key.chars().zip([' '].into_iter().chain(key.chars())) {
+        spaced.extend((letter.is_uppercase() && previous.is_lowercase()).then_some(' '));
+        spaced.push(letter.to_ascii_lowercase());
+    }
+    spaced.split(|it: char| !it.is_alphanumeric()).any(|word| words.split(' ').any(|wanted| wanted == word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_about_services_names_ports_and_switches_reach_a_service() {
+        let reaching = "controller.proxy.nodePort controller.enabled controller controller.hostNetwork fullnameOverride \
+            global.nameOverride commonLabels.team serviceDhcp.enabled dualStack.enabled ports.web.port tcp.22 \
+            ports.web.expose.default ports.web.http3.enabled architecture providers.kubernetesGateway.enabled";
+        let others = "records[3] dnsmasq.customDnsEntries[0] controller.replicaCount controller.config.gzip logs.general.level \
+            metrics.serviceMonitor.enabled ingress.main.hosts[0].paths[0].service.port ports.web.transport.timeouts.read \
+            config.smtp.port additionalArguments[1]";
+        for (paths, expected) in [(reaching, true), (others, false)] {
+            paths
+                .split(' ')
+                .for_each(|path| assert_eq!(may_reach_service(path, &["controller.proxy"]), expected, "{path}"));
+        }
+    }
+}
