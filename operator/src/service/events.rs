@@ -148,12 +148,10 @@ impl ServiceEvent {
         self.severity == EventType::Warning && self.action == ALLOCATE
     }
 
-    /// Whether a condition still has this event's reason.
+    /// Whether a condition still has this event's reason. A Service that keeps its old address has it in the message.
     pub(crate) fn still_applies(&self, observed: &ObservedStatus) -> bool {
-        [&observed.allocated, &observed.announced]
-            .into_iter()
-            .flatten()
-            .any(|condition| condition.reason == self.reason)
+        let mut conditions = [&observed.allocated, &observed.announced].into_iter().flatten();
+        conditions.any(|it| it.reason == self.reason || it.message.contains(&format!("; {}: ", self.reason)))
     }
 
     pub(crate) fn publish(self, context: &Context, key: &ServiceKey, uid: &str) {

@@ -131,3 +131,20 @@ fn an_announcement_warning_is_not_a_refusal() {
     assert!(!warning("Announce").is_refusal());
     assert!(!ServiceEvent { severity: EventType::Normal, ..warning(ALLOCATE) }.is_refusal());
 }
+
+#[test]
+fn every_delayed_refusal_still_applies_until_the_service_gets_what_it_requests() {
+    let observe = |allocation: &Allocation| {
+        let empty = ObservedStatus::default();
+        let change = DesiredStatus::of(allocation, None, &empty).change(&empty, Timestamp::UNIX_EPOCH).unwrap();
+        ObservedStatus { allocated: change.set.first().cloned(), ..empty }
+    };
+    for reason in WaitingReason::ALL {
+        for kept in [Kept::Nothing, Kept::Old(grant("192.0.2.1").held), Kept::Untouched] {
+            let waiting = Allocation::Waiting(Waiting::new(Refusal::new(*reason, "why"), kept));
+            let Some(event) = for_allocation(&waiting, false) else { continue };
+            assert!(event.still_applies(&observe(&waiting)), "{waiting:?}");
+            assert!(!event.still_applies(&observe(&keep("192.0.2.1"))), "{waiting:?}");
+        }
+    }
+}
