@@ -7,15 +7,15 @@ use e2e::large::{self, Cluster};
 
 const NODES: u8 = 10;
 /// The writes of lbstack for one new Service: its address and its condition, an event for each, and the statuses of one
-/// Speaker, the pool and the stack.
-const MAX_WRITES: f64 = 7.0;
-/// The watch events for one new Service, divided by the nodes.
-const MAX_EVENTS_PER_NODE: f64 = 8.0;
+/// Speaker, the pool and the stack. The probe adds its condition and the prober's Speaker.
+const MAX_WRITES: f64 = 9.0;
+/// The watch events for one new Service, divided by the nodes: eight, and one for each of the probe's two writes.
+const MAX_EVENTS_PER_NODE: f64 = 10.0;
 /// The API server also counts the bookmark that every watch gets once a minute, so the lowest sample is the true cost.
 const SAMPLES: usize = 5;
 
 const TESTS: &[(&str, Test)] =
-    &[("long::new_service_costs_one_speaker_write_and_at_most_eight_events_per_node", new_service)];
+    &[("long::new_service_costs_two_speaker_writes_and_at_most_ten_events_per_node", new_service)];
 
 pub(crate) const SUITE: Suite = Suite { name: "large", areas: &[("costs", TESTS)], lab: large::lab_options };
 
@@ -23,12 +23,16 @@ fn new_service(lab: &Lab) -> Result<()> {
     let mut cluster = Cluster::install(lab)?;
     cluster.grow_to(NODES.into())?;
     cluster.create_services("earlier", 30)?;
+    cluster.wait_recorded("earlier")?;
     cluster.settle()?;
     let mut fewest_events = f64::INFINITY;
     for sample in 0..SAMPLES {
-        let (cost, _) = cluster.cost_of(|cluster| cluster.create_services(&format!("new-{sample}"), 1))?;
+        let group = format!("new-{sample}");
+        let (cost, ()) = cluster.cost_of(|it| it.create_services(&group, 1).and_then(|_| it.wait_recorded(&group)))?;
         lab.log(format_args!("writes {:?}, events {:?}", cost.writes, cost.events));
-        ensure!(cost.speaker_writes() == 1.0 && cost.all_writes() <= MAX_WRITES, "the writes are {:?}", cost.writes);
+        // All Services of 10 s share one write to the ledger.
+        let own = cost.all_writes() - cost.writes.get("configmaps").map_or(0.0, |ledger| ledger.min(1.0));
+        ensure!(cost.speaker_writes() == 2.0 && own <= MAX_WRITES, "the writes are {:?}", cost.writes);
         fewest_events = fewest_events.min(cost.all_events());
     }
     let per_node = fewest_events / f64::from(NODES);

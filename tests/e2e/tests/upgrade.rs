@@ -1,4 +1,4 @@
-//! An install of an earlier release upgrades to this version by one commit, while clients probe. 0.3.0 also rolls back.
+//! An install of an earlier release upgrades to this version by one commit, while clients probe. From 0.3.0 on, it also rolls back.
 //!
 //! Only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
 //! also makes each test rewrite its directory in `tests/fixtures/releases`, which unit tests read.
@@ -45,6 +45,7 @@ impl Release {
 const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
 const RELEASE_0_2: Release = Release { version: "0.2.0", commit: "e183123" };
 const RELEASE_0_3: Release = Release { version: "0.3.0", commit: "41575260" };
+const RELEASE_0_4: Release = Release { version: "0.4.0", commit: "3fcdbaaf" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -63,7 +64,8 @@ const ROUTER: &str = "router bgp 64501
 const TESTS: &[(&str, harness::Test)] = &[
     ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
     ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
-    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", from_0_3),
+    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_3)),
+    ("long::from_0_4_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_4)),
 ];
 
 pub(crate) const SUITE: Suite = Suite {
@@ -87,18 +89,18 @@ fn from_0_2(lab: &Lab) -> Result<()> {
     cidr_with_leading_zero_is_served(&platform)
 }
 
-/// The switches make 0.3.0 store and send what it added to the formats.
-fn from_0_3(lab: &Lab) -> Result<()> {
+/// The switches make the release store and send what 0.3.0 added to the formats.
+fn and_back(lab: &Lab, release: Release) -> Result<()> {
     let platform = Platform::new(lab)?;
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
     let mut spec = routed_spec();
     spec["fastFailover"] = json!({"routes": true});
     spec["speakers"] = json!({"preempt": false});
-    install(&platform, RELEASE_0_3, &spec)?;
+    install(&platform, release, &spec)?;
     spec["requireApproval"] = true.into();
     platform.change_stack("Require approval", &stack(&spec)?)?;
-    upgrade_with_sessions(&platform, &router, RELEASE_0_3)?;
-    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_3.kustomization(), RELEASE_0_3.commit);
+    upgrade_with_sessions(&platform, &router, release)?;
+    let roll_back = || roll_out(&platform, "Roll back", &release.kustomization(), release.commit);
     keeps_sessions(&platform, &router, roll_back)
 }
 

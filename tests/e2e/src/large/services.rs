@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use crds::condition::ConditionType;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, ResourceExt as _};
@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{Cluster, node};
 use crate::platform::plain;
-use crate::wait::DEFAULT_TIMEOUT;
+use crate::wait::{DEFAULT_TIMEOUT, until};
 
 const NAMESPACE: &str = "default";
 /// The label that names the group of a Service.
@@ -41,6 +41,27 @@ impl Cluster<'_> {
             tokio::try_join!(created, async { announced.await.context("not every Service is announced")? })
         })?;
         Ok(began.elapsed())
+    }
+
+    /// Waits for the writes that follow an announcement by seconds: the probe's result and the entry in the ledger.
+    ///
+    /// # Errors
+    /// A Service of the group does not get them in time.
+    pub fn wait_recorded(&self, group: &str) -> Result<()> {
+        let api: Api<Service> = Api::namespaced(self.lab.kube(), NAMESPACE);
+        let config_maps: Api<ConfigMap> = Api::namespaced(self.lab.kube(), crate::platform::NAMESPACE);
+        let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
+        until(&format!("the Services of {group} to be probed and recorded"), DEFAULT_TIMEOUT, || {
+            let ledger = self.lab.block_on(config_maps.get("lbstack-ledger"))?.data.unwrap_or_default();
+            for service in self.lab.block_on(api.list(&of_group))? {
+                let name = service.name_any();
+                let conditions = service.status.and_then(|status| status.conditions).unwrap_or_default();
+                let reachable = crds::condition::get(&conditions, ConditionType::ServiceReachable);
+                ensure!(reachable.is_some_and(|it| it.reason != "NotProbed"), "{name} is not probed");
+                ensure!(ledger.values().any(|pool| pool.contains(&name)), "the ledger lacks {name}");
+            }
+            Ok(())
+        })
     }
 
     /// Deletes the Services of a group.

@@ -44,6 +44,12 @@ impl Netns {
         Ok(Self { name: name.to_owned(), file: Arc::new(file), cgroup_processes: None })
     }
 
+    /// Makes a pod's handle start its commands in the cgroup of its node's handle.
+    #[must_use]
+    pub fn on_node(self, node: &Self) -> Self {
+        Self { cgroup_processes: node.cgroup_processes.clone(), ..self }
+    }
+
     /// Makes this handle start its commands in a cgroup, and creates that. Cilium translates only the sockets there.
     pub(super) fn set_cgroup(&mut self, cgroup: &Path) -> Result<()> {
         let file = std::fs::create_dir_all(cgroup)

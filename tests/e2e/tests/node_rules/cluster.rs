@@ -80,7 +80,8 @@ pub(crate) fn pods(lab: &Lab) -> Result<Vec<Netns>> {
     let attach = |name: &str| {
         let process = lab.pod_processes(SERVED, name, "podinfo")?.pop().context("no process")?;
         command::run("ip", &["netns", "attach", name, &process.pid.to_string()])?;
-        let netns = Netns::open(name)?;
+        let node = lab.kubectl(&["get", "pod", "-n", SERVED, name, "-o", "jsonpath={.spec.nodeName}"])?;
+        let netns = Netns::open(name)?.on_node(&lab.node(node.trim())?.netns()?);
         // The handle outlives the name.
         netns.clone().delete().map(|()| netns)
     };

@@ -1,8 +1,10 @@
 //! The rules come and go with the speaker and the permission, and leave nothing behind.
 
+use std::io::Write as _;
 use std::net::IpAddr;
+use std::process::{Child, Stdio};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
@@ -67,6 +69,14 @@ fn state(node: &Netns) -> Result<String> {
     Ok(state)
 }
 
+/// Starts a process that owns a table until its input is closed.
+fn own_table(node: &Netns, name: &str) -> Result<Child> {
+    let mut owner = node.command("nft").arg("--interactive").stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
+    writeln!(owner.stdin.as_mut().context("nft has no input")?, "create table inet {name} {{ flags owner; }}")?;
+    until("nft to create the table", DEFAULT_TIMEOUT, || node.run("nft", &["list", "table", "inet", name]))?;
+    Ok(owner)
+}
+
 fn nothing_left(lab: &Lab) -> Result<()> {
     let platform = prepare(lab)?;
     let served = Served::dual_stack(&platform)?;
@@ -89,13 +99,14 @@ fn nothing_left(lab: &Lab) -> Result<()> {
     lab.signal_on_nodes("kubelet", Signal::SIGSTOP)?;
     let killed = speakers.iter().try_for_each(|speaker| speaker.signal(Signal::SIGKILL));
     let cleaned = killed.and_then(|()| until("the kernel to delete the table", DEFAULT_TIMEOUT, ensure_as_before));
-    // A foreign table of the same name makes the kernel refuse the rules of the restarted speaker.
-    let blocked = node.run("nft", &["create", "table", "inet", &pod]);
+    // While another process owns a table of the same name, the kernel refuses the rules of the restarted speaker.
+    let blocked = own_table(&node, &pod);
     lab.signal_on_nodes("kubelet", Signal::SIGCONT)?;
-    cleaned.and(blocked)?;
+    let mut owner = cleaned.and(blocked)?;
     wait_degraded(&platform, &["NodeRulesNotApplied on node a", "the kernel refuses"])?;
     served.answers()?;
-    node.run("nft", &["delete", "table", "inet", &pod])?;
+    drop(owner.stdin.take());
+    owner.wait()?;
     wait_degraded(&platform, &[])?;
     platform.wait_node_rules(true)?;
 

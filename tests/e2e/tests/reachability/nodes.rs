@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
+use e2e::faults::status;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::platform::served::probes::url;
@@ -98,9 +99,11 @@ fn known_causes(lab: &Lab) -> Result<()> {
     };
     wait_healthy(&platform)?;
 
+    let unknown = status::unknown("the probes have not failed three times yet");
     // kube-proxy would restore its rules when any Service changes.
     lab.signal_on(&*lab.node(OWNER)?, "kube-proxy", Signal::SIGSTOP)?;
     break_owner(&platform, &served, "nft flush ruleset")?;
+    drop(unknown);
     lab.log(why("restart its service proxy")?);
     lab.signal_on(&*lab.node(OWNER)?, "kube-proxy", Signal::SIGKILL)?;
     wait_healthy(&platform)?;

@@ -8,6 +8,8 @@ use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, workload};
 use e2e::wait::until;
 use serde_json::json;
 
+use crate::install::manual::{self, Shell};
+
 const NAMESPACE: &str = "recreate";
 const POOL: &str = "again";
 
@@ -46,16 +48,18 @@ pub(super) fn restore(lab: &Lab) -> Result<()> {
     platform.replace_spec_and_wait(&json!({"pools": [{"name": POOL, "addresses": ["10.8.5.4-10.8.5.7"]}]}))?;
     lab.apply(&workload::namespace(NAMESPACE).to_string())?;
     SERVICES.iter().try_for_each(|(name, address)| create(&platform, name, address))?;
-    let mut backup = until("the ledger to list the holders", DEFAULT_TIMEOUT, || {
+    until("the ledger to list the holders", DEFAULT_TIMEOUT, || {
         let ledger = lab.get_json(&["configmap", "-n", SYSTEM, "lbstack-ledger"])?;
         ensure!(ledger["data"].to_string().contains("alpha"), "{ledger}");
-        Ok(ledger)
+        Ok(())
     })?;
-    backup["metadata"] = json!({"name": "lbstack-ledger", "namespace": SYSTEM});
+    let [back_up, restore] = manual::blocks("docs/day-2.md", "## Back up and restore", "sh")?;
+    let shell = Shell::new(lab, &lab.site().directory);
+    shell.run_block(&back_up)?;
     crate::api_server::without_operator(&platform, || {
         SERVICES.iter().try_for_each(|(name, _)| platform.delete_service(NAMESPACE, name))?;
         lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
-        lab.apply(&backup.to_string())
+        shell.run_block(&restore).map(drop)
     })?;
     SERVICES.iter().rev().try_for_each(|(name, address)| create(&platform, name, address))
 }

@@ -25,4 +25,4 @@ from_commit() {
   echo "$out"
 }
 
-for commit in 0086110 e183123 41575260; do provide "$(from_commit "$commit")" "release-$commit"; done
+for commit in 0086110 e183123 41575260 3fcdbaaf; do provide "$(from_commit "$commit")" "release-$commit"; done

@@ -132,7 +132,10 @@ template bgp speaker { local as 64501; passive on; bfd on; error wait time 1, 2;
 /// These few Services stay, because deleting each would take as long again.
 fn service(bench: &mut Bench<'_, '_>, round: usize) -> Result<()> {
     let group = format!("one-{}-{}-{round}", bench.cluster.protocol().as_str(), bench.nodes);
-    let (cost, took) = bench.cluster.cost_of(|cluster| cluster.create_services(&group, 1))?;
+    let (cost, took) = bench.cluster.cost_of(|cluster| {
+        let took = cluster.create_services(&group, 1)?;
+        cluster.wait_recorded(&group).map(|()| took)
+    })?;
     bench.sample_cost("service", &cost);
     bench.sample("service_s", took.as_secs_f64());
     Ok(())

@@ -9,7 +9,7 @@ use e2e::system::tools::repository;
 
 use crate::large;
 use crate::results::Results;
-use crate::rows::{HEADLINE, TABLES, UNPUBLISHED};
+use crate::rows::{HEADLINE, SUMMARY, TABLES, UNPUBLISHED};
 use crate::table::{Figure, Row, cells, markdown};
 
 const PAGE: &str = "docs/performance.md";
@@ -40,11 +40,22 @@ pub(crate) fn write() -> Result<()> {
     for (name, table) in large::table::all(&results) {
         replace(PAGE, &name, |old| table.unwrap_or_else(|| old.to_owned()))?;
     }
-    let headline = HEADLINE.iter().map(|(what, series)| {
-        let [what, _, count, median, worst, ..] = cells(&results, &(what, series, &[]));
-        (is_measured(series), [what, median, worst, count])
-    });
-    replace("README.md", "headline", |old| merge(old, &["what", "median", "worst", "samples"], headline))
+    let page = fs::read_to_string(repository().join(PAGE))?;
+    let (all, headline) = (summary(&page, &SUMMARY)?, summary(&page, &SUMMARY[..HEADLINE])?);
+    replace(PAGE, "summary", |_| all)?;
+    replace("README.md", "headline", |_| headline)
+}
+
+/// A table that repeats some figures of the page.
+fn summary(page: &str, rows: &[(&str, &str)]) -> Result<String> {
+    let row = |(what, series): &(&str, &str)| {
+        let start = format!("| {} |", all_rows().find(|row| row.1 == *series)?.0);
+        let line = page.lines().rfind(|line| line.starts_with(&start))?;
+        let [_, _, count, median, worst, ..] = Vec::from_iter(line.split(" | "))[..] else { return None };
+        Some([*what, median, worst, count].map(str::to_owned))
+    };
+    let rows = rows.iter().map(|it| row(it).with_context(|| format!("{PAGE} has no row of {}", it.1)));
+    Ok(markdown(&["what", "median", "worst", "samples"], rows.collect::<Result<Vec<_>>>()?))
 }
 
 /// A table of `rows`, in which each row that was not measured is the row of `old` with the same description.
@@ -111,7 +122,8 @@ mod tests {
     }
 
     #[test]
-    fn headline_repeats_rows_of_the_page() {
-        assert!(HEADLINE.iter().all(|(_, series)| all_rows().any(|row| row.1 == *series)));
+    fn summary_repeats_rows_of_the_page() {
+        let page = fs::read_to_string(repository().join(PAGE)).unwrap();
+        assert!(page.contains(&summary(&page, &SUMMARY).unwrap()));
     }
 }

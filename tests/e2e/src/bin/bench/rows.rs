@@ -21,13 +21,21 @@ pub(crate) const TABLES: [(&str, &[Row]); 10] = [
     ("plan", PLAN),
 ];
 
-/// The series that the README repeats, with descriptions that need no context.
-pub(crate) const HEADLINE: [(&str, &str); 4] = [
-    ("layer 2: a client's outage after a node loses power", "power_cut_ms"),
+/// The series with which the page opens, with descriptions that need no context.
+pub(crate) const SUMMARY: [(&str, &str); 10] = [
+    ("layer 2: a client's outage after a worker node loses power", "power_cut_ms"),
     ("BGP: until the router drops that node's path, with BFD at 50 ms × 3", "bfd_failover_ms"),
     ("from a new Service to its address", "service_to_address_ms"),
     ("a speaker's memory (RSS) with 10,000 Services", "speaker_10k_mib"),
+    ("an operator's memory (RSS) with 10,000 Services", "operator_10k_mib"),
+    ("an idle speaker's share of a core with 10,000 Services", "speaker_10k_idle_percent"),
+    ("failed connections, of 100 a second, when a worker with a pod dies, with `fastFailover.pods`", "dead_pod_failed"),
+    ("the same when that node leads the whole control plane", "leaders_cut_failed"),
+    ("failed connections while the speakers are upgraded", "rollout_failed"),
+    ("`plan` for an image bump in a repository of 2,000 files", "plan_bump_s"),
 ];
+/// The README repeats this many of them.
+pub(crate) const HEADLINE: usize = 4;
 
 /// `make bench-all` leaves these out, because one sample takes minutes of waiting for timers.
 pub(crate) const UNPUBLISHED: &[Row] =

@@ -24,7 +24,7 @@ pub(crate) enum Target {
     AtLeast(f64),
 }
 
-/// The description, the series and the targets. The series `a/b` divides each statistic of `a` by that of `b`.
+/// The description, the series and the targets. The series `a/b` divides each sample of `a` by the matching one of `b`.
 pub(crate) type Row = (&'static str, &'static str, &'static [Target]);
 
 /// The statistics of a series.
@@ -38,12 +38,13 @@ pub(crate) struct Figure {
 impl Figure {
     /// `None` if the series was not measured.
     pub(crate) fn of(results: &Results, series: &str) -> Option<Self> {
-        if let Some((ours, reference)) = series.split_once('/') {
-            let (ours, reference) = (Self::of(results, ours)?, Self::of(results, reference)?);
-            let count = ours.count.min(reference.count);
-            return Some(Self { count, median: ours.median / reference.median, worst: ours.worst / reference.worst });
-        }
-        let samples = &results.series.get(series)?.samples;
+        let of = |name: &str| Some(&results.series.get(name)?.samples);
+        let samples = &match series.split_once('/') {
+            Some((ours, reference)) => {
+                of(ours)?.iter().zip(of(reference)?).map(|(ours, theirs)| ours / theirs).collect()
+            }
+            None => of(series)?.clone(),
+        };
         // The worst throughput is the lowest.
         let worst = quantile(samples, if series.contains("throughput") { 0.0 } else { 1.0 })?;
         Some(Self { count: samples.len(), median: quantile(samples, 0.5)?, worst })
@@ -115,7 +116,7 @@ mod tests {
         let mut results = Results::default();
         for (name, samples) in [
             ("outage_ms", [300.0, 1200.0, 400.0]),
-            ("other_ms", [200.0; 3]),
+            ("other_ms", [50.0, 600.0, 400.0]),
             ("throughput_percent", [90.0, 70.0, 85.0]),
         ] {
             results.series.insert(
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn ratio_divides_the_medians_and_the_worst_cases() {
+    fn ratio_compares_sample_by_sample() {
         assert_eq!(row("outage_ms/other_ms", &[Median(1.0)]), "median ≤ 1 ×: **missed** | 3 | 2 × | 6 × | `a b`");
     }
 
