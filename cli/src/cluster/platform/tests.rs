@@ -313,7 +313,7 @@ fn components_that_use_the_api_address_need_node_rules() {
             ),
             "ConfigMap kube-system/kube-proxy",
         ),
-        (platform("cilium", &[("args:", host)]), "DaemonSet kube-system/cilium"),
+        (platform("cilium", &[("args:", host), ("ipam: lbipam", "ipam: none")]), "DaemonSet kube-system/cilium"),
     ] {
         only(&platform, &spec("192.0.2.10", false), Reason::NoColdStart, user);
         none(&platform, &spec("192.0.2.10", true));
