@@ -103,7 +103,7 @@ kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sam
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
-	  --ignored --show-output mutation::long_
+	  --ignored --nocapture mutation::long_
 
 doc: ## Build the documentation; a broken link fails
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --no-deps

@@ -116,7 +116,7 @@ fn cases() -> Vec<String> {
 }
 
 /// Plans every `step`th mutation that loses something, with and without kustomize.
-fn check(step: usize) {
+fn check(step: usize, offset: usize) {
     let programs = programs().expect("set LBSTACK_TEST_PROGRAMS to a directory with kubectl");
     let mut oracle = Oracle::new(&programs);
     let (mut position, mut tried, mut harmful, mut wrong) = (0, 0, 0, Vec::new());
@@ -125,7 +125,7 @@ fn check(step: usize) {
         let old = texts(&checkout);
         for Mutation { description, file, text } in mutations(&old) {
             position += 1;
-            if position % step != 0 {
+            if position % step != offset {
                 continue;
             }
             let mut new = old.clone();
@@ -158,13 +158,19 @@ fn check(step: usize) {
 #[test]
 #[ignore = "needs kubectl; run `make kustomize`"]
 fn sampled_mutation_that_loses_an_address_is_not_safe() {
-    check(SAMPLE_STEP);
+    check(SAMPLE_STEP, 0);
 }
 
 #[test]
 #[ignore = "needs kubectl and many minutes; run `make kustomize-all`"]
 fn long_every_mutation_that_loses_an_address_is_not_safe() {
-    check(1);
+    /// The parts run two at a time, and each reports its own result.
+    const PARTS: usize = 8;
+    let half = |first| (first..PARTS).step_by(2).for_each(|part| check(PARTS, part));
+    std::thread::scope(|scope| {
+        scope.spawn(|| half(0));
+        half(1);
+    });
 }
 
 /// The effects of these commits are known from Flux, from kustomize or from the manual of Argo CD.
