@@ -52,7 +52,7 @@ impl Cluster<'_> {
         let config_maps: Api<ConfigMap> = Api::namespaced(self.lab.kube(), crate::platform::NAMESPACE);
         let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
         until(&format!("the Services of {group} to be probed and recorded"), DEFAULT_TIMEOUT, || {
-            let ledger = self.lab.block_on(config_maps.get("lbstack-ledger"))?.data.unwrap_or_default();
+            let ledger = self.lab.block_on(config_maps.get(crds::names::object::LEDGER))?.data.unwrap_or_default();
             for service in self.lab.block_on(api.list(&of_group))? {
                 let name = service.name_any();
                 let conditions = service.status.and_then(|status| status.conditions).unwrap_or_default();
