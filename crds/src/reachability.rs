@@ -49,7 +49,7 @@ reasons! {
         "restart the node's service proxy, which has no rule for the address";
     NotAnnounced = "NotAnnounced", Unknown, "the Service is not announced, so there is no path to probe";
     NotProbed = "NotProbed", Unknown, "no speaker has reported a probe yet";
-    NoProber = "NoProber", Unknown, "no other speaker has an address of this family on the node's segment",
+    NoProber = "NoProber", Unknown, "no other speaker on the node's segment can probe this address",
         "run `lbstack why --connect` on a client";
     SourceExcluded = "SourceExcluded", Unknown, "the Service's loadBalancerSourceRanges exclude the prober",
         "add the nodes' subnet to them, or run `lbstack why --connect` on a client";

@@ -23,6 +23,8 @@ const CONTROLS: u32 = 8;
 /// A broken node also cuts off its own pods, so the other path may answer only in part. The comparison then needs 32
 /// failures in a row, and this many answers among 32 on the other path. Broken pods alone almost never give both.
 const PARTIAL_CONTROLS: u32 = 10;
+/// If some healthy pods may be unable to answer, timeouts count only after this many in a row.
+const LOST_ANSWERS: u32 = 32;
 /// Kubernetes drops the endpoints of a dead node within this time. Until then, failures are part of the failover.
 const NODE_GRACE: Duration = Duration::from_secs(60);
 /// A Service without a ready endpoint is reported after this time, so that a pod that starts causes no report.
@@ -87,6 +89,8 @@ pub(super) struct Evidence {
     streak: (Outcome, u32),
     /// By [`Leg`].
     sent_at: [Instant; 2],
+    /// By [`Leg`], the timeouts in a row of a target that may lose answers.
+    lost: [u32; 2],
     excused_until: Option<Instant>,
 }
 
@@ -101,6 +105,7 @@ impl Evidence {
             control: History::default(),
             streak: (Outcome::Answered, 0),
             sent_at: [now; 2],
+            lost: [0; 2],
         }
     }
 
@@ -141,6 +146,11 @@ impl Evidence {
         if has_failed && self.excused_until.is_some_and(|until| now < until) {
             return;
         }
+        let lost = &mut self.lost[leg as usize];
+        *lost = if self.target.may_lose_answers && answer == Outcome::NoAnswer { lost.saturating_add(1) } else { 0 };
+        if self.is_inconclusive(leg) {
+            return;
+        }
         if leg == Leg::Control {
             self.control.push(has_failed);
             self.differs &= !self.control.failed(if self.control.recent_runs() > 1 { WINDOW } else { SUCCESSES });
@@ -154,6 +164,10 @@ impl Evidence {
             (self.differs, self.control) = (false, History::default());
         }
         self.differs |= self.comparison_holds();
+    }
+
+    fn is_inconclusive(&self, leg: Leg) -> bool {
+        (1..LOST_ANSWERS).contains(&self.lost[leg as usize])
     }
 
     /// The new outcome, if the latest answer settles it.
@@ -215,6 +229,9 @@ impl Evidence {
         let (queue, pause) = match leg {
             _ if self.target.path.is_err() => return None,
             Leg::Control if !self.is_failing() || self.target.control.is_none() => return None,
+            // A few lost answers are normal, and must not use up the rate limit.
+            _ if self.is_inconclusive(leg) && self.lost[leg as usize] < COMPARED_FAILURES => (Queue::Confirm, QUICK),
+            _ if self.is_inconclusive(leg) => (Queue::Confirm, Duration::ZERO),
             _ if !self.differs && self.is_control_partial() && self.main.failed(1) => (Queue::Compare, QUICK / 5),
             Leg::Control if self.control.failures < 1 << COMPARED_FAILURES && !self.control_answers() => {
                 (Queue::Compare, QUICK / 2)

@@ -194,14 +194,15 @@ impl<'a> Planner<'a> {
     /// Adds the targets of an address through one node, if this speaker is the one to report them.
     fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, others: &[&Candidate<'a>]) {
         let (view, address) = (self.input.view, holding.address);
-        if *self.prober(through, address) != view.node {
+        let services = Vec::from_iter(holding.services().filter(|it| *self.prober(through, it, address) == view.node));
+        if services.is_empty() {
             return;
         }
         let path = self.path(through, address);
         let control = others.iter().filter(|it| it.node != through.node).find_map(|it| self.path(it, address));
         let is_dead =
             |node| view.members.get(node).is_some_and(|it| matches!(it.liveness, Liveness::Dead | Liveness::Lost));
-        for service in holding.services() {
+        for service in services {
             let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
             for &port in &service.probing.ports {
                 let Some(path) = usable(path.as_ref(), service, (address, port), role) else { continue };
@@ -211,6 +212,7 @@ impl<'a> Planner<'a> {
                     control: control.clone(),
                     endpoints: endpoints.clone(),
                     has_dead_endpoint: !is_local && endpoints.nodes().iter().any(is_dead),
+                    may_lose_answers: self.may_return_directly(through, service, address) && endpoints.on(&view.node),
                     is_local,
                     is_service_failing: service.probing.is_failing,
                 };
@@ -227,6 +229,7 @@ impl<'a> Planner<'a> {
             control: None,
             endpoints: Endpoints::default(),
             has_dead_endpoint: false,
+            may_lose_answers: false,
             is_local: false,
             is_service_failing: false,
         };
@@ -234,9 +237,24 @@ impl<'a> Planner<'a> {
         Some(())
     }
 
-    fn prober(&self, through: &Candidate<'a>, address: IpAddr) -> &'a NodeName {
-        let prober = self.ingress(through, address).and_then(|(_, subnet)| self.probers.get(&(through.node, subnet)));
-        prober.copied().unwrap_or(through.node)
+    /// The next speaker in the ring, or the one after it if the next could get no answer at all.
+    fn prober(&self, through: &Candidate<'a>, service: &Service, address: IpAddr) -> &'a NodeName {
+        let Some((_, subnet)) = self.ingress(through, address) else { return through.node };
+        let after = |node| self.probers.get(&(node, subnet)).copied().unwrap_or(node);
+        let next = after(through.node);
+        let has_all_pods = service.endpoints_for(address).nodes() == std::slice::from_ref(next);
+        if has_all_pods && self.may_return_directly(through, service, address) { after(next) } else { next }
+    }
+
+    /// With direct server return, a probe keeps its source address on the way to a pod. A pod on the prober's own node
+    /// then cannot answer from the Service's address. Only kube-proxy is known to have no such mode.
+    fn may_return_directly(&self, through: &Candidate<'_>, service: &Service, address: IpAddr) -> bool {
+        !service.is_local(address) && !self.has_kube_proxy(through.node)
+    }
+
+    fn has_kube_proxy(&self, node: &NodeName) -> bool {
+        let record = self.input.view.members.get(node).and_then(|member| member.record.as_ref());
+        record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.
@@ -257,7 +275,7 @@ impl<'a> Planner<'a> {
         let mut own = interfaces.iter().filter(|it| it.carrier);
         let (interface, source) =
             own.find_map(|it| Some((it, it.subnets.iter().find(|own| own.trunc() == subnet)?.addr())))?;
-        let has_kube_proxy = view.members.get(through.node)?.record.as_ref()?.kube_proxy != KubeProxy::Unknown;
+        let has_kube_proxy = self.has_kube_proxy(through.node);
         let new = || {
             Arc::new(Path {
                 node: through.node.clone(),

@@ -22,6 +22,8 @@ pub(super) struct Target {
     pub(super) control: Option<Arc<Path>>,
     pub(super) endpoints: Endpoints,
     pub(super) has_dead_endpoint: bool,
+    /// Some pods are on the prober's node, where direct server return would keep them from answering.
+    pub(super) may_lose_answers: bool,
     pub(super) is_local: bool,
     pub(super) is_service_failing: bool,
 }

@@ -113,6 +113,12 @@ impl World {
         self
     }
 
+    fn with_kube_proxy(mut self, kube_proxy: KubeProxy) -> Self {
+        let records = self.view.members.values_mut().filter_map(|member| member.record.as_mut());
+        records.for_each(|record| Arc::make_mut(record).kube_proxy = kube_proxy);
+        self
+    }
+
     fn service(&mut self) -> &mut Service {
         Arc::make_mut(&mut self.view.services[0])
     }
@@ -311,11 +317,27 @@ fn answer_from_another_node_counts_only_without_kube_proxy() {
     for (kube_proxy, outcome) in
         [(KubeProxy::Healthy, Outcome::AnsweredElsewhere), (KubeProxy::Unknown, Outcome::Answered)]
     {
-        let mut world = World::new(3, 1);
-        let records = world.view.members.values_mut().filter_map(|member| member.record.as_mut());
-        records.for_each(|record| Arc::make_mut(record).kube_proxy = kube_proxy);
+        let mut world = World::new(3, 1).with_kube_proxy(kube_proxy);
         world.run(20, |node, _| open_if(true, node % 3 + 1));
         assert_eq!(world.outcomes(0), [(world.owner(), outcome)]);
+    }
+}
+
+#[test]
+fn direct_server_return_raises_no_alarm_and_hides_no_dead_service() {
+    for pods in [&[1][..], &[2], &[3], &[1, 2], &[2, 3], &[1, 2, 3]] {
+        let mut world = World::new(3, 1).with_kube_proxy(KubeProxy::Unknown);
+        world.service().endpoints = pods.iter().copied().map(name).collect();
+        let direct = |_, syn: &Segment| {
+            let pod = pods[hash::mix(syn.probe.into()) as usize % pods.len()];
+            open_if(syn.source.ip() != interface(pod).subnets[0].addr(), pod)
+        };
+        world.run(15, direct);
+        world.reports = 0;
+        world.run(300, direct);
+        assert_eq!((world.outcomes(0), world.reports), (vec![(world.owner(), Outcome::Answered)], 0), "{pods:?}");
+        world.run(25, |_, _| None);
+        assert_eq!(world.outcomes(0), [(world.owner(), Outcome::NoAnswer)], "{pods:?}");
     }
 }
 
