@@ -44,9 +44,11 @@ NETWORKS ?= flannel cilium
 NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deleting_a_speaker_pod pod_of_a_node_that_loses_power rolling:: \
   frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules:: \
   reachability::healthy::
-# Cilium translates and routes replies in eBPF, so `gateways` cannot work. `lbstack status` says so.
+# Cilium routes replies and translates a node's own connections before nftables sees them. So `gateways` cannot work, and
+# node rules cannot avoid a dead API server. `lbstack status` reports both.
 # Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
-CILIUM_TESTS := $(NETWORK_TESTS) --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy cilium::
+CILIUM_TESTS := $(NETWORK_TESTS) --skip agents_change_nothing --skip return_path:: --skip nodes_reach_a_ready_server \
+  --skip paused_kube_proxy cilium::
 CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path every_kind_of_service
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.

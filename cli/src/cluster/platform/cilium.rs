@@ -113,6 +113,12 @@ pub(super) fn node_rules(platform: &Platform, usage: &Usage) -> Vec<Finding> {
         findings
             .push(finding(message, "set Cilium's Helm value defaultLBServiceIPAM: none").with_severity(Severity::Note));
     }
+    if usage.content.api_server.is_some() {
+        let message = "Cilium picks the server for a node's own connections to the API server's address, so some of \
+                       them fail until a dead server has left the endpoints";
+        let fix = "point the components of each control-plane node at its own server";
+        findings.push(finding(message, fix).with_severity(Severity::Note));
+    }
     findings
 }
 

@@ -316,7 +316,12 @@ fn components_that_use_the_api_address_need_node_rules() {
         (platform("cilium", &[("args:", host), ("ipam: lbipam", "ipam: none")]), "DaemonSet kube-system/cilium"),
     ] {
         only(&platform, &spec("192.0.2.10", false), Reason::NoColdStart, user);
-        none(&platform, &spec("192.0.2.10", true));
+        if user.ends_with("cilium") {
+            let found = only(&platform, &spec("192.0.2.10", true), Reason::NodeRulesBypassed, "a dead server");
+            assert_eq!(found.severity, Severity::Note);
+        } else {
+            none(&platform, &spec("192.0.2.10", true));
+        }
         none(&platform, &spec("192.0.2.1", false));
     }
 }
