@@ -81,7 +81,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Removed], ANY), Unverified(Review), "it is removed or renamed"),
 
     // How an object reaches the cluster
-    (on(&[Edited], ANY).when(leaves_its_applier), Unverified(Review), "what has applied it so far no longer does, and may prune it"),
+    (on(&[Edited], ANY).when(leaves_its_applier), Unverified(Review), "its applier no longer includes it, or skips its file for not ending in .yaml or .yml, and may prune it"),
     (on(&[Edited], ANY).when(stops_installing), Unverified(Review), "it no longer installs lbstack's operator"),
     (on(&[Edited], &[Values]).when(may_get_other_name), Unverified(Review), "kustomize may give it another name"),
     (on(&[Edited], ANY), Built, BUILT),
