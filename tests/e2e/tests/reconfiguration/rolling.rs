@@ -7,11 +7,12 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::observers::probe::report::Failure;
+use e2e::observers::probe::report::{Attempt, Failure};
 use e2e::platform::rolling::{NAMESPACE, pod_on, with_pre_stop};
 use e2e::platform::served::probes::{Probes, flush_conntrack, url};
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
 use e2e::wait::until;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
@@ -37,15 +38,28 @@ fn roll_out(lab: &Lab, workload: &str) -> Result<()> {
     lab.kubectl(&["rollout", "status", "-n", NAMESPACE, workload, "--timeout=60s"]).map(drop)
 }
 
-fn only_open_connections_failed(lab: &Lab, probe: Probes, moves: usize) -> Result<()> {
+fn only_open_connections_failed(lab: &Lab, probe: Probes, address: IpAddr, moves: usize) -> Result<()> {
     let report = probe.stop()?;
     lab.log(format_args!("{moves} moves: {report}"));
     let attempts = report.iter().flat_map(|(_, report)| report.attempts());
-    let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err()).collect();
-    let cut =
-        failures.iter().filter(|failed| matches!(failed.outcome, Err(Failure::Reset | Failure::Truncated))).count();
-    ensure!(cut == failures.len() && cut <= moves, "connections failed that were not open during a move: {failures:?}");
+    let takeovers = takeovers(lab, address);
+    ensure!(takeovers.len() == moves, "{moves} moves were due, but nodes took over at {takeovers:?}");
+    let is_cut_by_a_move = |attempt: &Attempt| {
+        matches!(attempt.outcome, Err(Failure::Reset | Failure::Truncated))
+            && takeovers.iter().any(|at| (attempt.at..attempt.at + attempt.latency).contains(at))
+    };
+    let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err() && !is_cut_by_a_move(attempt)).collect();
+    ensure!(failures.is_empty(), "connections failed that were not open during a move: {failures:?}");
     Ok(())
+}
+
+/// The times at which another node began to announce the address.
+fn takeovers(lab: &Lab, address: IpAddr) -> Vec<Timestamp> {
+    let captures = lab.observers().recorder().captures(Timestamp::MIN, Timestamp::now());
+    let claims = captures.iter().filter_map(|capture| Some((capture.at, capture.parsed.claim()?)));
+    let mut announcements = Vec::from_iter(claims.filter(|(_, claim)| claim.gratuitous && claim.address == address));
+    announcements.dedup_by_key(|(_, claim)| claim.mac);
+    announcements.into_iter().skip(1).map(|(at, _)| at).collect()
 }
 
 fn no_new_connection_fails(lab: &Lab) -> Result<()> {
@@ -66,14 +80,15 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
         }
     }
     ensure!(moves > 0, "the pod never moved to another node");
-    only_open_connections_failed(lab, probe, moves)
+    only_open_connections_failed(lab, probe, address, moves)
 }
 
 fn paused_proxy(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
-    let probe = Probes::start(&lab.client(), &[serve(&platform, pod_on("a"))?])?;
+    let address = serve(&platform, pod_on("a"))?;
+    let probe = Probes::start(&lab.client(), &[address])?;
     platform.roll_to_paused_proxy("b")?;
-    only_open_connections_failed(lab, probe, 1)
+    only_open_connections_failed(lab, probe, address, 1)
 }
 
 /// The controller picks the order of the nodes at random, and only some orders tempt an address to a third node.
