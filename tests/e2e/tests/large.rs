@@ -11,7 +11,8 @@ const NODES: u8 = 10;
 const MAX_WRITES: f64 = 9.0;
 /// The watch events for one new Service, divided by the nodes: eight, and one for each of the probe's two writes.
 const MAX_EVENTS_PER_NODE: f64 = 10.0;
-/// The API server also counts the bookmark that every watch gets once a minute, so the lowest sample is the true cost.
+/// The API server also counts the bookmark that every watch gets once a minute, at another time for each resource.
+/// So the true cost is the sum of each resource's lowest sample.
 const SAMPLES: usize = 5;
 
 const TESTS: &[(&str, Test)] =
@@ -25,7 +26,7 @@ fn new_service(lab: &Lab) -> Result<()> {
     cluster.create_services("earlier", 30)?;
     cluster.wait_recorded("earlier")?;
     cluster.settle()?;
-    let mut fewest_events = f64::INFINITY;
+    let mut events = Vec::new();
     for sample in 0..SAMPLES {
         let group = format!("new-{sample}");
         let (cost, ()) = cluster.cost_of(|it| it.create_services(&group, 1).and_then(|_| it.wait_recorded(&group)))?;
@@ -33,9 +34,10 @@ fn new_service(lab: &Lab) -> Result<()> {
         // All Services of 10 s share one write to the ledger.
         let own = cost.all_writes() - cost.writes.get("configmaps").map_or(0.0, |ledger| ledger.min(1.0));
         ensure!(cost.speaker_writes() == 2.0 && own <= MAX_WRITES, "the writes are {:?}", cost.writes);
-        fewest_events = fewest_events.min(cost.all_events());
+        events.push(cost.events);
     }
-    let per_node = fewest_events / f64::from(NODES);
+    let lowest = |resource| events.iter().map(|it| it.get(resource).copied().unwrap_or_default()).reduce(f64::min);
+    let per_node = events[0].keys().filter_map(lowest).sum::<f64>() / f64::from(NODES);
     ensure!((1.0..=MAX_EVENTS_PER_NODE).contains(&per_node), "a Service causes {per_node} watch events per node");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! One table for each protocol, with a column for each size of the cluster.
+//! A run of several cluster sizes gives one table for each protocol. A run of one size gives one table for both.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,8 @@ use crds::speaker::Protocol;
 use crate::results::Results;
 use crate::table::Target::{self, Median, Worst};
 use crate::table::{Figure, markdown, targets, value};
+
+const PROTOCOLS: [Protocol; 2] = [Protocol::Layer2, Protocol::Bgp];
 
 /// The limit for the largest cluster.
 #[derive(Clone, Copy)]
@@ -49,17 +51,46 @@ pub(super) fn series(protocol: Protocol, nodes: usize, name: &str) -> String {
 
 /// The name and the text of each table. A table without samples has no text.
 pub(crate) fn all(results: &Results) -> impl Iterator<Item = (String, Option<String>)> {
-    [Protocol::Layer2, Protocol::Bgp].into_iter().map(|it| (format!("large-{}", it.as_str()), table(results, it)))
+    let growth = PROTOCOLS.map(|it| (format!("large-{}", it.as_str()), by_size(results, it)));
+    growth.into_iter().chain([("large-one-size".to_owned(), by_protocol(results))])
 }
 
-fn table(results: &Results, protocol: Protocol) -> Option<String> {
-    let size = |series: &String| series.strip_prefix(protocol.as_str())?.split('_').nth(1)?.parse().ok();
-    let sizes: BTreeSet<usize> = results.series.keys().filter_map(size).collect();
-    let largest = sizes.last()?;
+/// The cluster size and the commit of each series of a protocol.
+fn measured(results: &Results, protocol: Protocol) -> impl Iterator<Item = (usize, &str)> {
+    results.series.iter().filter_map(move |(name, series)| {
+        Some((name.strip_prefix(protocol.as_str())?.split('_').nth(1)?.parse().ok()?, &*series.commit))
+    })
+}
+
+/// The number of samples, and then the median and the worst case of each figure.
+fn cells(name: &str, figures: &[Option<Figure>]) -> Vec<String> {
+    let count = figures.iter().flatten().map(|figure| figure.count).min().unwrap_or_default();
+    let both = |it: Figure| format!("{} ({})", value(name, it.median), value(name, it.worst));
+    let cells = figures.iter().map(|figure| figure.map_or_else(|| "not measured".to_owned(), both));
+    [count.to_string()].into_iter().chain(cells).collect()
+}
+
+fn with_commits(table: &str, commits: BTreeSet<&str>) -> String {
+    format!("{table}\nCommit: {}.\n", Vec::from_iter(commits).join(", "))
+}
+
+fn by_protocol(results: &Results) -> Option<String> {
+    let (sizes, commits): (BTreeSet<_>, _) = PROTOCOLS.into_iter().flat_map(|it| measured(results, it)).unzip();
+    let nodes = *sizes.first().filter(|_| sizes.len() == 1)?;
+    let rows = ROWS.iter().map(|(what, name, _)| {
+        let figures = PROTOCOLS.map(|protocol| Figure::of(results, &series(protocol, nodes, name)));
+        [vec![(*what).to_owned()], cells(name, &figures)].concat()
+    });
+    Some(with_commits(&markdown(&[&format!("at {nodes} nodes"), "samples", "layer 2", "BGP"], rows), commits))
+}
+
+fn by_size(results: &Results, protocol: Protocol) -> Option<String> {
+    let (sizes, commits): (BTreeSet<_>, _) = measured(results, protocol).unzip();
+    let largest = sizes.last().filter(|_| sizes.len() > 1)?;
     let row = |(what, name, goal): &(&str, &str, Goal)| {
         let figures = Vec::from_iter(sizes.iter().map(|nodes| Figure::of(results, &series(protocol, *nodes, name))));
         let (first, last) = (figures[0], figures[figures.len() - 1]);
-        let growth = first.zip(last).filter(|(first, _)| sizes.len() > 1 && first.median > 0.0);
+        let growth = first.zip(last).filter(|(first, _)| first.median > 0.0);
         let growth = growth.map(|(first, last)| Figure { median: last.median / first.median, ..last });
         let goal = match *goal {
             Goal::Always(target) => targets(name, &[target], last),
@@ -67,15 +98,11 @@ fn table(results: &Results, protocol: Protocol) -> Option<String> {
             Goal::Growth(most) => targets("growth_ratio", &[Median(most)], growth).replace("median", "growth"),
             Goal::None | Goal::With(..) => String::new(),
         };
-        let count = figures.iter().flatten().map(|figure| figure.count).min().unwrap_or_default();
-        let both = |it: Figure| format!("{} ({})", value(name, it.median), value(name, it.worst));
-        let cells = figures.iter().map(|figure| figure.map_or_else(|| "not measured".to_owned(), both));
         let growth = growth.map(|growth| value("growth_ratio", growth.median)).unwrap_or_default();
-        Vec::from_iter([(*what).to_owned(), goal, count.to_string()].into_iter().chain(cells).chain([growth]))
+        [vec![(*what).to_owned(), goal], cells(name, &figures), vec![growth]].concat()
     };
     let mut header = vec!["what".to_owned(), format!("target at {largest} nodes"), "samples".to_owned()];
     header.extend(sizes.iter().map(|nodes| format!("{nodes} nodes")).chain(["growth".to_owned()]));
     let table = markdown(&Vec::from_iter(header.iter().map(String::as_str)), ROWS.iter().map(row));
-    let commits = BTreeSet::from_iter(results.series.iter().filter(|it| size(it.0).is_some()).map(|it| &*it.1.commit));
-    Some(format!("{table}\nCommit: {}.\n", Vec::from_iter(commits).join(", ")))
+    Some(with_commits(&table, commits))
 }
