@@ -49,7 +49,7 @@ NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deletin
 # Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
 CILIUM_TESTS := $(NETWORK_TESTS) --skip agents_change_nothing --skip return_path:: --skip nodes_reach_a_ready_server \
   --skip paused_kube_proxy cilium::
-CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path every_kind_of_service
+CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path reachability::healthy::
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
