@@ -108,10 +108,12 @@ fn known_causes(lab: &Lab) -> Result<()> {
     lab.signal_on(&*lab.node(OWNER)?, "kube-proxy", Signal::SIGKILL)?;
     wait_healthy(&platform)?;
 
+    let unknown = status::unknown("the probes have not failed three times yet");
     shell(lab, OWNER, BRIDGE)?;
     lab.settle()?;
     served.wait_owner_is(OWNER, DEFAULT_TIMEOUT)?;
     break_owner(&platform, &served, "sysctl -q net.bridge.bridge-nf-call-iptables=1")?;
+    drop(unknown);
     why("on node c, net/bridge/bridge-nf-call-iptables is 1").map(drop)
 }
 
