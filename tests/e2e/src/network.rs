@@ -102,6 +102,12 @@ impl Plug {
         self.netns.set_cgroup(cgroup)
     }
 
+    /// Keeps frames for a dead host's MAC address from this one. A network card would drop them, but veth passes them to
+    /// Cilium's programs, which would serve them.
+    pub(crate) fn drop_unknown_unicast(&self) -> Result<()> {
+        command::run_line(&format!("bridge link set dev {} flood off", self.host.port())).map(drop)
+    }
+
     /// Adds routes to the pods of all other nodes, for a pod network that has no agent to do so.
     pub(crate) fn route_to_other_pods(&self) -> Result<()> {
         batch(Some(&self.host.name), plan::pod_routes(self.host.pods()))

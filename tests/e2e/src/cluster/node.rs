@@ -132,7 +132,8 @@ impl Node {
             PodNetwork::Ptp => plug.route_to_other_pods()?,
             PodNetwork::Flannel => {}
             PodNetwork::Cilium | PodNetwork::CiliumDsr => {
-                plug.set_cgroup(&cgroup_v2(&self.site, self.name())?.join("system"))?
+                plug.set_cgroup(&cgroup_v2(&self.site, self.name())?.join("system"))?;
+                plug.drop_unknown_unicast()?;
             }
         }
         let machine = self.boot(plug.netns())?;
