@@ -61,8 +61,8 @@ fn assert_read_whole<T: Serialize + DeserializeOwned>(stored: &Value) {
 fn stored_stack_yields_the_stored_configuration() {
     for release in RELEASES {
         let (mut decided, stored) = (decide(release, &[]).configuration.unwrap(), configuration(release));
-        // A guarded stack gets one new configuration, which only adds where the speakers run.
-        if stored.content.require_approval {
+        // A guarded stack of 0.3.0 gets one new configuration, which only adds where the speakers run.
+        if stored.content.require_approval && stored.content.speaker_placement.is_none() {
             assert!(decided.content.speaker_placement.take().is_some(), "{release}");
             assert_eq!((decided.number, decided.content), (stored.number + 1, stored.content), "{release}");
         } else {
