@@ -4,6 +4,7 @@
 
 pub(crate) mod address_change;
 pub(crate) mod alarm;
+pub(crate) mod cilium;
 pub(crate) mod descriptors;
 pub(crate) mod health_ports;
 pub(crate) mod kube_proxy;
@@ -39,6 +40,7 @@ pub(crate) async fn start(
     tasks: &mut JoinSet<()>,
     host_ip: Option<IpAddr>,
     kube_proxy_healthz: SocketAddr,
+    nodes: impl Fn() -> Option<Vec<IpAddr>> + Send + 'static,
 ) -> Result<Watches, links::LinksError> {
     let (links, addresses) = links::read_once(host_ip).await?;
     let (links_tx, links) = watch::channel(links);
@@ -47,7 +49,8 @@ pub(crate) async fn start(
     let (answers_tx, kube_proxy_answers) = watch::channel(None);
     let (settings_tx, settings) = watch::channel(None);
     tasks.spawn(links::follow(host_ip, links_tx, addresses_tx));
-    tasks.spawn(kube_proxy::follow(kube_proxy_healthz, kube_proxy_tx, answers_tx));
+    let cilium = cilium::Startup { own: host_ip, links: links.clone(), nodes };
+    tasks.spawn(kube_proxy::follow(kube_proxy_healthz, cilium, kube_proxy_tx, answers_tx));
     tasks.spawn(preflight::follow(links.clone(), addresses, settings_tx));
     Ok(Watches { links, kube_proxy, kube_proxy_answers, settings })
 }

@@ -91,8 +91,10 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     tasks.spawn(runtime::probe::serve(probes, health.clone(), CancellationToken::new()));
 
     // Inputs.
-    let host = host::start(&mut tasks, args.host_ip, args.kube_proxy_healthz).await?;
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone());
+    let latest = snapshots.clone();
+    let nodes = move || Some(latest.borrow().as_ref()?.endpoints.iter().filter_map(|pod| pod.address).collect());
+    let host = host::start(&mut tasks, args.host_ip, args.kube_proxy_healthz, nodes).await?;
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
 

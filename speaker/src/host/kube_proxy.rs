@@ -3,10 +3,10 @@
 //! The result is `Unhealthy` if kube-proxy returns 503, and `Unknown` if it refuses connections. The announcer treats a
 //! refusal as unhealthy while kube-proxy is healthy on another node. Either result takes [`FAILURE_THRESHOLD`]
 //! consecutive failures, because a restarting kube-proxy briefly does both while its rules keep working. Timeouts and
-//! other status codes change nothing.
+//! other status codes change nothing. A Cilium agent that does not forward yet counts as `Unhealthy` at once.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crds::speaker::KubeProxyHealth;
@@ -14,6 +14,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time;
+
+use super::cilium;
 
 /// Time between checks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -67,8 +69,9 @@ impl Monitor {
 
 /// Polls forever. `health` is `None` until it is known. `answers` follows every check at once, and is false after a
 /// refusal or a 503.
-pub(crate) async fn follow(
+pub(super) async fn follow(
     address: SocketAddr,
+    mut cilium: cilium::Startup<impl Fn() -> Option<Vec<IpAddr>>>,
     health: watch::Sender<Option<KubeProxyHealth>>,
     answers: watch::Sender<Option<bool>>,
 ) {
@@ -80,8 +83,8 @@ pub(crate) async fn follow(
         let result = check(address).await;
         let answered = !matches!(result, CheckResult::Bad | CheckResult::Refused);
         answers.send_if_modified(|answers| answers.replace(answered) != Some(answered));
-        let now = monitor.record(result);
-        let before = *health.borrow();
+        let (before, checked) = (*health.borrow(), monitor.record(result));
+        let now = if cilium.is_loading().await { Some(KubeProxyHealth::Unhealthy) } else { checked.or(before) };
         if before != now {
             tracing::info!(?before, ?now, "kube-proxy's health changed");
             health.send_replace(now);

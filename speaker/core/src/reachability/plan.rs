@@ -35,6 +35,8 @@ pub struct Input<'a> {
     pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
     /// Whether any peer uses BFD.
     pub has_bfd: bool,
+    /// Whether this node runs Cilium, which can serve kube-proxy's health port in its place.
+    pub has_cilium: bool,
     /// The speakers' pods, which have their nodes' addresses.
     pub pods: &'a [SpeakerEndpoint],
     /// This node's interfaces, with its addresses.
@@ -254,7 +256,7 @@ impl<'a> Planner<'a> {
 
     fn has_kube_proxy(&self, node: &NodeName) -> bool {
         let record = self.input.view.members.get(node).and_then(|member| member.record.as_ref());
-        record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
+        !self.input.has_cilium && record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.

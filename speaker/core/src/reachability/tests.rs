@@ -140,7 +140,15 @@ impl World {
             self.view.node = node.clone();
             let interfaces = &[interface(node.as_str().parse().unwrap())];
             prober.handle_plan(
-                plan(&Input { view: &self.view, layer2: &layer2, sessions, has_bfd: true, pods, interfaces }),
+                plan(&Input {
+                    view: &self.view,
+                    layer2: &layer2,
+                    sessions,
+                    has_bfd: true,
+                    has_cilium: false,
+                    pods,
+                    interfaces,
+                }),
                 self.now,
             );
         }

@@ -29,7 +29,6 @@ const SETTINGS: &[(&str, &str)] = &[
     // These need further programs.
     ("enable-l7-proxy", "false"),
     ("enable-hubble", "false"),
-    ("enable-health-checking", "false"),
     ("enable-endpoint-health-checking", "false"),
     ("enable-gops", "false"),
 ];
@@ -45,6 +44,8 @@ const DSR: &[(&str, &str)] = &[
     ("ipv4-native-routing-cidr", POD_RANGES[0]),
     ("ipv6-native-routing-cidr", POD_RANGES[1]),
     ("enable-bpf-masquerade", "true"),
+    // Speakers must not take this for kube-proxy, which has no such mode.
+    ("kube-proxy-replacement-healthz-bind-address", "0.0.0.0:10256"),
 ];
 
 /// Cilium's running operator.
