@@ -45,6 +45,9 @@ async fn passwords_reach_only_the_collected_secret_and_follow_their_source() {
         });
         all.insert(PASSWORDS.to_owned(), api.get(PASSWORDS).unwrap()["metadata"]["annotations"].clone());
         all.insert(STACK.to_owned(), api.get(STACK).unwrap()["status"]["configuration"].clone());
+        // The two operators read the wall clock at different moments.
+        let conditions = all.values_mut().filter_map(|it| it.pointer_mut("/status/conditions")?.as_array_mut());
+        conditions.flatten().for_each(|condition| condition["lastTransitionTime"] = Value::Null);
         all
     };
     let (other, _operator) = with_passwords().await;
