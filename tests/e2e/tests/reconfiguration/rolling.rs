@@ -46,7 +46,7 @@ fn only_open_connections_failed(lab: &Lab, probe: Probes, address: IpAddr, moves
     ensure!(takeovers.len() == moves, "{moves} moves were due, but nodes took over at {takeovers:?}");
     let is_cut_by_a_move = |attempt: &Attempt| {
         matches!(attempt.outcome, Err(Failure::Reset | Failure::Truncated))
-            && takeovers.iter().any(|at| (attempt.at..attempt.at + attempt.latency).contains(at))
+            && takeovers.iter().any(|at| (attempt.at..attempt.end()).contains(at))
     };
     let failures: Vec<_> = attempts.filter(|attempt| attempt.outcome.is_err() && !is_cut_by_a_move(attempt)).collect();
     ensure!(failures.is_empty(), "connections failed that were not open during a move: {failures:?}");

@@ -26,7 +26,9 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    fn end(&self) -> Timestamp {
+    /// When it ended.
+    #[must_use]
+    pub fn end(&self) -> Timestamp {
         self.at.checked_add(self.latency).unwrap_or(self.at)
     }
 }
