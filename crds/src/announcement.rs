@@ -102,7 +102,7 @@ reasons! {
     Draining = "Draining", Error, "this node is draining, or in hold-down after a failure",
         "to end a drain, remove lbstack.dev/drain from the node, or the taint or cordon that speakers.drainOn names";
     KubeProxyUnhealthy = "KubeProxySick", Error, "kube-proxy on this node is unhealthy",
-        "repair kube-proxy; see `curl http://127.0.0.1:10256/healthz` on the node";
+        "repair kube-proxy; see `curl http://127.0.0.1:10256/healthz` on the node. With Cilium, wait until its agent has started";
     ApiServerNotReady = "APIServerNotReady", Warning, "the API server on a node fails its readiness check",
         "repair that API server; `kubectl get --raw '/readyz?verbose' --server https://NODE:6443` shows the failing check";
     NotOwner = "NotOwner", Error, "another node was elected";
