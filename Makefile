@@ -47,8 +47,8 @@ NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deletin
 # Cilium routes replies and translates a node's own connections before nftables sees them. So `gateways` cannot work, and
 # node rules cannot avoid a dead API server. `lbstack status` reports both.
 # Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
-CILIUM_TESTS := $(NETWORK_TESTS) --skip agents_change_nothing --skip return_path:: --skip nodes_reach_a_ready_server \
-  --skip paused_kube_proxy cilium::
+CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy
+CILIUM_API_SERVER_TESTS := kubectl_works_after api_server::node_rules:: --skip nodes_reach_a_ready_server
 CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path reachability::healthy::
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
@@ -204,9 +204,11 @@ network-flannel: image debug-image
 	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS) $(NETWORK_TESTS)
 
 # The first test of each mode runs alone, because its agents compile the BPF programs for all later ones.
+# So does each lab with three API servers: with its agents, it needs two cores.
 network-cilium: image debug-image
 	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) agents_change_nothing
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 2 $(CILIUM_TESTS)
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 2 $(CILIUM_TESTS) --skip api_server::
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 1 $(CILIUM_API_SERVER_TESTS)
 	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) agents_change_nothing
 	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) --test-threads 2 $(CILIUM_DSR_TESTS)
 
