@@ -16,6 +16,7 @@ pub mod client;
 pub mod netns;
 mod plan;
 mod pods;
+pub mod responder;
 pub mod router;
 
 use std::io::Write as _;

@@ -1,7 +1,7 @@
 //! A node without a kubelet: a network namespace, a Node object, and a speaker process with its pod.
 
 use std::cell::Cell;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ use kube::{Api, ResourceExt as _};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::{Cluster, MAX_NODES, kubeconfig};
+use super::{Cluster, MAX_NODES, POOL, kubeconfig};
 use crate::lab::Lab;
-use crate::network::{self, Host, Plug};
+use crate::network::{self, Host, Plug, responder};
 use crate::platform::NAMESPACE;
 use crate::system::command;
 use crate::system::process::Process;
@@ -39,6 +39,7 @@ pub struct Node {
     speaker: Speaker,
     pub(super) is_frozen: Cell<bool>,
     plug: Plug,
+    _responder: TcpListener,
 }
 
 struct Speaker {
@@ -55,6 +56,7 @@ impl Node {
         let addresses = [plug.host().ipv4(), plug.host().second_ipv4(), on_pool_network(number)].map(IpAddr::V4);
         lab.observers().declare(|declared| declared.hosts.extend(addresses));
         network::batch(Some(name), settings(plug.host(), number, cluster.protocol))?;
+        let _responder = responder::listen(plug.netns(), POOL)?;
         let node = serde_json::from_value(json!({
             "metadata": {"name": name, "labels": {"kubernetes.io/os": "linux", "kubernetes.io/hostname": name}},
             "status": {
@@ -66,7 +68,7 @@ impl Node {
         let node = lab.block_on(Api::<NodeObject>::all(lab.kube()).create(&PostParams::default(), &node))?;
         let uid = node.uid().unwrap_or_default();
         let speaker = Speaker::start(cluster, &plug, &uid, 1)?;
-        Ok(Self { number, uid, generation: 1, speaker, is_frozen: Cell::new(false), plug })
+        Ok(Self { number, uid, generation: 1, speaker, is_frozen: Cell::new(false), plug, _responder })
     }
 
     /// Its name and addresses.

@@ -51,13 +51,13 @@ impl Cluster<'_> {
         let api: Api<Service> = Api::namespaced(self.lab.kube(), NAMESPACE);
         let config_maps: Api<ConfigMap> = Api::namespaced(self.lab.kube(), crate::platform::NAMESPACE);
         let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
-        until(&format!("the Services of {group} to be probed and recorded"), DEFAULT_TIMEOUT, || {
+        until(&format!("the Services of {group} to be reachable and recorded"), DEFAULT_TIMEOUT, || {
             let ledger = self.lab.block_on(config_maps.get(crds::names::object::LEDGER))?.data.unwrap_or_default();
             for service in self.lab.block_on(api.list(&of_group))? {
                 let name = service.name_any();
                 let conditions = service.status.and_then(|status| status.conditions).unwrap_or_default();
                 let reachable = crds::condition::get(&conditions, ConditionType::ServiceReachable);
-                ensure!(reachable.is_some_and(|it| it.reason != "NotProbed"), "{name} is not probed");
+                ensure!(reachable.is_some_and(|it| it.status == "True"), "{name} has {reachable:?}");
                 ensure!(ledger.values().any(|pool| pool.contains(&name)), "the ledger lacks {name}");
             }
             Ok(())

@@ -90,8 +90,9 @@ fn measure(lab: &Lab, options: &Options) -> Result<()> {
             cluster.grow_to(nodes)?;
             if !std::mem::replace(&mut has_services, true) {
                 cluster.create_services("web", options.services)?;
-                cluster.settle()?;
             }
+            cluster.wait_recorded("web")?;
+            cluster.settle()?;
             let router = router.as_ref().map(|router| &router.daemon);
             for part in &options.parts {
                 lab.log(format_args!("— {}, {nodes} nodes: {}", protocol.as_str(), part.what));

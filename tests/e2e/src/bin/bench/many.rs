@@ -139,7 +139,8 @@ fn create(platform: &Platform<'_>, namespace: &'static str) -> Result<()> {
     lab.apply(&workload::manifest(&[workload::namespace(namespace), workload::deployment(namespace, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", namespace, "deployment/web", "--timeout=300s"])?;
     platform.wait_idle(QUIET_PERIOD)?;
-    let service = plain(json!({"selector": {"app": "web"}}), &[(annotation::ADDRESS_POOL, POOL)]);
+    let spec = json!({"selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 9898}]});
+    let service = plain(spec, &[(annotation::ADDRESS_POOL, POOL)]);
     created_and_shown(lab, (namespace, service), (SERVICES, CONCURRENCY), TIMEOUT)?;
     lab.log(format_args!("{SERVICES} Services have their addresses; waiting until all is quiet"));
     platform.wait_idle_within(QUIET_PERIOD, TIMEOUT)?;

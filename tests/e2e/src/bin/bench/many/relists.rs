@@ -3,8 +3,11 @@
 //!
 //! Five nodes are real, and the speaker of each gives one sample. The others are Node objects of a realistic size.
 
+use std::net::TcpListener;
+
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::node::NodeOptions;
+use e2e::network::responder;
 use e2e::platform::{Platform, memory_kibibytes, resident_mebibytes, workload};
 use e2e::wait::until;
 use nix::sys::signal::Signal;
@@ -12,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{NAMESPACES, QUIET_PERIOD, TIMEOUT, create};
 use crate::report::Report;
-use crate::{idle, usual_spec};
+use crate::{RANGE, idle, usual_spec};
 
 const NODES: usize = 100;
 const RELISTS: usize = 3;
@@ -23,10 +26,11 @@ const RESIDENT: &str = "process_resident_memory_bytes";
 const PEAK: &str = "process_resident_memory_peak_bytes";
 const SERVICE_EVENTS: &str = "lbstack_k8s_client_updates_total{kind=\"Service\"}";
 const SLICE_EVENTS: &str = "lbstack_k8s_client_updates_total{kind=\"EndpointSlice\"}";
+const REACHABLE: &str = "lbstack_services_reachable{status=\"True\",reason=\"Answered\"}";
 const SERVICES: f64 = 10_000.0;
 
 pub(super) fn ten_thousand(platform: &Platform<'_>, _rounds: usize, report: &mut Report) -> Result<()> {
-    prepare(platform)?;
+    let _responders = prepare(platform)?;
     for time in 1..=RELISTS {
         relist(platform)?;
         platform.lab.log(format_args!("{time} of {RELISTS} relists: {:?} bytes", all(platform, RESIDENT)?));
@@ -48,7 +52,7 @@ pub(super) fn ten_thousand(platform: &Platform<'_>, _rounds: usize, report: &mut
     Ok(())
 }
 
-fn prepare(platform: &Platform<'_>) -> Result<()> {
+fn prepare(platform: &Platform<'_>) -> Result<Vec<TcpListener>> {
     let lab = platform.lab;
     ["d", "e"].into_iter().try_for_each(|name| lab.add_node(&NodeOptions::worker(name)).map(drop))?;
     let mut spec = usual_spec();
@@ -57,9 +61,17 @@ fn prepare(platform: &Platform<'_>) -> Result<()> {
     platform.replace_spec_and_wait(&spec)?;
     platform.wait_node_rules(true)?;
     lab.apply(&workload::manifest(&Vec::from_iter((lab.all_nodes().len()..NODES).map(node))))?;
-    // No client connects here, and kube-proxies with this many rules would use all CPU time.
+    // kube-proxies with this many rules would use all CPU time.
     lab.signal_on_nodes("kube-proxy", Signal::SIGSTOP)?;
-    NAMESPACES.into_iter().try_for_each(|namespace| create(platform, namespace))
+    let responders = lab.all_nodes().into_iter().map(|node| responder::listen(&node.netns()?, RANGE));
+    let responders = responders.collect::<Result<_>>()?;
+    NAMESPACES.into_iter().try_for_each(|namespace| create(platform, namespace))?;
+    until("every Service to be reachable", TIMEOUT, || {
+        let reachable = platform.operator_metric(REACHABLE)?;
+        ensure!(reachable >= SERVICES, "{reachable} are");
+        Ok(())
+    })?;
+    Ok(responders)
 }
 
 /// Restarts the API server. That expires every resource version and forces a relist.
