@@ -15,6 +15,7 @@ use e2e::network;
 use e2e::observers::probe::report::Report;
 use e2e::observers::recorder::solicitor::Solicitor;
 use e2e::platform::served::HUNDRED_A_SECOND;
+use e2e::platform::served::probes::flush_conntrack;
 use e2e::platform::service::ALLOCATED;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, STACK, TOLERATED_OUTAGE, workload};
 use e2e::wait::until;
@@ -141,8 +142,11 @@ fn url(address: &str) -> String {
     format!("http://{address}/")
 }
 
+/// Waits for a page. An attempt that arrives before kube-proxy's rule leaves a conntrack entry without DNAT, which would
+/// fail a later connection from the same port.
 fn page(lab: &Lab, address: &str) -> Result<()> {
-    until(&format!("a page from {address}"), DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address))).map(drop)
+    until(&format!("a page from {address}"), DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address)))?;
+    lab.all_nodes().iter().try_for_each(|node| flush_conntrack(node, address.parse()?))
 }
 
 /// Checks that no connection that started before `before` failed.
