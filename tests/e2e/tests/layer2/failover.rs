@@ -11,7 +11,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use e2e::faults::{Fault, status};
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::served::Served;
+use e2e::platform::served::{self, Served};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -110,6 +110,7 @@ fn no_failover_without_speaker(
 
 /// The returning nodes hold down, then the first one takes its addresses back with less than a second of outage.
 fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
+    delete_pods_on(platform.lab, dead[1])?;
     let probe = served.probe()?;
     power_on(platform.lab, dead)?;
     served.wait_owner_is(dead[0], DEFAULT_TIMEOUT)?;
@@ -118,6 +119,17 @@ fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) 
     platform.lab.log(format_args!("return of {dead:?}: {report}"));
     ensure!(report.longest_outage() < Duration::from_secs(1), "the return of the nodes caused an outage: {report}");
     Ok(())
+}
+
+/// A dead node's pod would fail half of all connections, whichever node has the address.
+fn delete_pods_on(lab: &Lab, node: &str) -> Result<()> {
+    let on_node = format!("--field-selector=spec.nodeName={node}");
+    lab.kubectl(&["delete", "pods", "-n", served::NAMESPACE, &on_node, "--force"])?;
+    until(&format!("the endpoints on {node} to be removed"), DEFAULT_TIMEOUT, || {
+        let nodes = lab.kubectl(&["get", "endpointslices", "-n", served::NAMESPACE, "-o", "jsonpath={..nodeName}"])?;
+        ensure!(nodes.split_whitespace().all(|it| it != node), "the endpoints are on {nodes}");
+        Ok(())
+    })
 }
 
 /// Returns when both are Ready.
