@@ -7,6 +7,7 @@ use operator_core::address::{ServiceFacts, ServiceKey};
 
 use super::announcements::Node;
 use super::roles::Role;
+use super::values::is_within;
 use crate::repository::desired::inferred::{self, ServiceSource};
 use crate::repository::desired::{Desired, Service, service};
 
@@ -87,11 +88,6 @@ impl Context<'_> {
         self.has_all_services_of(old)
             && inferred_from(self.old, old.object).chain(inferred_from(self.new, new.object)).any(is_seen)
     }
-}
-
-/// Whether `field` is `parent` or lies below it.
-pub(super) fn is_within(field: &str, parent: &str) -> bool {
-    field.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// The Services that were inferred from an object.

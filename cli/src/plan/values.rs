@@ -3,8 +3,6 @@
 //! A chart builds a Service from the values that describe it, from the switches above those, and from the names, labels
 //! and ports that the Service shares with other objects. The keys for these use the same few words in all charts.
 
-use super::context::is_within;
-
 /// Words of the keys that describe, name or select a Service, at any depth.
 const SERVICE_WORDS: &str = "service services svc lb balancer loadbalancer vip expose exposed exposure fullname family families \
     dual dualstack";
@@ -17,6 +15,11 @@ const SWITCH_WORDS: &str = "enabled enable disabled disable create install use m
 const CONTROLLER_WORDS: &str = "gateway gateways ingress class provider providers watch deploy envoy replacement crds";
 /// Kinds whose names begin with "service".
 const OTHER_KINDS: [&str; 4] = ["serviceAccount", "ServiceAccount", "serviceMonitor", "ServiceMonitor"];
+
+/// Whether `field` is `parent` or lies below it.
+pub(super) fn is_within(field: &str, parent: &str) -> bool {
+    field.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+}
 
 /// Whether the value at `path` can change a Service of its chart. `blocks` are the paths of the values that are known to
 /// describe one; if there are none, any section may have it.
