@@ -179,6 +179,11 @@ reasons! {
          interface, and the pod network; restart its service proxy if a firewall reload has flushed its rules";
     SessionDown = "SessionDown", Warning, "a BGP session that Ready does not require is down, so fewer paths remain",
         "repair the session, or remove the peer; `lbstack status` shows each session's last error";
+
+    // The operator compares the stack's field managers.
+    LeftoverEntries = "LeftoverEntries", Warning,
+        "a second field manager keeps entries in the stack that its manifest no longer has",
+        "delete the entries with `kubectl edit`, or add them to the manifest";
 }
 
 impl AnnouncementReason {

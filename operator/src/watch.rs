@@ -6,7 +6,7 @@ mod slim;
 mod store;
 
 pub(crate) use api_client::watch::config;
-pub(crate) use slim::Slim;
+pub(crate) use slim::{Slim, reduce_managed_fields};
 pub(crate) use store::{Changes, Stores};
 
 use api_client::error::chain;

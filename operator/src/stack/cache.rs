@@ -3,7 +3,7 @@
 //! An older version never replaces a newer one. The response to one of our writes enters the cache immediately, so the
 //! watch event for that write does not trigger another reconcile.
 
-use crate::watch::Changes;
+use crate::watch::{Changes, reduce_managed_fields};
 use crds::SpeakerStatus;
 use crds::names::object::BGP_PASSWORDS;
 use operator_core::cluster::{ByName, Node, SpeakerSummary};
@@ -185,9 +185,7 @@ fn differs(watched: Watched, was: &Value, is: &Value) -> bool {
 
 /// Drops the fields that the controller does not read.
 fn reduce(watched: Watched, mut object: Value) -> Value {
-    if let Some(metadata) = object["metadata"].as_object_mut() {
-        metadata.remove("managedFields");
-    }
+    reduce_managed_fields(&mut object);
     match watched {
         Watched::Stacks
         | Watched::Objects(_)

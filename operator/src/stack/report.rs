@@ -162,6 +162,7 @@ impl Reporter {
         let source = self.source(stack, &mut wake).await;
         let (acting, partly_connected) = (observe::acting(cache), observe::partly_connected(cache));
         let observed_state = ObservedState {
+            stack: &stack.object,
             configuration: outcome.active,
             fleet: &fleet,
             sessions: &sessions,

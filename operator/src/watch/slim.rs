@@ -4,9 +4,11 @@
 //! than the JSON parser allows. The client library would then refuse every list that contains the object. Nothing here
 //! needs either, so both are dropped while the object is read.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use crds::LoadBalancerStack;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::Resource;
 use kube::api::DynamicObject;
+use operator_core::stack::status::leftovers;
 use serde::de::{DeserializeOwned, DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
@@ -16,7 +18,7 @@ use std::fmt;
 /// Deeper than any field of the kinds that are watched, and well below the parser's limit of 128.
 const MAX_DEPTH: usize = 64;
 
-/// An object without `managedFields` and without the values below [`MAX_DEPTH`].
+/// An object after [`reduce_managed_fields`], and without the values below [`MAX_DEPTH`].
 #[derive(Clone, Debug, Serialize)]
 #[serde(transparent)]
 pub(crate) struct Slim<K = DynamicObject>(K);
@@ -24,10 +26,19 @@ pub(crate) struct Slim<K = DynamicObject>(K);
 impl<'de, K: DeserializeOwned> Deserialize<'de> for Slim<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut object = AtDepth(0).deserialize(deserializer)?;
-        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-            metadata.remove("managedFields");
-        }
+        reduce_managed_fields(&mut object);
         serde_json::from_value(object).map(Self).map_err(D::Error::custom)
+    }
+}
+
+/// Drops `managedFields`, except for the readable managers of a stack's `spec`, which [`leftovers`] compares.
+pub(crate) fn reduce_managed_fields(object: &mut Value) {
+    let is_stack = object["kind"] == *LoadBalancerStack::kind(&());
+    let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
+    if is_stack && let Some(Value::Array(managers)) = metadata.get_mut("managedFields") {
+        managers.retain(|manager| leftovers::manages_spec(manager) && ManagedFieldsEntry::deserialize(manager).is_ok());
+    } else {
+        metadata.remove("managedFields");
     }
 }
 

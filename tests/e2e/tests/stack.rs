@@ -8,6 +8,7 @@ mod faults;
 mod first_commit;
 mod install;
 mod interruptions;
+mod leftovers;
 mod lifecycle;
 mod neighbors;
 mod readiness;
@@ -27,6 +28,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("drift", drift::TESTS),
         ("interruptions", interruptions::TESTS),
         ("lifecycle", lifecycle::TESTS),
+        ("leftovers", leftovers::TESTS),
     ],
     lab: e2e::lab::LabOptions::default,
 };

@@ -102,3 +102,16 @@ fn partial_membership_triggers_a_reconcile_but_announcements_do_not() {
     assert!(cache.update(speaker(json!([ready]), 7)));
     assert!(crate::stack::observe::partly_connected(&cache).is_empty());
 }
+
+#[test]
+fn only_readable_managers_of_a_stacks_spec_trigger_a_reconcile() {
+    let stack = |field: &str, time: &str| {
+        let managers = json!([{"time": time, "fieldsV1": {field: {}}}]);
+        json!({"kind": "LoadBalancerStack", "metadata": {"name": "a", "managedFields": managers}})
+    };
+    let mut cache = Cache::default();
+    cache.wrote(Watched::Stacks, stack("f:status", "2026-01-01T00:00:00Z"));
+    assert!(!cache.wrote(Watched::Stacks, stack("f:status", "2026-01-01T00:00:01Z")));
+    assert!(!cache.wrote(Watched::Stacks, stack("f:spec", "10000-01-01T00:00:00Z")));
+    assert!(cache.wrote(Watched::Stacks, stack("f:spec", "2026-01-01T00:00:01Z")));
+}

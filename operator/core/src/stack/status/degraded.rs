@@ -3,6 +3,7 @@
 use crate::address::Holdings;
 use crate::address::status::warnings::Warning;
 use crate::stack::status::fleet::Fleet;
+use crate::stack::status::leftovers;
 use crate::stack::status::observed::ObservedState;
 use crate::stack::status::update::ConditionUpdate;
 use crate::text::listed_with;
@@ -21,6 +22,7 @@ pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
     warnings.extend(stuck_rollout(observed.fleet));
     warnings.extend(missing_node_rules(observed));
     warnings.extend(optional_sessions_down(observed));
+    warnings.extend(leftovers::warnings(observed.stack));
     // A dead node comes first, because it often causes the other warnings.
     nodes_down(observed).into_iter().chain(warnings).collect()
 }

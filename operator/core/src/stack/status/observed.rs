@@ -8,6 +8,7 @@ use crate::stack::children::plan::StepName;
 use crate::stack::error::ValidationError;
 use crds::Configuration;
 use crds::stack::ReadyPolicy;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of the writes of one step.
@@ -41,6 +42,8 @@ pub struct ApplyResults {
 /// The observed state of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedState<'a> {
+    /// The stack, with the field managers of its `spec`.
+    pub stack: &'a Value,
     /// The active configuration.
     pub configuration: Option<&'a Configuration>,
     /// The speakers.

@@ -56,6 +56,7 @@ impl World {
             api_servers: &self.api_servers,
             gossip_port: 7000,
             has_node_rules: false,
+            stack: &serde_json::Value::Null,
             holdings: self.holdings.as_ref(),
             policy: self.policy,
             is_working: self.is_working,
