@@ -4,7 +4,7 @@
 //! live while no watchdog has expired. An API server outage therefore changes neither.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -31,17 +31,20 @@ impl Health {
     }
 }
 
+/// The parts that are not set yet, each with what it waits for, if it has said so.
+type Missing = BTreeMap<&'static str, Option<String>>;
+
 /// The named parts that are still missing before this process is ready.
 #[derive(Debug, Clone)]
 pub struct Readiness {
-    missing: Arc<watch::Sender<BTreeSet<&'static str>>>,
+    missing: Arc<watch::Sender<Missing>>,
 }
 
 impl Readiness {
     /// Creates a readiness that waits for all of `parts`, and one handle per part in the same order.
     #[must_use]
     pub fn of<const N: usize>(parts: [&'static str; N]) -> (Self, [Part; N]) {
-        let missing = Arc::new(watch::Sender::new(BTreeSet::from(parts)));
+        let missing = Arc::new(watch::Sender::new(Missing::from(parts.map(|name| (name, None)))));
         let handles = parts.map(|name| Part { name, missing: Arc::clone(&missing) });
         (Self { missing }, handles)
     }
@@ -49,7 +52,14 @@ impl Readiness {
     /// The parts not yet set, by name; empty when ready.
     #[must_use]
     pub fn missing(&self) -> Vec<&'static str> {
-        self.missing.borrow().iter().copied().collect()
+        self.missing.borrow().keys().copied().collect()
+    }
+
+    /// What the process waits for: the explanations of the missing parts, or their names if none has one.
+    #[must_use]
+    pub fn awaited(&self) -> Vec<String> {
+        let explained: Vec<_> = self.missing.borrow().values().flatten().cloned().collect();
+        if explained.is_empty() { self.missing().into_iter().map(str::to_owned).collect() } else { explained }
     }
 
     /// Whether every part has been set.
@@ -61,7 +71,7 @@ impl Readiness {
     /// Returns once every part has been set.
     pub async fn ready(&self) {
         // The sender lives in self, so the channel cannot close while this waits.
-        let _ = self.missing.subscribe().wait_for(BTreeSet::is_empty).await;
+        let _ = self.missing.subscribe().wait_for(Missing::is_empty).await;
     }
 }
 
@@ -69,13 +79,18 @@ impl Readiness {
 #[derive(Debug, Clone)]
 pub struct Part {
     name: &'static str,
-    missing: Arc<watch::Sender<BTreeSet<&'static str>>>,
+    missing: Arc<watch::Sender<Missing>>,
 }
 
 impl Part {
     /// Marks this part as done. Idempotent.
     pub fn set(&self) {
-        self.missing.send_if_modified(|missing| missing.remove(self.name));
+        self.missing.send_if_modified(|missing| missing.remove(self.name).is_some());
+    }
+
+    /// Gives the readiness probe the words that follow "waiting for". It has no effect once the part is set.
+    pub fn explain(&self, awaited: Option<String>) {
+        self.missing.send_if_modified(|missing| missing.get_mut(self.name).map(|known| *known = awaited).is_some());
     }
 }
 

@@ -5,6 +5,7 @@
 //! <reason>` from its in-memory state, and closes the connection.
 
 use std::{
+    borrow::Borrow,
     fs,
     io::{self, BufRead, BufReader, Write},
     os::unix::net::UnixStream,
@@ -136,14 +137,14 @@ async fn answer(stream: net::UnixStream, health: &Health) -> io::Result<()> {
     let mut line = String::new();
     tokio::io::BufReader::new(read).read_line(&mut line).await?;
     let reply = match line.trim_end() {
-        "ready" => reply("waiting for", &health.readiness.missing()),
+        "ready" => reply("waiting for", &health.readiness.awaited()),
         "live" => reply("silent", &health.liveness.expired()),
         other => format!("no: cannot answer {other:?}, only \"ready\" and \"live\"\n"),
     };
     write.write_all(reply.as_bytes()).await
 }
 
-fn reply(what: &str, names: &[&str]) -> String {
+fn reply(what: &str, names: &[impl Borrow<str>]) -> String {
     if names.is_empty() { "ok\n".to_owned() } else { format!("no: {what} {}\n", names.join(", ")) }
 }
 

@@ -39,6 +39,8 @@ pub(crate) struct LocalServer {
     /// Where the Service lists servers. A server that is removed from the list is still checked, so that its warning
     /// stays and the other nodes already know its state when it is listed again.
     listing: Listing,
+    /// Whether `listing` has been read.
+    has_listing: bool,
     /// The address at which it is checked.
     address: Option<SocketAddr>,
     /// Why it is not ready.
@@ -48,6 +50,10 @@ pub(crate) struct LocalServer {
 }
 
 impl LocalServer {
+    pub(crate) fn has_listing(&self) -> bool {
+        self.has_listing
+    }
+
     pub(crate) fn is_not_ready(&self) -> bool {
         self.failure.is_some()
     }
@@ -108,7 +114,8 @@ impl Checker {
     /// Checks the server that was last listed for this node, which needs no other API server.
     async fn follow(&self) {
         let listed = endpoints::watch(self.client.clone(), &self.namespace, self.node.clone());
-        let listed = listed.inspect(|listing| self.update(|state| state.listing = *listing));
+        let listed =
+            listed.inspect(|listing| self.update(|state| (state.listing, state.has_listing) = (*listing, true)));
         let mut servers = listed.filter_map(|listing| std::future::ready(listing.here()));
         let mut current = servers.next().await;
         while let Some(server) = current {
@@ -238,6 +245,7 @@ mod tests {
         let not_in_certificate = vec![[192, 0, 2, 240].into()];
         let failed = LocalServer {
             listing,
+            has_listing: true,
             address: listing.here(),
             failure: Some("status 500".to_owned()),
             not_in_certificate,

@@ -20,7 +20,6 @@ use std::io;
 use std::net::IpAddr;
 
 use anyhow::Context;
-use kube::Client;
 pub(crate) use metrics::Metrics;
 use report::SessionReport;
 use runtime::health::Part;
@@ -33,15 +32,13 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::args::Args;
 use crate::bfd;
 use crate::cluster::snapshot::Snapshots;
-use crate::cluster::watch::passwords;
 use crate::handover::shutdown::Ending;
 use crate::host::links::Links;
 use advertiser::{Advertiser, PasswordGate, Shutdown};
 
 /// The connections of BGP to the rest of the speaker.
 pub(crate) struct Setup {
-    /// Watches the Secret with the peers' passwords.
-    pub(crate) client: Client,
+    pub(crate) passwords: PasswordGate,
     pub(crate) snapshots: Snapshots,
     pub(crate) links: watch::Receiver<Links>,
     pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
@@ -64,12 +61,12 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { client, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, .. } = setup;
+    let Setup { passwords, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, .. } =
+        setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
-    let namespace = args.namespace.clone();
-    let driver = Driver::start(args.node(), &namespace, args.host_ip, setup.metrics, desired)
+    let driver = Driver::start(args.node(), &args.namespace, args.host_ip, setup.metrics, desired)
         .context("cannot start the BGP driver")?;
 
     let inputs = advertiser::Inputs {
@@ -82,7 +79,6 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         api_servers_not_ready,
     };
     let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
-    let passwords = PasswordGate::new(move || passwords::watch(client.clone(), &namespace));
     tasks.spawn(Advertiser::new(args.node(), args.pod_name.clone(), inputs, outputs, passwords).run());
 
     let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());

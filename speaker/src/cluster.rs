@@ -15,6 +15,7 @@ pub(crate) mod watch;
 use std::time::SystemTime;
 
 use kube::Client;
+use runtime::health::Part;
 use tokio::task::JoinSet;
 
 use crate::args::Args;
@@ -22,11 +23,18 @@ use metrics::WatchMetrics;
 use snapshot::Snapshots;
 
 /// Starts the watches and the task that saves their snapshots to disk.
-pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, client: Client, metrics: WatchMetrics) -> Snapshots {
+pub(crate) fn start(
+    tasks: &mut JoinSet<()>,
+    args: &Args,
+    client: Client,
+    metrics: WatchMetrics,
+    ready: Part,
+) -> Snapshots {
     let (publisher, snapshots) = tokio::sync::watch::channel(None);
     let (directory, node) = (args.state_dir.clone(), args.node());
     let restore = Box::new(move || cache::read(&directory, &node, SystemTime::now()));
-    let source = watch::Source { client, node: args.node(), namespace: args.namespace.clone(), restore, metrics };
+    let source =
+        watch::Source { client, node: args.node(), namespace: args.namespace.clone(), restore, metrics, ready };
     tasks.spawn(watch::run(source, publisher));
     tasks.spawn(cache::run(args.state_dir.clone(), args.node(), snapshots.clone()));
     snapshots

@@ -7,7 +7,7 @@
 //!
 //! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
 //! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `api_server`,
-//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `node_rules`, `reachability`, `status`, `metrics`.
+//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `successor`, `node_rules`, `reachability`, `status`, `metrics`.
 
 mod api_server;
 mod args;
@@ -22,6 +22,7 @@ mod metrics;
 mod node_rules;
 mod reachability;
 mod status;
+mod successor;
 #[cfg(test)]
 mod testing;
 
@@ -39,12 +40,14 @@ use runtime::telemetry::Identity;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use bgp::advertiser::PasswordGate;
 use handover::shutdown::Shutdown;
 use layer2::Responders;
 use layer2::driver::StartError;
 use med_counter::SharedCounter;
 use metrics::Metrics;
 use status::writer::Writer;
+use successor::Successor;
 
 /// Runs the speaker until it receives a signal to stop.
 ///
@@ -77,8 +80,8 @@ async fn run_with_telemetry(args: Args) -> anyhow::Result<()> {
 
 async fn speak(args: &Args) -> anyhow::Result<()> {
     let stop = runtime::signals::stop_token().context("cannot install signal handlers")?;
-    let (readiness, [watches_ready, responders_ready, routes_ready, rules_ready]) =
-        Readiness::of(["watches", "responders", "routes", "rules"]);
+    let (readiness, [inputs_ready, watches_ready, responders_ready, routes_ready, rules_ready]) =
+        Readiness::of(["inputs", "watches", "responders", "routes", "rules"]);
     let health = Health::new(readiness);
     let mut registry = runtime::metrics::Metrics::new("speaker");
     let metrics = Metrics::new(registry.registry());
@@ -91,18 +94,23 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     tasks.spawn(runtime::probe::serve(probes, health.clone(), CancellationToken::new()));
 
     // Inputs.
-    let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone());
+    let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
     let latest = snapshots.clone();
     let nodes = move || Some(latest.borrow().as_ref()?.endpoints.iter().filter_map(|pod| pod.address).collect());
     let host = host::start(&mut tasks, args.host_ip, args.kube_proxy_healthz, nodes).await?;
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
+    let mut passwords = password_gate(args, client.clone());
+    let successor = Successor::new(args, snapshots.clone(), api_server.clone());
+    if stop.run_until_cancelled(successor.wait(&mut passwords, inputs_ready)).await.is_none() {
+        return Ok(());
+    }
 
     // Protocols.
     let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
     let api_servers_not_ready = tokio::sync::watch::Sender::default();
     let setup = bgp::Setup {
-        client: client.clone(),
+        passwords,
         snapshots: snapshots.clone(),
         links: host.links.clone(),
         kube_proxy_answers: host.kube_proxy_answers.clone(),
@@ -172,6 +180,11 @@ async fn start_responders(args: &Args, metrics: &Metrics, health: &Health) -> Re
         tracing::warn!(error = chain(&error), "cannot report the missing capability in the Speaker status");
     }
     started
+}
+
+fn password_gate(args: &Args, client: Client) -> PasswordGate {
+    let namespace = args.namespace.clone();
+    PasswordGate::new(move || cluster::watch::passwords::watch(client.clone(), &namespace))
 }
 
 fn status_writer(args: &Args, client: Client, metrics: &Metrics) -> Writer {

@@ -94,6 +94,7 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
         written: Some(record),
         node_addresses: Vec::new(),
         established: [("tor".to_owned(), Family::ALL.into())].into(),
+        without_password: Vec::new(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads the speakers' pods and the events of their DaemonSet while a speaker is missing.
+//! Reads the speakers' pods, and their own and their DaemonSet's events, while a speaker is missing.
 //!
 //! They are polled instead of watched, so a healthy cluster costs neither requests nor memory.
 
@@ -10,7 +10,7 @@ use crds::names::label;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::Api;
 use kube::api::{ApiResource, ListParams};
-use operator_core::stack::status::obstacles::explain;
+use operator_core::stack::status::obstacles::{PROBE_FAILED, explain};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -57,7 +57,9 @@ async fn read(context: &Context, daemonset: &Value, wanted: &[String]) -> kube::
     let uid = daemonset["metadata"]["uid"].as_str().unwrap_or_default();
     let speakers = ListParams::default().labels(&format!("{}={}", label::COMPONENT, label::COMPONENT_SPEAKER));
     let failed = ListParams::default().fields(&format!("involvedObject.uid={uid},reason=FailedCreate"));
+    let probed = ListParams::default().fields(&format!("reason={PROBE_FAILED}"));
     let pods = list(ApiResource::erase::<Pod>(&()), speakers).await?;
-    let failures = list(ApiResource::erase::<Event>(&()), failed).await?;
-    Ok(explain(&context.namespace, wanted, &pods, &failures))
+    let mut events = list(ApiResource::erase::<Event>(&()), failed).await?;
+    events.extend(list(ApiResource::erase::<Event>(&()), probed).await?);
+    Ok(explain(&context.namespace, wanted, &pods, &events))
 }

@@ -63,3 +63,13 @@ async fn running_watchdog_does_not_hide_an_expired_one() {
     beating.reset();
     assert_eq!(liveness.expired(), ["status"]);
 }
+
+#[test]
+fn explanation_replaces_the_names_until_its_part_is_set() {
+    let (readiness, [inputs, _routes]) = Readiness::of(["inputs", "routes"]);
+    inputs.explain(Some("a Secret".to_owned()));
+    assert_eq!(readiness.awaited(), ["a Secret"]);
+    inputs.set();
+    inputs.explain(Some("a Secret".to_owned()));
+    assert_eq!(readiness.awaited(), ["routes"]);
+}

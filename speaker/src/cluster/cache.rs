@@ -328,6 +328,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             written: speaker.member,
             node_addresses: speaker.node_addresses,
             established: speaker.established,
+            without_password: Vec::new(),
         };
         (NodeName::from(name), Arc::new(published))
     });

@@ -104,7 +104,13 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) node_addresses: Vec<NodeAddress>,
     /// Its established BGP sessions.
     pub(crate) established: Established,
+    /// The peers that it does not connect to, because it lacks their passwords.
+    pub(crate) without_password: Vec<String>,
 }
+
+/// How a session's `lastError` starts while the speaker lacks its password. A successor reads this from a speaker of
+/// any release, so the text must not change.
+pub(crate) const WITHOUT_PASSWORD: &str = "no MD5 password, not connecting";
 
 /// Identifies an object and its version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

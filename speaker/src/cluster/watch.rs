@@ -15,6 +15,7 @@ use futures::StreamExt;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client, Resource};
 use runtime::deadline::sleep_until;
+use runtime::health::Part;
 use runtime::memory;
 use serde::de::DeserializeOwned;
 use speaker_core::view::NodeName;
@@ -58,6 +59,8 @@ pub(crate) struct Source {
     pub(crate) namespace: String,
     pub(crate) restore: Restore,
     pub(crate) metrics: WatchMetrics,
+    /// Shows the lists that the first snapshot waits for. The announcer sets it.
+    pub(crate) ready: Part,
 }
 
 /// Reads the snapshot from disk. It is called only if the API server is unreachable at startup.
@@ -65,7 +68,7 @@ pub(crate) type Restore = Box<dyn FnOnce() -> Option<Snapshot> + Send>;
 
 /// Watches for as long as the process runs.
 pub(crate) async fn run(source: Source, snapshots: Publisher) {
-    let Source { client, node, namespace, restore, metrics } = source;
+    let Source { client, node, namespace, restore, metrics, ready } = source;
     let mut restore = Some(restore);
     let named = |name: &str| config().fields(&format!("metadata.name={name}"));
     // A headless Service is never a load balancer. The speakers' own is one of them, and has a watch of its own.
@@ -83,6 +86,7 @@ pub(crate) async fn run(source: Source, snapshots: Publisher) {
     let restore_timer = time::sleep(RESTORE_AFTER);
     tokio::pin!(restore_timer);
     loop {
+        ready.explain(intake.cluster.progress.awaited());
         let (publish_at, trim_at) = (intake.publish_at, intake.trim_at);
         let grace_ends = intake.cluster.network_graces.values().min().copied();
         tokio::select! {

@@ -163,7 +163,8 @@ async fn read_state(stream: &mut UnixStream) -> io::Result<HandoverState> {
     Ok(HandoverState { incarnation, answered: answered.into(), med_counter })
 }
 
-fn name(port: SocketAddr) -> String {
+/// The name under which the speaker that has this gossip port listens.
+pub(crate) fn name(port: SocketAddr) -> String {
     format!("lbstack-membership/{port}")
 }
 

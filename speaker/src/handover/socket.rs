@@ -20,6 +20,11 @@ pub(crate) fn listen(name: &str) -> io::Result<UnixListener> {
     UnixListener::from_std(listener)
 }
 
+/// Whether a process listens under this name. Unlike a connection, the check does not start a handover.
+pub(crate) fn is_taken(name: &str) -> bool {
+    listen(name).is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+}
+
 /// The next speaker that connects. Cancel-safe.
 pub(crate) async fn accept(listener: &UnixListener) -> UnixStream {
     loop {

@@ -30,6 +30,11 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// Sockets, each with the state that belongs to it.
 pub(crate) type Sockets<T> = Vec<(T, OwnedFd)>;
 
+/// The name under which the speaker that runs BGP listens.
+pub(crate) fn name(namespace: &str) -> String {
+    format!("lbstack-bgp/{namespace}")
+}
+
 /// Asks the old speaker for its sockets.
 pub(crate) async fn request(stream: &mut UnixStream) -> io::Result<()> {
     stream.write_u8(VERSION).await

@@ -28,7 +28,7 @@ use crate::host::alarm::{Alarm, now};
 use crate::med_counter::SharedCounter;
 
 mod events;
-mod keys;
+pub(crate) mod keys;
 mod metrics;
 mod socket;
 

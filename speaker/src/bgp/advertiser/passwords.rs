@@ -13,9 +13,11 @@ use speaker_core::bgp::{Peer, PeerConfig, RouteTable};
 use tokio::time::Instant;
 
 use crate::bgp::report::SessionReport;
+use crate::cluster::snapshot::WITHOUT_PASSWORD;
 use crate::cluster::watch::passwords::{Passwords, Updates};
 
 /// How long a starting speaker waits for the Secret before it goes on with the peers that need no password.
+/// In a rollout, `successor` has already waited for the passwords that the previous speaker has.
 const FIRST_READ: Duration = Duration::from_secs(5);
 
 /// Watches the Secret while a peer of this node needs it.
@@ -48,7 +50,7 @@ impl PasswordGate {
     }
 
     /// Resolves when [`PasswordGate::admit`] may give another result. Cancel-safe.
-    pub(super) async fn changed(&mut self) {
+    pub(crate) async fn changed(&mut self) {
         let Some(watch) = &mut self.watch else { return pending().await };
         tokio::select! {
             Some(update) = watch.updates.next() => match update {
@@ -60,7 +62,7 @@ impl PasswordGate {
     }
 
     /// Gives each peer its password. `previous` is the last desired state. Returns `None` while the first one waits for
-    /// the Secret: in a rollout, a peer that it left out would lose its session.
+    /// the Secret.
     pub(super) fn admit(
         &mut self,
         wanted: Vec<(&ConfiguredPeer, RouteTable)>,
@@ -82,6 +84,14 @@ impl PasswordGate {
             admitted.peers.extend(config.map(|config| Peer { stage: Default::default(), config, routes }));
         }
         Some(admitted)
+    }
+
+    /// Why the password of this peer is missing, if it is. Starts the watch if the peer needs it.
+    pub(crate) fn why_missing(&mut self, peer: &ConfiguredPeer) -> Option<String> {
+        self.with_password(peer).is_none().then(|| {
+            self.set_needed(true);
+            self.cause(&peer.config.name)
+        })
     }
 
     /// Whether the Secret has the passwords of this revision, or no peer of this node needs it.
@@ -111,13 +121,18 @@ impl PasswordGate {
     }
 
     fn problem(&self, peer: &str, is_kept: bool) -> String {
+        let effect =
+            if is_kept { "no MD5 password, the session keeps its previous settings" } else { WITHOUT_PASSWORD };
+        format!("{effect}: {}", self.cause(peer))
+    }
+
+    fn cause(&self, peer: &str) -> String {
         let cause = match &self.watch {
             Some(Watch { failure: Some(failure), .. }) => format!("cannot be read ({failure})"),
             Some(Watch { passwords: Some(_), .. }) => format!("has no key {peer}; check that the operator is running"),
             Some(_) | None => "has not been read yet".to_owned(),
         };
-        let effect = if is_kept { "the session keeps its previous settings" } else { "not connecting" };
-        format!("no MD5 password, {effect}: Secret {BGP_PASSWORDS} {cause}")
+        format!("Secret {BGP_PASSWORDS} {cause}")
     }
 }
 

@@ -16,7 +16,9 @@ use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeN
 
 use super::record;
 use crate::cluster::object::{Endpoint, NodeCondition, NodeObject, ServiceObject, SliceObject, SpeakerObject};
-use crate::cluster::snapshot::{DrainSignals, Identity, NodeFacts, PublishedSpeaker, SpeakerEndpoint};
+use crate::cluster::snapshot::{
+    DrainSignals, Identity, NodeFacts, PublishedSpeaker, SpeakerEndpoint, WITHOUT_PASSWORD,
+};
 
 /// How long `NetworkUnavailable` is ignored. Calico sets it during every graceful restart, while the node still
 /// forwards.
@@ -182,7 +184,12 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
         written: status.member,
         node_addresses: status.node_addresses,
         established: established(&status.bgp),
+        without_password: status.bgp.sessions.into_iter().filter(lacks_password).map(|session| session.peer).collect(),
     }
+}
+
+fn lacks_password(session: &SessionStatus) -> bool {
+    session.last_error.as_ref().is_some_and(|error| error.starts_with(WITHOUT_PASSWORD))
 }
 
 pub(crate) fn established(bgp: &BGPStatus) -> Established {

@@ -72,6 +72,13 @@ impl Progress {
         Watch::ALL.iter().all(|watch| self.synced.contains(watch))
     }
 
+    /// Names the kinds whose first list is incomplete, for the readiness probe.
+    pub(super) fn awaited(&self) -> Option<String> {
+        let unsynced = Watch::ALL.into_iter().filter(|watch| !self.synced.contains(watch));
+        let kinds = Vec::from_iter(unsynced.map(Watch::as_str).collect::<BTreeSet<_>>());
+        (!kinds.is_empty()).then(|| format!("the API server to list each {} (see the pod's log)", kinds.join(" and ")))
+    }
+
     pub(super) fn failures(&self) -> Option<Failures> {
         self.failures
     }

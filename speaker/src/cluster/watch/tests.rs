@@ -162,7 +162,9 @@ async fn events_close_together_are_published_together() {
 async fn cached_snapshot_is_used_when_the_api_server_stays_unreachable() {
     let mut config = kube::Config::new("http://127.0.0.1:1".parse().unwrap());
     config.connect_timeout = Some(Duration::from_millis(10));
+    let (readiness, [ready]) = runtime::health::Readiness::of(["watches"]);
     let source = Source {
+        ready,
         client: Client::try_from(config).unwrap(),
         node: "a".into(),
         namespace: "lbstack-system".to_owned(),
@@ -174,6 +176,7 @@ async fn cached_snapshot_is_used_when_the_api_server_stays_unreachable() {
     let started = Instant::now();
     let restored = snapshots.wait_for(Option::is_some).await.unwrap().clone().unwrap();
     assert!(restored.restored);
+    assert!(readiness.awaited()[0].contains("list each ConfigMap and EndpointSlice and Node"));
     assert!(started.elapsed() >= RESTORE_AFTER, "the API server had its chance");
 }
 

@@ -13,7 +13,7 @@ const PREFIX: &str = crds::names::object::MEMBERSHIP_KEY;
 
 /// Why a key is unusable.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum KeysError {
+pub(crate) enum KeysError {
     /// A file or the directory cannot be read.
     #[error("{}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
@@ -26,7 +26,7 @@ pub(super) enum KeysError {
 }
 
 /// Returns the usable keys in name order, and the errors of the others. Fails if no key is usable.
-pub(super) fn read(directory: &Path) -> Result<(Keyring, Vec<KeysError>), KeysError> {
+pub(crate) fn read(directory: &Path) -> Result<(Keyring, Vec<KeysError>), KeysError> {
     let failed = |path: &Path| {
         let path = path.to_owned();
         move |source| KeysError::Read { path, source }

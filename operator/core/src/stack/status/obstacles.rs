@@ -1,21 +1,29 @@
-//! Explains why speaker pods do not start, from their status and from the events of their DaemonSet.
+//! Explains why speaker pods do not start, from their status and from their own and their DaemonSet's events.
 
 use crate::json::items;
 use crate::text::listed;
 use crds::names::object::SPEAKER;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The label that lets pods use the host network where Pod Security is enforced.
 const POD_SECURITY_LABEL: &str = "pod-security.kubernetes.io/enforce=privileged";
+/// The reason of the event in which a kubelet reports the output of a failed probe.
+pub const PROBE_FAILED: &str = "Unhealthy";
+/// Every speaker fails its first probes, so a shorter wait is no obstacle. The kubelet throttles a pod's events after
+/// 25, which the startup probe reaches in as many seconds.
+const USUAL_START: SignedDuration = SignedDuration::from_secs(15);
 
-/// Describes each obstacle on the `wanted` nodes once. `failures` are the DaemonSet's `FailedCreate` events.
+/// Describes each obstacle on the `wanted` nodes once. `events` are the DaemonSet's `FailedCreate` events, and those of
+/// failed probes.
 #[must_use]
-pub fn explain(namespace: &str, wanted: &[String], pods: &[Value], failures: &[Value]) -> Vec<String> {
+pub fn explain(namespace: &str, wanted: &[String], pods: &[Value], events: &[Value]) -> Vec<String> {
+    let (probes, failures): (Vec<_>, Vec<_>) = events.iter().partition(|event| event["reason"] == PROBE_FAILED);
     let mut nodes_by_obstacle: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for pod in pods {
         let node = wanted.iter().find(|node| *node_of(pod) == **node);
-        if let Some((obstacle, node)) = obstacle_of(pod).zip(node) {
+        if let Some((obstacle, node)) = obstacle_of(pod).or_else(|| awaited_by(pod, &probes)).zip(node) {
             nodes_by_obstacle.entry(obstacle).or_default().push(node.clone());
         }
     }
@@ -23,11 +31,11 @@ pub fn explain(namespace: &str, wanted: &[String], pods: &[Value], failures: &[V
         nodes.sort();
         format!("on {}: {obstacle}", listed(&nodes))
     });
-    refusal(namespace, pods, failures).into_iter().chain(of_pods).collect()
+    refusal(namespace, pods, &failures).into_iter().chain(of_pods).collect()
 }
 
 /// Events outlive their cause by an hour, so a failure counts only if no pod was created after it.
-fn refusal(namespace: &str, pods: &[Value], failures: &[Value]) -> Option<String> {
+fn refusal(namespace: &str, pods: &[Value], failures: &[&Value]) -> Option<String> {
     // The timestamps are all in UTC and of one length, so they sort as text.
     let latest = failures.iter().max_by_key(|event| event["lastTimestamp"].as_str())?;
     if pods.iter().any(|pod| pod["metadata"]["creationTimestamp"].as_str() >= latest["lastTimestamp"].as_str()) {
@@ -55,6 +63,22 @@ fn refusal(namespace: &str, pods: &[Value], failures: &[Value]) -> Option<String
 fn node_of(pod: &Value) -> &Value {
     let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     pod["spec"].get("nodeName").unwrap_or(&required["nodeSelectorTerms"][0]["matchFields"][0]["values"][0])
+}
+
+/// What a running speaker waits for, in the words of its startup probe. That path also works for a speaker that cannot
+/// reach the API server, and leaves the `Speaker` status to its predecessor.
+fn awaited_by(pod: &Value, probes: &[&Value]) -> Option<String> {
+    let is_starting = |container: &Value| container["started"] == false && container["state"]["running"].is_object();
+    items(&pod["status"]["containerStatuses"]).find(|container| is_starting(container))?;
+    let time = |event: &Value, field: &str| event[field].as_str()?.parse::<Timestamp>().ok();
+    let own = probes.iter().filter(|event| event["involvedObject"]["uid"] == pod["metadata"]["uid"]);
+    let answers = own.filter_map(|event| {
+        let (_, awaited) = event["message"].as_str()?.split_once("not ready: waiting for ")?;
+        Some((time(event, "lastTimestamp")?, time(event, "firstTimestamp")?, awaited.trim_end()))
+    });
+    let first = answers.clone().map(|(_, first, _)| first).min()?;
+    let (last, _, awaited) = answers.max()?;
+    (last.duration_since(first) >= USUAL_START).then(|| format!("the new speaker waits for {awaited}"))
 }
 
 fn obstacle_of(pod: &Value) -> Option<String> {

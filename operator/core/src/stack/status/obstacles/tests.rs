@@ -55,3 +55,22 @@ fn an_unschedulable_pod_is_explained_for_the_node_of_its_affinity() {
     });
     assert_eq!(explained(&[pod], &[]), ["on a: the pod cannot be scheduled: Insufficient cpu"]);
 }
+
+#[test]
+fn speaker_that_stays_unready_is_explained_by_its_latest_probe() {
+    let pod = |uid: &str, started: bool| {
+        let status = json!({"containerStatuses": [{"started": started, "state": {"running": {}}}]});
+        [json!({"metadata": {"uid": uid}, "spec": {"nodeName": "a"}, "status": status})]
+    };
+    let probes = [(10, 12, "the cluster's state"), (13, 25, "a gossip key")].map(|(first, last, awaited)| {
+        let [first, last] = [first, last].map(|second| format!("2026-01-01T00:00:{second}Z"));
+        json!({
+            "reason": PROBE_FAILED, "involvedObject": {"uid": "new"}, "firstTimestamp": first, "lastTimestamp": last,
+            "message": format!("Startup probe failed: not ready: waiting for {awaited}\n"),
+        })
+    });
+    assert_eq!(explained(&pod("new", false), &probes), ["on a: the new speaker waits for a gossip key"]);
+    assert_eq!(explained(&pod("new", false), &probes[..1]).len(), 0, "every start takes a moment");
+    assert_eq!(explained(&pod("new", true), &probes).len(), 0, "the events outlive the wait");
+    assert_eq!(explained(&pod("other", false), &probes).len(), 0);
+}
