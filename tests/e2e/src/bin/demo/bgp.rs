@@ -66,21 +66,29 @@ fn mistake(
     routers: &[Router<'_, Frr>],
     (client, address): (&Client, &str),
 ) -> Result<()> {
-    narrator.title("A commit has the wrong AS number: only one node tries it, and Flux does not accept it");
+    narrator.title("From now on, Flux updates the shop only when the load balancer is Ready");
+    let patch = json!({"spec": {"dependsOn": [{"name": KUSTOMIZATION}]}});
+    narrator.run(&format!("kubectl patch kustomization {SHOP} -n flux-system --type=merge -p '{patch}'"))?;
+
+    narrator.title("A commit has the wrong AS number: only one node tries it, and the shop waits");
     let (gitops, since) = (platform.gitops, Timestamp::now());
     let wrong = crate::stack() + &ADDITION.replace("64501", "64511");
     let commit = platform.commit_stack("Mistype the routers' AS number", &wrong)?;
     narrator.run("git show --unified=0 --format='%h %s' HEAD")?;
     platform.wait_condition(("Ready", "False", "PeersNotEstablished"), DEFAULT_TIMEOUT)?;
     narrator.expect(&format!("kubectl get lbs -n {NAMESPACE}"), &["peerASN is 64511", "keep the old settings"])?;
-    narrator.run("kubectl get kustomization -n flux-system")?;
+    let waits = format!("dependency 'flux-system/{KUSTOMIZATION}' is not ready");
+    gitops.flux().wait_message(SHOP, &waits, DEFAULT_TIMEOUT)?;
+    narrator.expect("kubectl get kustomization -n flux-system", &[&waits])?;
     let ready = condition(&gitops.flux().get("Kustomization", KUSTOMIZATION)?.data, "Ready");
     ensure!(ready.0 != "True", "expected Flux to wait for the stack, but it reports {ready:?}");
 
-    narrator.title("The client is still served, and a revert heals the stack");
+    narrator.title("The client is still served, and a revert heals the stack and lets the shop continue");
     show_routes(narrator, routers, address)?;
     narrator.pages(client, &format!("http://{address}/"))?;
-    gitops.wait_for(&gitops.git().revert(&commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    let revert = gitops.git().revert(&commit)?;
+    gitops.wait_for(&revert, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    gitops.flux().wait_ready(SHOP, &revert, DEFAULT_TIMEOUT)?;
     narrator.run("git log --max-count=1 --format='%h %s'")?;
     narrator.run("kubectl get kustomization -n flux-system")?;
     routers.iter().try_for_each(|router| {

@@ -28,7 +28,7 @@ mod steps;
 use narrator::Narrator;
 use steps::Steps;
 
-/// The namespace of the demonstration's workload.
+/// The namespace and the Kustomization of the demonstration's workload.
 const SHOP: &str = "shop";
 
 /// The lab's usual stack, guarded and with both switches of `fastFailover` on.
@@ -84,7 +84,7 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
         workload::deployment(SHOP, "web", 3),
         workload::service(SHOP, "web"),
     ]);
-    let delivery = Delivery { wait: false, ..Delivery::new("shop", "./apps/shop") };
+    let delivery = Delivery { wait: false, ..Delivery::new(SHOP, "./apps/shop") };
     platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?;
     narrator.run("kubectl get nodes")?;
     platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=60s"])?;
