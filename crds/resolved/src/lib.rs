@@ -22,6 +22,6 @@ pub use advertisement::{BgpAdvertisement, DEFAULT_LOCAL_PREF, covers, reaches};
 pub use bfd_profile::BfdProfile;
 pub use family::{Family, bits};
 pub use password::Password;
-pub use peer::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
+pub use peer::{ConfiguredPeer, PeerAsn, PeerConfig, Target, continued};
 pub use pool::{Pool, PoolIndex, PoolName};
 pub use selector::{Labels, Operator, Requirement, Selector, any_matches};

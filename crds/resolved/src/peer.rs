@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BfdProfile, Family, Password, Selector};
 
+mod identity;
 mod reset;
+
+pub use identity::continued;
 
 /// A peer as the configuration describes it for all nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]

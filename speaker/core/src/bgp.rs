@@ -22,6 +22,6 @@ pub use connection::{Counters, Snapshot};
 pub use error::{ConnectFailure, Error, Limitation};
 pub use message::Notification;
 pub use next_hop::{InterfaceAddress, LocalAddresses};
-pub use resolved::{Family, Password, PeerAsn, PeerConfig, Target};
+pub use resolved::{Family, Password, PeerAsn, PeerConfig, Target, continued};
 pub use session::{Output, Peer, Session, Shutdown, Stage, State};
 pub use table::{Attributes, RouteTable};

@@ -42,6 +42,13 @@ impl Claims {
     }
 }
 
+impl Claim {
+    pub(super) fn rename(&self, peer: &str) {
+        let Self(Claims(claims), endpoints) = self;
+        claims.send_modify(|claims| drop(claims.insert(endpoints.clone(), peer.to_owned())));
+    }
+}
+
 impl Drop for Claim {
     fn drop(&mut self) {
         let Self(Claims(claims), endpoints) = self;

@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use runtime::deadline::sleep_until;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::{
-    ConnectFailure, Limitation, LocalAddresses, Output, Peer, Session, Shutdown, Snapshot, Target,
+    ConnectFailure, Limitation, LocalAddresses, Output, Peer, PeerConfig, Session, Shutdown, Snapshot, Target,
 };
 use speaker_core::view::NodeName;
 use tokio::sync::{oneshot, watch};
@@ -57,6 +57,11 @@ pub(super) struct Frozen {
 }
 
 impl Frozen {
+    /// The session's settings. A release that passes none on is taken to have used those of the peer with its name.
+    pub(super) fn config<'a>(&'a self, peers: &[&'a PeerConfig]) -> Option<&'a PeerConfig> {
+        self.connection.settings().or_else(|| peers.iter().copied().find(|peer| peer.name == self.name))
+    }
+
     /// Ends a session whose peer is no longer configured.
     pub(super) async fn deconfigure(self, socket: OwnedFd) {
         if let Ok(mut transport) = Transport::adopt(socket) {
@@ -109,6 +114,11 @@ impl Task {
             if let Ok(end) = end.try_recv() {
                 return self.end(end).await;
             }
+            // For the same reason, a session must not report under a name that it has just lost.
+            if self.peer.borrow().config.name != self.status.peer {
+                self.take_peer();
+                continue;
+            }
             self.report();
             self.apply_outputs().await;
             self.watch_addresses();
@@ -142,6 +152,10 @@ impl Task {
         self.session.handle_peer(peer, Instant::now());
         if self.session.config().target != target {
             self.path = None;
+        }
+        self.status.peer.clone_from(&self.session.config().name);
+        if let Some(claim) = &self.claim {
+            claim.rename(&self.status.peer);
         }
     }
 

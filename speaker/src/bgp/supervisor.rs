@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::OptionFuture;
 use runtime::deadline::sleep_until;
-use speaker_core::bgp::{Peer, Shutdown};
+use speaker_core::bgp::{Peer, Shutdown, continued};
 use tokio::net::UnixStream;
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
@@ -65,7 +65,7 @@ impl Supervisor {
         stop: watch::Receiver<Option<Stop>>,
         statuses: watch::Sender<Vec<SessionReport>>,
     ) -> Self {
-        let socket_name = format!("lbstack-bgp/{namespace}");
+        let socket_name = transfer::name(namespace);
         Self { desired, stop, statuses, socket_name, shared, running: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
@@ -127,20 +127,24 @@ impl Supervisor {
     }
 
     /// Starts, updates and ends tasks. A new task continues the inherited session of its peer.
-    fn reconcile(&mut self, mut inherited: Sockets<Frozen>) {
+    fn reconcile(&mut self, inherited: Sockets<Frozen>) {
         let Some(peers) = self.desired.borrow_and_update().clone() else { return };
+        let wanted = Vec::from_iter(peers.iter().map(|peer| &peer.config));
         let mut previous = std::mem::take(&mut self.running);
-        for peer in peers.iter() {
-            let name = &peer.config.name;
-            let running = previous.remove(name).unwrap_or_else(|| {
-                let position = inherited.iter().position(|(frozen, _)| frozen.name == *name);
-                self.spawn(peer.clone(), position.map(|position| inherited.swap_remove(position)))
-            });
+        let (inherited, unknown): (Vec<_>, Vec<_>) =
+            inherited.into_iter().partition(|it| it.0.config(&wanted).is_some());
+        let mut former = Vec::from_iter(previous.values().map(|running| running.peer.borrow().config.clone()));
+        former.extend(inherited.iter().filter_map(|(frozen, _)| frozen.config(&wanted).cloned()));
+        let mut inherited = BTreeMap::from_iter(inherited.into_iter().map(|it| (it.0.name.clone(), it)));
+        for (peer, position) in peers.iter().zip(continued(&Vec::from_iter(&former), &wanted)) {
+            let name = position.map(|position| &former[position].name);
+            let running = name.and_then(|name| previous.remove(name));
+            let running = running.unwrap_or_else(|| self.spawn(peer.clone(), name.and_then(|it| inherited.remove(it))));
             running.peer.send_replace(peer.clone());
-            self.running.insert(name.clone(), running);
+            self.running.insert(peer.config.name.clone(), running);
         }
         end_all(previous, End::Shutdown(Shutdown::Deconfigured));
-        for (frozen, socket) in inherited {
+        for (frozen, socket) in unknown.into_iter().chain(inherited.into_values()) {
             self.tasks.spawn(async {
                 frozen.deconfigure(socket).await;
                 None

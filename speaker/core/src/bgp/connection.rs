@@ -75,6 +75,11 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// The settings in use, without the password. Releases before 0.5.0 pass none on.
+    pub fn settings(&self) -> Option<&PeerConfig> {
+        self.settings.as_ref()
+    }
+
     /// The last bytes for a connection whose peer is no longer configured.
     pub fn into_cease(mut self) -> Vec<u8> {
         Notification::new(message::PEER_DECONFIGURED).write(&mut self.outbox);

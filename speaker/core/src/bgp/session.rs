@@ -173,6 +173,7 @@ impl Session {
             None => !self.config.resetting_changes(&config).is_empty(),
         };
         if must_wait && self.state() == State::Established && (must_reset || self.config.may_stop_bfd(&config)) {
+            self.config.name.clone_from(&config.name);
             self.deferred = Some(config);
             return;
         }

@@ -9,7 +9,7 @@ use crds::speaker::SessionState;
 use futures::StreamExt;
 use runtime::deadline::sleep_until;
 use speaker_core::bgp::routes::ConfiguredPeer;
-use speaker_core::bgp::{Peer, PeerConfig, RouteTable};
+use speaker_core::bgp::{Peer, PeerConfig, RouteTable, continued};
 use tokio::time::Instant;
 
 use crate::bgp::report::SessionReport;
@@ -74,10 +74,12 @@ impl PasswordGate {
             return None;
         }
         let mut admitted = Admitted::default();
-        for (peer, routes) in wanted {
+        let previous = Vec::from_iter(previous.into_iter().flatten().map(|peer| &peer.config));
+        let positions = continued(&previous, &Vec::from_iter(wanted.iter().map(|(peer, _)| &peer.config)));
+        for ((peer, routes), position) in wanted.into_iter().zip(positions) {
             let name = &peer.config.name;
             let config = self.with_password(peer).or_else(|| {
-                let kept = kept(name, previous.unwrap_or_default(), sessions);
+                let kept = position.and_then(|position| kept(name, previous[position], sessions));
                 admitted.problems.insert(name.clone(), self.problem(name, kept.is_some()));
                 kept
             });
@@ -138,8 +140,7 @@ impl PasswordGate {
 
 /// The previous settings of a peer whose password is missing. Settings without a password last only as long as their
 /// session is established.
-fn kept(name: &str, previous: &[Peer], sessions: &[SessionReport]) -> Option<PeerConfig> {
-    let config = &previous.iter().find(|peer| peer.config.name == name)?.config;
-    let is_up = sessions.iter().any(|it| it.status.peer == name && it.status.state == SessionState::Established);
-    (config.password.is_some() || is_up).then(|| config.clone())
+fn kept(name: &str, config: &PeerConfig, sessions: &[SessionReport]) -> Option<PeerConfig> {
+    let is_up = sessions.iter().any(|it| it.status.peer == config.name && it.status.state == SessionState::Established);
+    (config.password.is_some() || is_up).then(|| PeerConfig { name: name.to_owned(), ..config.clone() })
 }

@@ -284,3 +284,14 @@ async fn configuration_is_reported_only_with_its_own_passwords_and_sessions() {
     world.session(Some(SessionState::Connect)).await;
     assert_eq!((world.report().configuration, world.report().established()), (old + 1, 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn renamed_peer_keeps_its_password_until_the_secret_has_the_new_name() {
+    let (world, mut next) = (World::start(cluster(true)).await, cluster(true));
+    world.secret(Some("hunter2")).await;
+    let document = next.configuration.unwrap().document.replace("\"tor\"", "\"renamed\"");
+    next.configuration = Some(Arc::new(observe::configuration(&document).unwrap()));
+    world.see(next).await;
+    let config = world.peer().unwrap().config;
+    assert_eq!((config.name.as_str(), config.password), ("renamed", Some(Password::new("hunter2"))));
+}
