@@ -1,14 +1,17 @@
-//! A staged rollout: decides which nodes may reset their session with a peer for its new settings.
+//! A staged rollout: decides which nodes may reset their sessions for new settings.
 //!
 //! An established session keeps its settings until its node's turn, and its speaker reports that it waits. One node goes
 //! first. Each further wave starts when all earlier sessions work, and is at most as large as they are together, so N
-//! nodes take about log₂ N waves. The turns are stored beside the configuration, where the next operator finds them.
+//! nodes take about log₂ N waves. All edited peers share these waves, because each node may have a peer of its own. The
+//! turns are stored beside the configuration, where the next operator finds them.
 
 use crate::address::{AddressRange, Holdings};
+use crate::reach::{Peer, Reach};
 use crds::announcement::AnnouncementReason;
-use crds::configuration::Turns;
+use crds::configuration::{Configuration, Turns};
 use crds::speaker::{SessionState, SessionStatus, SpeakerStatus};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 /// How long the sessions of a wave must work before the next one starts. A router needs a moment to install their
@@ -41,6 +44,26 @@ pub struct Participant {
     pub sessions: BTreeMap<String, Progress>,
 }
 
+impl Participant {
+    fn peers(&self, progress: Progress) -> impl Iterator<Item = &String> {
+        self.sessions.iter().filter(move |(_, it)| **it == progress).map(|(peer, _)| peer)
+    }
+
+    fn has(&self, progress: Progress) -> bool {
+        self.peers(progress).next().is_some()
+    }
+
+    /// Whether a session in its turn has yet to show that the settings work. A failure outlasts a restart of the speaker,
+    /// but not the node's death.
+    const fn blocks(&self, session: Progress) -> bool {
+        match session {
+            Progress::Failing => self.is_live || self.is_counted,
+            Progress::Waiting => self.is_live,
+            Progress::Working => false,
+        }
+    }
+}
+
 /// Reads the sessions of a `Speaker`, by peer.
 #[must_use]
 pub fn progress(status: &SpeakerStatus) -> BTreeMap<String, Progress> {
@@ -63,42 +86,43 @@ pub fn progress(status: &SpeakerStatus) -> BTreeMap<String, Progress> {
 /// Gives out the turns. It only measures time, so a new operator can start with the default.
 #[derive(Debug, Default)]
 pub struct Stager {
-    /// When the next wave of each peer starts, if its sessions keep working.
-    wave_at: BTreeMap<String, Instant>,
+    /// When the next wave starts, if the sessions keep working.
+    wave_at: Option<Instant>,
 }
 
 impl Stager {
-    /// The turns that replace the `stored` ones while the configuration with this `number` is active.
+    /// The turns that replace the `stored` ones while this configuration is active.
     pub fn turns(
         &mut self,
         stored: Turns,
-        number: u64,
+        active: &Configuration,
         (nodes, holdings): (&[Participant], &Holdings),
         now: Instant,
     ) -> Turns {
-        let wave_at = std::mem::take(&mut self.wave_at);
+        let (wave_at, number) = (self.wave_at.take(), active.number);
         if nodes.iter().any(|node| node.is_live && node.configuration != number) {
             return stored;
         }
-        let sessions = nodes.iter().filter(|node| node.configuration == number).flat_map(|node| &node.sessions);
-        let peers = BTreeSet::from_iter(sessions.filter(|it| *it.1 == Progress::Waiting).map(|it| it.0));
         let mut turns = Turns::default();
         turns.configuration = number;
-        for name in peers {
-            let (peer, mut given) = (Peer { name, nodes }, stored.nodes.get(name).cloned().unwrap_or_default());
-            if stored.configuration != number {
-                // A node that failed keeps its turn. Otherwise each further commit would cost another node its routes.
-                given.retain(|name| peer.live(Progress::Failing).any(|node| node.node == *name));
+        if !nodes.iter().any(|node| node.configuration == number && node.has(Progress::Waiting)) {
+            return turns;
+        }
+        turns.nodes = if stored.configuration == number { stored.nodes } else { failed(&stored, nodes) };
+        let live = Vec::from_iter(nodes.iter().filter(|node| node.is_live));
+        let size = wave_size(&turns, nodes, &live);
+        if size == 0 || !live.iter().any(|node| node.has(Progress::Waiting)) {
+            return turns;
+        }
+        let start = wave_at.unwrap_or(now + SOAK);
+        if !turns.nodes.is_empty() && now < start {
+            self.wave_at = Some(start);
+            return turns;
+        }
+        for node in next_wave(&live, size, holdings, &Routers::of(active)) {
+            for peer in node.peers(Progress::Waiting) {
+                turns.nodes.entry(peer.clone()).or_default().insert(node.node.clone());
             }
-            if !peer.is_blocked_by(&given) {
-                let start = wave_at.get(name).copied().unwrap_or(now + SOAK);
-                if given.is_empty() || start <= now {
-                    given.extend(peer.next_wave(holdings));
-                } else if peer.live(Progress::Waiting).next().is_some() {
-                    self.wave_at.insert(name.clone(), start);
-                }
-            }
-            turns.nodes.insert(name.clone(), given);
         }
         turns
     }
@@ -106,59 +130,110 @@ impl Stager {
     /// When to call [`Stager::turns`] again even without a new report.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.wave_at.values().min().copied()
+        self.wave_at
     }
 }
 
-/// The sessions with one peer.
-struct Peer<'a> {
-    name: &'a str,
-    nodes: &'a [Participant],
-}
-
-impl Peer<'_> {
-    fn live(&self, progress: Progress) -> impl Iterator<Item = &Participant> {
-        self.nodes.iter().filter(move |node| node.is_live && node.sessions.get(self.name) == Some(&progress))
-    }
-
-    /// Whether a node that has its turn has yet to show that the settings work. A failure outlasts its speaker.
-    fn is_blocked_by(&self, given: &BTreeSet<String>) -> bool {
-        self.nodes.iter().filter(|node| given.contains(&node.node)).any(|node| match node.sessions.get(self.name) {
-            Some(Progress::Failing) => true,
-            Some(Progress::Waiting) => node.is_live,
-            Some(Progress::Working) | None => false,
-        })
-    }
-
-    /// Picks waiting nodes so that each address keeps a route. A node with the only route to some address goes last.
-    fn next_wave(&self, holdings: &Holdings) -> Vec<String> {
-        let addresses = |node: &Participant| {
-            let held = |range: &AddressRange| holdings.by_address.range(range.first()..=range.last()).map(|it| *it.0);
-            Vec::from_iter(holdings.routed.get(&node.node).into_iter().flatten().flat_map(held))
-        };
-        let mut routes = BTreeMap::<_, usize>::new();
-        for address in self.live(Progress::Waiting).chain(self.live(Progress::Working)).flat_map(addresses) {
-            *routes.entry(address).or_default() += 1;
-        }
-        let mut candidates = Vec::from_iter(self.live(Progress::Waiting));
-        candidates.sort_by_cached_key(|node| {
-            let own = addresses(node);
-            // A session without routes proves less than one with routes.
-            (!node.is_counted, own.iter().any(|address| routes[address] == 1), own.is_empty(), &node.node)
-        });
-        // No order of the nodes helps an address with a single route.
-        routes.retain(|_, count| *count > 1);
-        let can_be_spared = |node: &&Participant| {
-            let own = addresses(node);
-            let has_last_route = own.iter().any(|address| routes.get(address) == Some(&1));
-            for address in own.into_iter().filter(|_| !has_last_route) {
-                routes.entry(address).and_modify(|count| *count -= 1);
+/// The turns of an older configuration whose sessions still fail. They stay, also under a peer's new name. Otherwise each
+/// further commit would cost another node its routes.
+fn failed(stored: &Turns, nodes: &[Participant]) -> BTreeMap<String, BTreeSet<String>> {
+    let mut kept = BTreeMap::<_, BTreeSet<_>>::new();
+    for node in nodes.iter().filter(|node| node.blocks(Progress::Failing)) {
+        let given = Vec::from_iter(stored.nodes.iter().filter(|it| it.1.contains(&node.node)).map(|it| it.0));
+        let lost_peer = given.iter().any(|peer| !node.sessions.contains_key(*peer));
+        for peer in node.peers(Progress::Failing) {
+            let is_edited = nodes.iter().any(|other| other.sessions.get(peer) == Some(&Progress::Waiting));
+            if given.contains(&peer) || (lost_peer && (is_edited || node.sessions.len() == 1)) {
+                kept.entry(peer.clone()).or_default().insert(node.node.clone());
             }
-            !has_last_route
-        };
-        let size = self.live(Progress::Working).count().max(1);
-        candidates.into_iter().filter(can_be_spared).take(size).map(|node| node.node.clone()).collect()
+        }
     }
+    kept
+}
+
+/// How many nodes the next wave may have: as many as have passed their turn, and none while one has yet to.
+fn wave_size(turns: &Turns, nodes: &[Participant], live: &[&Participant]) -> usize {
+    let (mut passed, mut has_failure) = (BTreeSet::new(), false);
+    for node in nodes {
+        for (_, &session) in node.sessions.iter().filter(|it| turns.allows(turns.configuration, it.0, &node.node)) {
+            if node.blocks(session) {
+                return 0;
+            }
+            passed.extend((session == Progress::Working).then_some(&node.node));
+            has_failure |= session == Progress::Failing;
+        }
+    }
+    // A node died with its session down, and the settings may be the cause. The last connected node does not try them.
+    let connected = live.iter().filter(|node| node.has(Progress::Waiting) || node.has(Progress::Working)).count();
+    passed.len().max(usize::from(!has_failure || connected > 1))
+}
+
+/// Names the router of each peer after the first peer that has it.
+struct Routers<'a>(BTreeMap<&'a String, &'a String>);
+
+impl<'a> Routers<'a> {
+    fn of(active: &'a Configuration) -> Self {
+        let reach = Reach::new(&active.content);
+        let router = |peer: &Peer<'a>| {
+            let first = reach.peers().iter().find(|it| it.resolved.config.has_same_router(&peer.resolved.config))?;
+            Some((&peer.accepted.name, &first.accepted.name))
+        };
+        Self(reach.peers().iter().filter_map(router).collect())
+    }
+
+    /// The routers of those sessions of a node that have come this far.
+    fn at(&self, node: &'a Participant, progress: Progress) -> BTreeSet<&'a String> {
+        node.peers(progress).map(|peer| self.0.get(peer).copied().unwrap_or(peer)).collect()
+    }
+}
+
+/// An address as one router knows it, or as any router does.
+type Route<'a> = (Option<&'a String>, IpAddr);
+
+/// The routes that the node's established sessions carry.
+fn routes<'a>(node: &'a Participant, holdings: &Holdings, routers: &Routers<'a>) -> Vec<Route<'a>> {
+    let connected = &routers.at(node, Progress::Waiting) | &routers.at(node, Progress::Working);
+    let mut routers = Vec::from_iter(connected.into_iter().map(Some));
+    routers.extend((!routers.is_empty()).then_some(None));
+    let held = |range: &AddressRange| holdings.by_address.range(range.first()..=range.last()).map(|it| *it.0);
+    let addresses = holdings.routed.get(&node.node).into_iter().flatten().flat_map(held);
+    addresses.flat_map(|address| routers.iter().map(move |router| (*router, address))).collect()
+}
+
+/// Picks waiting nodes so that each address keeps a route. A node with the only route to some address goes last.
+fn next_wave<'a>(
+    live: &[&'a Participant],
+    size: usize,
+    holdings: &Holdings,
+    routers: &Routers<'a>,
+) -> Vec<&'a Participant> {
+    let mut senders = BTreeMap::<Route<'_>, usize>::new();
+    live.iter()
+        .flat_map(|node| routes(node, holdings, routers))
+        .for_each(|route| *senders.entry(route).or_default() += 1);
+    let mut candidates = Vec::from_iter(live.iter().copied().filter(|node| node.has(Progress::Waiting)));
+    candidates.sort_by_cached_key(|node| {
+        let own = routes(node, holdings, routers);
+        // A session without routes proves less than one with routes.
+        (!node.is_counted, own.iter().any(|route| route.0.is_none() && senders[route] == 1), own.is_empty(), &node.node)
+    });
+    // No order of the nodes helps a route with a single sender.
+    senders.retain(|_, count| *count > 1);
+    // One router's settings prove nothing about another's, so each router also starts with one node.
+    let mut places = BTreeMap::<&String, usize>::new();
+    live.iter().flat_map(|node| routers.at(node, Progress::Working)).for_each(|it| *places.entry(it).or_default() += 1);
+    let can_be_spared = |node: &&'a Participant| {
+        let own = routes(node, holdings, routers);
+        let has_last_route = own.iter().any(|route| senders.get(route) == Some(&1));
+        let edited = routers.at(node, Progress::Waiting);
+        if has_last_route || edited.iter().any(|router| places.get(router) == Some(&0)) {
+            return false;
+        }
+        own.into_iter().for_each(|route| _ = senders.entry(route).and_modify(|count| *count -= 1));
+        edited.into_iter().for_each(|router| *places.entry(router).or_insert(1) -= 1);
+        true
+    };
+    candidates.into_iter().filter(can_be_spared).take(size).collect()
 }
 
 #[cfg(test)]

@@ -124,7 +124,7 @@ impl Controller {
         let stored = Turns::read(config_map.and_then(|it| it["data"][TURNS_KEY].as_str()));
         let Some((wanted, holdings)) = wanted.zip(holdings) else { return stored };
         let participants = observe::participants(&self.cache, &observe::nodes(&self.cache, Some(holdings)));
-        let turns = self.stager.turns(stored, wanted.number, (&participants, holdings), Instant::now().into_std());
+        let turns = self.stager.turns(stored, wanted, (&participants, holdings), Instant::now().into_std());
         wake.at(self.stager.poll_timeout().map(Instant::from_std));
         turns
     }
