@@ -155,8 +155,8 @@ string_enum! {
         KubeletsUnreachable = "KubeletsUnreachable",
         /// There are warnings. Fix: the message gives the fix of each.
         TrafficAtRisk = "TrafficAtRisk",
-        /// `rollout: Guarded` holds back a change that leaves an announced address without a node, interface or peer.
-        /// Fix: correct the selector or interface in the message, label a node, or commit the ID as `spec.approved`.
+        /// `rollout: Guarded` holds back a change that withdraws an announced address, or leaves a peer without a node.
+        /// Fix: correct the field in the message, label a node, or commit the ID as `spec.approved`.
         WouldWithdraw = "WouldWithdraw",
     }
 }

@@ -98,7 +98,7 @@ pub struct LoadBalancerStackSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_approval: Option<bool>,
     /// The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled`
-    /// gives it, and for `requireApproval` so does `lbstack plan`.
+    /// and `lbstack plan` give it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<String>,
     /// Gives the Kubernetes API a highly available address. Without `nodeRules`, kubelets, the service proxy and the
@@ -120,15 +120,15 @@ pub struct LoadBalancerStackSpec {
 }
 
 /// How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others
-/// follow once it works there. `Guarded`: the operator also holds back a change that leaves an announced address without
-/// a node, interface or peer. `Immediate`: all nodes change at once. Default: `Staged`.
+/// follow once it works there. `Guarded`: the operator also holds back a change that withdraws an announced address without
+/// saying so outright, or that leaves a peer without a node. `Immediate`: all nodes change at once. Default: `Staged`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Rollout {
     /// An edit that resets BGP sessions goes to one node first.
     #[default]
     Staged,
-    /// Like `Staged`, and a change that leaves an announced address without a node, interface or peer is held back.
+    /// Like `Staged`, and a change that withdraws an announced address or leaves a peer without a node is held back.
     Guarded,
     /// All nodes change at once.
     Immediate,

@@ -88,7 +88,7 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
               approved:
-                description: "The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled` gives it, and for `requireApproval` so does `lbstack plan`."
+                description: "The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled` and `lbstack plan` give it."
                 type: string
               bfdProfiles:
                 description: The BFD profiles, with the fields of a BFDProfile.
@@ -1364,7 +1364,7 @@ spec:
                 description: "Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running. Default: false."
                 type: boolean
               rollout:
-                description: "How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others follow once it works there. `Guarded`: the operator also holds back a change that leaves an announced address without a node, interface or peer. `Immediate`: all nodes change at once. Default: `Staged`."
+                description: "How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others follow once it works there. `Guarded`: the operator also holds back a change that withdraws an announced address without saying so outright, or that leaves a peer without a node. `Immediate`: all nodes change at once. Default: `Staged`."
                 enum:
                 - Staged
                 - Guarded

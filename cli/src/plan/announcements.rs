@@ -9,9 +9,11 @@ use std::sync::LazyLock;
 
 use crds::configuration::Content;
 use crds::ip_address_pool::Advertise;
+use crds::stack::SpeakersSpec;
 pub(super) use operator_core::reach::Node;
 use operator_core::reach::{Announcers, Reach, Way};
 use operator_core::simulation::{Decision, Outcome};
+use operator_core::stack::children::daemonset;
 use resolved::Labels;
 use serde::Serialize;
 
@@ -26,9 +28,12 @@ pub(super) struct Speakers<'a> {
 
 impl<'a> Speakers<'a> {
     pub(super) fn new(decision: &Decision, nodes: &'a [Node], are_running: bool) -> Self {
-        let spec = decision.evaluation.spec.as_ref().and_then(|spec| spec.speakers.clone()).unwrap_or_default();
-        Self { are_running, nodes: (!nodes.is_empty()).then(|| Node::with_speaker(nodes, &spec)) }
+        Self { are_running, nodes: (!nodes.is_empty()).then(|| Node::with_speaker(nodes, &speaker_settings(decision))) }
     }
+}
+
+pub(super) fn speaker_settings(decision: &Decision) -> SpeakersSpec {
+    decision.evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default()
 }
 
 #[derive(Debug, Serialize)]

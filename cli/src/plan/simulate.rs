@@ -55,8 +55,9 @@ pub(super) fn fill(
         plan.findings = new.findings;
         return Ok(());
     }
-    let active = world.inputs.configuration.clone();
     let mut simulation = world.start(&old, &new);
+    let running = simulation.state();
+    let active = &running.configuration;
 
     // The operator keeps the last valid configuration, so an invalid base is not what the cluster runs.
     let mut before = apply_base(&mut simulation, &mut old, schemas);
@@ -91,12 +92,13 @@ pub(super) fn fill(
         if live.is_none() {
             unknown::add_unlabelled(&mut old, &before);
         }
+        let nodes = world.nodes(&before);
         let waiting = Some(services::waiting(&before).collect());
-        let context = Context { old: &old, new: &new, live, matched: &matched, waiting, nodes: &world.nodes };
+        let context = Context { old: &old, new: &new, live, matched: &matched, waiting, nodes: &nodes };
         let stack = new.stack().map(|stack| gitops::Object::new(stack.document.clone()));
         let of_stack = stack.iter().flat_map(|stack| changes::of_stack(&context, stack, [&before, &after]));
         lines.extend(changes::of_objects(&context).into_iter().chain(of_stack).map(|it| rules::classify(&it)));
-        let effects = plan.compare(&before, &after, &world.nodes, (&old, &new));
+        let effects = plan.compare(&before, &after, &nodes, (&old, &new));
         if matches!(effects, Effects::Harmless) {
             lines.extend(unknown::abandoned(&old, &before, &after));
         }
@@ -105,6 +107,7 @@ pub(super) fn fill(
         new.report(warnings);
         plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, &old));
         plan.conclude(lines, effects);
+        approval::add_hold(plan, &simulation, [&running, &before, &after], &nodes);
         approval::add(plan, &before, &after, new.stack().is_some());
     }
     plan.findings = new.findings;

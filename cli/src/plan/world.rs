@@ -8,19 +8,21 @@ use std::time::Instant;
 use anyhow::{Context as _, bail, ensure};
 use crds::Speaker;
 use crds::names::object;
+use crds::speaker::MemberInterface;
 use gitops::yaml::field::items;
 use gitops::yaml::{self, Document};
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt as _;
 use operator_core::address::input::view::NodeView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts, ServiceKey, StatusFacts};
+use operator_core::cluster;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
+use operator_core::stack::children::daemonset::{self, OwnPod};
 use operator_core::stack::configuration::active::Stored;
 use operator_core::stack::object::is_ours;
 use serde::Deserialize as _;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::announcements::Node;
+use super::announcements::{Node, speaker_settings};
 use super::report::Source;
 use crate::cluster::connection::Cluster;
 use crate::cluster::installation::{Installation, ledger_in};
@@ -33,7 +35,7 @@ const RESOURCES: [&str; 6] =
 pub(super) struct World {
     pub(super) source: Source,
     /// Empty if the nodes are unknown.
-    pub(super) nodes: Vec<Node>,
+    nodes: Vec<(cluster::Node, Option<Vec<MemberInterface>>)>,
     pub(super) inputs: Inputs,
     /// The lbstack objects that users have written, and the ConfigMaps with the stack's values.
     written: Vec<Document>,
@@ -72,7 +74,7 @@ impl World {
         let unreadable = |document: &Document| format!("{}: cannot read {}", document.place(), document.title());
         let (inputs, value) = (&mut self.inputs, &document.value);
         match (document.kind(), document.name()) {
-            ("Node", _) => inputs.nodes.push(NodeView::deserialize(value).with_context(|| unreadable(&document))?),
+            ("Node", _) => self.add_node(value).with_context(|| unreadable(&document))?,
             ("Speaker", _) => inputs.speakers.push(Speaker::deserialize(value).with_context(|| unreadable(&document))?),
             ("Namespace", name) => _ = inputs.namespaces.insert(name.to_owned(), namespace_labels(value)),
             ("ConfigMap", object::LEDGER) => inputs.ledger = ledger_in(value),
@@ -90,20 +92,33 @@ impl World {
         Ok(())
     }
 
+    fn add_node(&mut self, object: &Value) -> serde_json::Result<()> {
+        self.inputs.nodes.push(NodeView::deserialize(object)?);
+        let mut node = cluster::Node::read(object);
+        // A Node in a file may have no conditions.
+        node.is_ready |= object["status"]["conditions"].is_null();
+        self.nodes.push((node, None));
+        Ok(())
+    }
+
+    /// The nodes as they are in the state `before` the change; empty if they are unknown.
+    pub(super) fn nodes(&self, before: &Decision) -> Vec<Node> {
+        let pod = daemonset::pod(&speaker_settings(before), &OwnPod::default());
+        self.nodes.iter().map(|(node, interfaces)| Node::new(node, interfaces.clone(), &pod)).collect()
+    }
+
     pub(super) fn from_cluster(
         cluster: &Cluster,
         namespace: Option<&str>,
         versions: &[&Desired],
     ) -> anyhow::Result<Self> {
         let live = Installation::find(cluster, namespace)?;
-        let named = |namespace: serde_json::Value| {
-            (operator_core::json::name(&namespace).to_owned(), namespace_labels(&namespace))
-        };
+        let named = |namespace: Value| (operator_core::json::name(&namespace).to_owned(), namespace_labels(&namespace));
         let inputs = Inputs {
             configuration: live.configuration.clone(),
             services: live.cluster.services()?.iter().map(|view| view.facts()).collect(),
             namespaces: cluster.list("v1", "namespaces", None)?.into_iter().map(named).collect(),
-            nodes: cluster.list_as("v1", "nodes")?,
+            nodes: Vec::new(),
             speakers: live.speakers()?,
             ledger: live.ledger()?,
         };
@@ -118,7 +133,9 @@ impl World {
         }
         let written = written.into_iter().map(|object| Document::new("the cluster", object)).collect();
         let namespace = live.configuration.is_some().then_some(live.namespace);
-        Ok(Self { written, namespace, ..Self::new(Source::Cluster(cluster.server.clone()), inputs) })
+        let mut world = Self { written, namespace, ..Self::new(Source::Cluster(cluster.server.clone()), inputs) };
+        cluster.list("v1", "nodes", None)?.iter().try_for_each(|node| world.add_node(node))?;
+        Ok(world)
     }
 
     /// The Services of a cluster or a file; `None` if they are those of the repository.
@@ -148,13 +165,11 @@ impl World {
             let labels = || old.namespaces.get(name).cloned().unwrap_or_else(unlabelled);
             inputs.namespaces.entry(name.to_owned()).or_insert_with(labels);
         }
-        let node = |node: &NodeView| {
-            let speaker = inputs.speakers.iter().find(|speaker| speaker.metadata.name == node.metadata.name);
+        for (node, interfaces) in &mut self.nodes {
+            let speaker = inputs.speakers.iter().find(|speaker| speaker.metadata.name.as_ref() == Some(&node.name));
             let member = speaker.and_then(|speaker| speaker.status.as_ref()?.member.as_ref());
-            let interfaces = member.map(|member| member.interfaces.clone());
-            Node { name: node.name_any(), labels: node.labels().clone(), interfaces }
-        };
-        self.nodes = inputs.nodes.iter().map(node).collect();
+            *interfaces = member.map(|member| member.interfaces.clone());
+        }
         Simulation::new(inputs, Instant::now(), Timestamp::now())
     }
 }

@@ -1,4 +1,4 @@
-//! `plan` for a stack with `requireApproval`.
+//! `plan` for a stack with `requireApproval` or `rollout: Guarded`.
 
 use super::*;
 
@@ -67,4 +67,21 @@ fn withdrawal_by_the_speakers_settings_needs_approval() {
         assert_eq!(checkout.plan(&arguments), "3: withdraw 192.0.2.1 layer 2", "{speakers}");
         checkout.run(&format!("plan {arguments}")).expect(3, &["lets fewer nodes", "`approved: change-"]);
     }
+}
+
+#[test]
+fn hold_of_the_guard_is_predicted_with_its_id() {
+    let guarded = |more: &str| stack(&format!("rollout: Guarded, {}, {more}", pool(1, 9)));
+    let checkout = Checkout::with(&[("stack.yaml", &guarded("")), ("a.yaml", &service("a", ""))]);
+    let approval = |more: &str| {
+        checkout.write("stack.yaml", &guarded(more));
+        serde_json::from_str::<Value>(&checkout.run("plan --offline -o json").text).unwrap()["approval"].take()
+    };
+    let selector = "l2Advertisements: [{name: lan, serviceSelectors: [{matchLabels: {tier: pubilc}}]}]";
+    for (mistake, cause) in [("loadBalancerClass: example.com/lb", "loadBalancerClass"), (selector, "tier=pubilc")] {
+        let needed = approval(mistake);
+        assert!(needed["approved"] == false && needed["reasons"].to_string().contains(cause), "{needed}");
+        assert_eq!(approval(&format!("{mistake}, approved: {}", needed["id"]))["approved"], true);
+    }
+    assert_eq!(approval("l2Advertisements: [{name: lan}]"), Value::Null);
 }

@@ -19,7 +19,7 @@ use resolved::{ConfiguredPeer, Family, Labels, Pool, PoolIndex, PoolName, Select
 mod announcers;
 pub mod compare;
 
-pub use announcers::{Announcers, Node};
+pub use announcers::{Announcers, Node, NodeState};
 
 /// The pools, advertisements and peers of a configuration. It leaves out what this release cannot resolve.
 #[derive(Debug)]
@@ -42,7 +42,9 @@ pub struct Advertisement<'a> {
     pub origin: Origin,
     /// The reason why the operator added it, if no user wrote it.
     pub implicit: &'a Option<String>,
-    pools: Vec<PoolName>,
+    /// Its `ipAddressPools`.
+    pub listed_pools: &'a [String],
+    pub(crate) pools: Vec<PoolName>,
     services: Vec<Selector>,
     nodes: Vec<Selector>,
     medium: Medium<'a>,
@@ -117,6 +119,28 @@ impl<'a> Reach<'a> {
         self.peers.iter().find(|peer| peer.name() == name)
     }
 
+    /// The peers that continue the sessions with a peer of another configuration: the one with its name, or else all that
+    /// have its router.
+    pub fn successors(&self, former: &Peer<'_>) -> impl Iterator<Item = &Peer<'a>> {
+        let namesake = self.peer(former.name());
+        let renamed = self.peers.iter().filter(|it| it.resolved.config.has_same_router(&former.resolved.config));
+        namesake.into_iter().chain(renamed.filter(move |_| namesake.is_none()))
+    }
+
+    /// The stack's `loadBalancerClass`.
+    pub(crate) fn class(&self) -> &'a str {
+        &self.content.load_balancer_class
+    }
+
+    pub(crate) fn of_protocol(&self, protocol: Protocol) -> impl Iterator<Item = &Advertisement<'a>> {
+        self.advertisements.iter().filter(move |it| it.protocol() == protocol)
+    }
+
+    /// This configuration's version of an advertisement of another one.
+    pub(crate) fn namesake(&self, other: &Advertisement<'_>) -> Option<&Advertisement<'a>> {
+        self.of_protocol(other.protocol()).find(|it| it.name == other.name)
+    }
+
     /// The advertisements that select an address, which Services with these labels hold.
     #[must_use]
     pub fn advertisements(&self, address: IpAddr, holders: &[Labels]) -> Vec<&Advertisement<'a>> {
@@ -151,20 +175,32 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
     let selectors = |all: &[LabelSelector]| all.iter().map(|it| resolve::selector(it).ok()).collect::<Option<Vec<_>>>();
     let layer2 = content.l2_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
-        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
+        let (name, origin, implicit, listed_pools) = (&it.name, it.origin, &it.implicit, &it.spec.ip_address_pools);
         let medium = Medium::Layer2 { interfaces: &it.spec.interfaces };
-        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+        Some(Advertisement { name, origin, implicit, listed_pools, pools: pools(&it.pools), services, nodes, medium })
     });
     let bgp = content.bgp_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
-        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
+        let (name, origin, implicit, listed_pools) = (&it.name, it.origin, &it.implicit, &it.spec.ip_address_pools);
         let medium = Medium::Bgp { peers: &it.spec.peers };
-        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+        Some(Advertisement { name, origin, implicit, listed_pools, pools: pools(&it.pools), services, nodes, medium })
     });
     layer2.chain(bgp).collect()
 }
 
-impl Advertisement<'_> {
+impl<'a> Advertisement<'a> {
+    pub(crate) fn has_pool(&self, name: &str) -> bool {
+        self.pools.iter().any(|pool| pool.as_str() == name)
+    }
+
+    /// Its `peers`.
+    pub(crate) const fn listed_peers(&self) -> &'a [String] {
+        match self.medium {
+            Medium::Layer2 { .. } => &[],
+            Medium::Bgp { peers } => peers,
+        }
+    }
+
     /// Its protocol.
     #[must_use]
     pub const fn protocol(&self) -> Protocol {
@@ -190,7 +226,7 @@ impl<'a> Peer<'a> {
 }
 
 impl<'r, 'a> Path<'r, 'a> {
-    fn way(self) -> Way<'a> {
+    pub(crate) fn way(self) -> Way<'a> {
         self.peer.map_or(Way::Layer2, |peer| Way::Peer(peer.name()))
     }
 

@@ -97,21 +97,16 @@ pub(crate) fn participants(cache: &Cache, nodes: &[Node]) -> Vec<Participant> {
 /// The nodes that have a speaker, with the interfaces that it has reported, and those that `spec` would give one.
 ///
 /// A node that is down keeps its interfaces, so that a reboot lets no change through that the guard holds back.
-pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: Option<&SpeakersSpec>) -> Vec<reach::Node> {
+pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: &SpeakersSpec, holdings: &Holdings) -> Vec<reach::Node> {
     let Some(set) = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER) else { return Vec::new() };
-    let (present, wanted) =
-        (&set["spec"]["template"]["spec"], daemonset::pod(&spec.cloned().unwrap_or_default(), &OwnPod::default()));
+    let (present, wanted) = (&set["spec"]["template"]["spec"], daemonset::pod(spec, &OwnPod::default()));
     let read = |node: &Node| {
         let speaker = cache.speakers.get(&node.name).filter(|_| fleet::is_selected(node, present));
         let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());
         let is_new = node.is_ready && !fleet::takes_speaker(node, present) && fleet::takes_speaker(node, &wanted);
-        (interfaces.is_some() || is_new).then(|| reach::Node {
-            name: node.name.clone(),
-            labels: node.labels.clone(),
-            interfaces,
-        })
+        (interfaces.is_some() || is_new).then(|| reach::Node::new(node, interfaces, present))
     };
-    cache.nodes.values().filter_map(|node| read(node)).collect()
+    nodes(cache, Some(holdings)).iter().filter_map(read).collect()
 }
 
 /// The nodes whose speakers cannot reach all other speakers.

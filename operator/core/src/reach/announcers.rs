@@ -7,11 +7,12 @@ use std::net::IpAddr;
 
 use crds::configuration::Origin;
 use crds::names::label;
-use crds::speaker::MemberInterface;
+use crds::speaker::{MemberInterface, Protocol};
 use crds::stack::SpeakersSpec;
 use ipnet::IpNet;
 use regex::RegexSet;
 use resolved::{Family, Labels, any_matches};
+use serde_json::Value;
 
 use super::{Path, Reach, Way};
 use crate::address::ServiceKey;
@@ -23,7 +24,7 @@ use crate::stack::status::fleet;
 mod obstacles;
 
 /// A Node, with what its speaker reports.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Node {
     /// Its name.
     pub name: String,
@@ -31,10 +32,39 @@ pub struct Node {
     pub labels: BTreeMap<String, String>,
     /// `None` unless its speaker has reported them.
     pub interfaces: Option<Vec<MemberInterface>>,
+    /// The taints that a speaker must tolerate.
+    pub taints: Vec<cluster::Taint>,
+    /// Whether it is in service.
+    pub state: NodeState,
+}
+
+/// Whether a node is in service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NodeState {
+    /// It is Ready.
+    #[default]
+    Serving,
+    /// It is Ready, and cordoned, drained or being deleted.
+    Leaving,
+    /// It is NotReady, or its speaker was declared dead.
+    Down,
 }
 
 impl Node {
-    /// The nodes that the speakers' DaemonSet selects. Their taints are unknown, so all count as tolerated.
+    /// `pod` is the spec of the present speakers. A taint that it does not tolerate is left out, because a running
+    /// speaker outlasts such a taint, and the change did not cause it.
+    #[must_use]
+    pub fn new(node: &cluster::Node, interfaces: Option<Vec<MemberInterface>>, pod: &Value) -> Self {
+        let state = match (node.is_ready, node.is_counted()) {
+            (false, _) => NodeState::Down,
+            (true, false) => NodeState::Leaving,
+            (true, true) => NodeState::Serving,
+        };
+        let taints = node.taints.iter().filter(|taint| fleet::is_tolerated(taint, pod)).cloned().collect();
+        Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state }
+    }
+
+    /// The nodes on which the speakers' DaemonSet puts a pod.
     #[must_use]
     pub fn with_speaker<'n>(nodes: &'n [Self], speakers: &SpeakersSpec) -> Vec<&'n Self> {
         let pod = daemonset::pod(speakers, &OwnPod::default());
@@ -42,7 +72,8 @@ impl Node {
             let mut labels = node.labels.clone();
             // Every kubelet sets this label, but a Node in a file may lack it.
             labels.entry(OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
-            fleet::takes_speaker(&cluster::Node { name: node.name.clone(), labels, ..cluster::Node::default() }, &pod)
+            let (name, taints) = (node.name.clone(), node.taints.clone());
+            fleet::takes_speaker(&cluster::Node { name, labels, taints, ..cluster::Node::default() }, &pod)
         };
         nodes.iter().filter(takes_speaker).collect()
     }
@@ -120,6 +151,11 @@ impl<'r, 'a> Announcers<'r, 'a> {
         }
         ways.extend(layer2.iter().any(|(at, named)| speakers[*at].can_answer(address, named)).then_some(Way::Layer2));
         ways
+    }
+
+    /// The protocols of [`Announcers::ways`].
+    pub fn protocols(&mut self, address: IpAddr, holders: &[(&ServiceKey, Labels)]) -> BTreeSet<Protocol> {
+        self.ways(address, holders).into_iter().map(Way::protocol).collect()
     }
 
     /// Control-plane nodes have the exclude label, so it does not apply to the API server's address.

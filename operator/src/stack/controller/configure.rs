@@ -15,6 +15,7 @@ use crds::configuration::{Configuration, Turns};
 use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, MEMBERSHIP_SECRET, TURNS_KEY};
 use crds::stack::Rollout;
 use operator_core::address::Holdings;
+use operator_core::stack::children::daemonset;
 use operator_core::stack::children::diff::prune;
 use operator_core::stack::children::plan::{Plan, PlanInput, StepName, plan};
 use operator_core::stack::configuration::accept::{digest_of_offered, takes_from_holders};
@@ -106,8 +107,8 @@ impl Controller {
                 password::revision(&self.collected_passwords(), revision, &evaluation.passwords);
         }
         if let (StackPresence::Here(stack), Some(active), Some(holdings)) = (presence, active, holdings) {
-            let speakers = evaluation.spec.as_ref().and_then(|spec| spec.speakers.as_ref());
-            let nodes = observe::announcers(&self.cache, &self.context.namespace, speakers);
+            let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
+            let nodes = observe::announcers(&self.cache, &self.context.namespace, &speakers, holdings);
             guard::apply(&mut evaluation, stack, active, holdings, &nodes);
         }
         evaluation

@@ -12,10 +12,11 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 use self::fixture::{Fixture, Manifests};
-use crate::bgp::cluster::{NODES, merged, resets};
+use crate::bgp::cluster::{NODE_ADDRESSES, NODES, merged, no_reset_since, on, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("guarded_mistake_is_never_ready_and_clients_stay_served", guarded),
+    ("long::guard_and_staging_follow_outcomes_and_sessions", outcomes),
     ("long::immediate_mistake_is_never_ready", immediate),
     ("long::failed_rollout_survives_restarts_and_ends_with_a_fix_on_the_router", restarts),
     ("long::mistake_in_values_or_in_a_separate_object_is_never_ready", beside_the_stack),
@@ -51,6 +52,67 @@ const MISTAKES: &[Mistake] = &[
     ("interface", |it| it.layer2()["interfaces"] = json!(["eht0"]), &["interface eht0", "match is eth0"]),
 ];
 
+/// Mistakes that leave every peer and advertisement its nodes, or that give the peers other names.
+const INDIRECT_MISTAKES: &[Mistake] = &[
+    (
+        "layer-2 Service selector",
+        |it| it.layer2()["serviceSelectors"] = json!([{"matchLabels": {"name": "on-lnik"}}]),
+        &["serviceSelectors of L2Advertisement lan", "match is name=on-link"],
+    ),
+    (
+        "BGP Service selector",
+        |it| it.spec["bgpAdvertisements"][0]["serviceSelectors"] = json!([{"matchLabels": {"name": "ruoted"}}]),
+        &["serviceSelectors of BGPAdvertisement routed", "match is name=routed"],
+    ),
+    ("class", |it| it.spec["loadBalancerClass"] = json!("example.com/lb"), &["loadBalancerClass"]),
+    (
+        "password of a peer per node",
+        |it| {
+            peer_per_node(it);
+            it.password = "wrong";
+        },
+        &["on node a", "TCP MD5 password", OTHERS_WAIT],
+    ),
+    (
+        "peerASN of a renamed peer",
+        |it| *it.peer() = merged(it.peer().take(), json!({"name": "renamed", "peerASN": 64511})),
+        WRONG_ASN.2,
+    ),
+];
+
+fn peer_per_node(manifests: &mut Manifests) {
+    let shared = manifests.peer().take();
+    let own = |(node, address): (&&str, _)| {
+        merged(shared.clone(), json!({"name": node, "sourceAddress": address, "nodeSelectors": on(&[node])}))
+    };
+    manifests.spec["bgpPeers"] = NODES.iter().zip(NODE_ADDRESSES).map(own).collect();
+}
+
+fn each_is_named(fixture: &Fixture<'_>, mistakes: &[Mistake]) -> Result<()> {
+    mistakes.iter().try_for_each(|(name, edit, words)| {
+        let began = Instant::now();
+        fixture.is_never_ready(|| fixture.commit(*edit), words)?;
+        fixture.cluster.lab.log(format_args!("a wrong {name} was named after {:.1?}", began.elapsed()));
+        fixture.revert()
+    })
+}
+
+fn outcomes(lab: &Lab) -> Result<()> {
+    let fixture = Fixture::start(lab, "Guarded")?;
+    fixture.stays_served(|| {
+        let before = resets(&fixture.router.daemon)?;
+        fixture.commit(|it| it.peer()["name"] = json!("renamed"))?;
+        fixture.wait_working()?;
+        fixture.revert()?;
+        no_reset_since(&fixture.router.daemon, before)?;
+        each_is_named(&fixture, INDIRECT_MISTAKES)?;
+        fixture.commit(peer_per_node)?;
+        fixture.wait_working()?;
+        let (_, wrong_password, words) = INDIRECT_MISTAKES[3];
+        fixture.is_never_ready(|| fixture.commit(wrong_password), words)
+    })
+}
+
 fn mistyped() -> Value {
     json!([{"matchLabels": {"kubernetes.io/os": "linxu"}}])
 }
@@ -58,12 +120,7 @@ fn mistyped() -> Value {
 fn guarded(lab: &Lab) -> Result<()> {
     let fixture = Fixture::start(lab, "Guarded")?;
     fixture.stays_served(|| {
-        for (name, edit, words) in MISTAKES {
-            let began = Instant::now();
-            fixture.is_never_ready(|| fixture.commit(*edit), words)?;
-            lab.log(format_args!("a wrong {name} was named after {:.1?}", began.elapsed()));
-            fixture.revert()?;
-        }
+        each_is_named(&fixture, MISTAKES)?;
         let before = resets(&fixture.router.daemon)?;
         let versions = fixture.record(|| {
             fixture.commit(|it| it.peer()["holdTime"] = json!("30s"))?;
@@ -117,7 +174,7 @@ fn restarts(lab: &Lab) -> Result<()> {
             fixture.commit(|it| (it.password, it.spec["drainFor"]) = ("new", json!("1m")))
         };
         fixture.is_never_ready(disturb, &[OTHERS_WAIT])?;
-        crate::bgp::cluster::no_reset_since(&fixture.router.daemon, before)
+        no_reset_since(&fixture.router.daemon, before)
     })?;
     fixture.router.daemon.configure("router bgp 64501\nneighbor nodes password new")?;
     fixture.wait_working()

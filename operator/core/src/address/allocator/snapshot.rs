@@ -19,11 +19,7 @@ pub(super) fn holdings(registry: &Registry) -> Holdings {
     let pools = pool_index.in_order().map(|pool| (pool.name.clone(), pool.counters()));
     holdings.pools = pools.collect();
     for (address, holders) in &addresses.holders {
-        let labelled =
-            holders.iter().filter_map(|key| registry.records.get(key)).filter(|it| !it.facts.labels.is_empty());
-        holdings
-            .labels
-            .extend(labelled.map(|it| (it.facts.key.clone(), it.facts.labels.clone().into_iter().collect())));
+        holders.iter().filter_map(|key| registry.records.get(key)).for_each(|it| holdings.describe(&it.facts));
         let place = pool_index.locate(*address);
         if place.pool().is_some_and(|pool| pool.allows_node_addresses || !pool.draining_node_addresses.is_empty()) {
             holdings.warnings.extend(warnings(registry, *address, holders));

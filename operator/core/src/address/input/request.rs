@@ -52,11 +52,11 @@ impl Refusal {
 /// class is served if the stack sets none.
 #[must_use]
 pub fn is_ours(facts: &ServiceFacts, stack_class: &str) -> bool {
-    facts.load_balancer
-        && match facts.class.as_deref() {
-            None | Some("") => stack_class.is_empty(),
-            Some(class) => class == LOAD_BALANCER_CLASS || class == stack_class,
-        }
+    facts.load_balancer && serves_class(facts.class.as_deref(), stack_class)
+}
+
+pub(crate) fn serves_class(class: Option<&str>, stack_class: &str) -> bool {
+    [LOAD_BALANCER_CLASS, stack_class].contains(&class.unwrap_or_default())
 }
 
 impl Request {

@@ -4,7 +4,7 @@
 //! published only after all claims have been adopted, so it is always complete.
 
 use super::warnings::Warning;
-use crate::address::{AddressRange, Blocker, ServiceKey};
+use crate::address::{AddressRange, Blocker, ServiceFacts, ServiceKey};
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::configuration::ApiServerSettings;
 use resolved::Labels;
@@ -34,6 +34,8 @@ pub struct Holdings {
     pub hosts: BTreeMap<IpAddr, Blocker>,
     /// The labels of the holders that have any, for the advertisements' Service selectors.
     pub labels: BTreeMap<ServiceKey, Labels>,
+    /// The `loadBalancerClass` of the holders that have one.
+    pub classes: BTreeMap<ServiceKey, String>,
     /// The configuration number of each speaker's report from which `unannounced` was computed.
     pub configurations: BTreeMap<String, u64>,
     /// The addresses that each live speaker announces with BGP, ascending.
@@ -41,6 +43,14 @@ pub struct Holdings {
 }
 
 impl Holdings {
+    /// Records the labels and the class of a holder.
+    pub fn describe(&mut self, holder: &ServiceFacts) {
+        if !holder.labels.is_empty() {
+            self.labels.insert(holder.key.clone(), holder.labels.clone().into_iter().collect());
+        }
+        self.classes.extend(holder.class.clone().map(|class| (holder.key.clone(), class)));
+    }
+
     /// The counters of the pools that users can run out of. The API server's pool is always full.
     pub fn user_pools(&self) -> impl Iterator<Item = (&String, &PoolCounters)> {
         self.pools.iter().filter(|(name, _)| *name != ApiServerSettings::POOL)

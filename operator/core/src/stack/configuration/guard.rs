@@ -1,13 +1,15 @@
-//! `rollout: Guarded`: holds back a configuration that selects an announced address, but leaves it without a node, an
-//! interface or a peer.
+//! `rollout: Guarded`: holds back a configuration under which an announced address is no longer announced, or a peer
+//! has no node.
 //!
-//! Each protocol counts on its own, because clients behind a router get nothing from ARP. Removing a peer or an
-//! advertisement is deliberate, so only a path that the change breaks or adds is a reason to hold it back.
+//! The outcome decides, and a cause only improves the message. Each protocol counts on its own, because clients behind a
+//! router get nothing from ARP. Only a withdrawal that the commit states outright passes: see [`outright`].
 
 use super::accept::without_holders;
 use super::{Evaluation, approval};
+use crate::address::input::request::serves_class;
 use crate::address::{Holdings, ServiceKey};
-use crate::reach::{Announcers, Node, Reach, Way};
+use crate::reach::{Announcers, Node, NodeState, Path, Peer, Reach};
+use crate::stack::children::daemonset;
 use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::Stack;
 use crate::text::{listed, listed_with};
@@ -15,76 +17,169 @@ use crds::condition::{self, ConditionType, Reason};
 use crds::configuration::Content;
 use crds::speaker::Protocol;
 use crds::stack::Rollout;
-use resolved::Family;
+use resolved::Labels;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+
+mod outright;
+
+/// A change that the guard holds back unless it is approved.
+#[derive(Debug)]
+pub struct Hold {
+    /// The value of `spec.approved` that lets the change through.
+    pub id: String,
+    /// The change has that value.
+    pub is_approved: bool,
+    /// What the change would do, as phrases that follow the subject "it".
+    pub reasons: Vec<String>,
+}
+
+/// The cluster that a change meets.
+#[derive(Clone, Copy, Debug)]
+pub struct Surroundings<'a> {
+    /// The addresses of the Services.
+    pub holdings: &'a Holdings,
+    /// The nodes with a speaker, before and after the change; `None` if the nodes are unknown.
+    pub nodes: Option<[&'a [&'a Node]; 2]>,
+    /// The guard already holds a change back. A failover or a restart of a Service's pods must not let it through.
+    pub is_held: bool,
+}
 
 /// Keeps the `active` configuration if the evaluated one would withdraw an address by mistake.
 ///
 /// `nodes` are those that could run a speaker. Only those that run one now have `interfaces`.
 pub fn apply(evaluation: &mut Evaluation, stack: &Stack, active: &Content, holdings: &Holdings, nodes: &[Node]) {
-    let Some(wanted) = evaluation.content.as_ref().filter(|wanted| wanted.rollout == Rollout::Guarded) else { return };
     let before = Vec::from_iter(nodes.iter().filter(|node| node.interfaces.is_some()));
     let after = match &evaluation.spec {
-        Some(spec) => Node::with_speaker(nodes, &spec.speakers.clone().unwrap_or_default()),
+        Some(spec) => Node::with_speaker(nodes, &daemonset::settings(spec)),
         None => before.clone(),
     };
-    if wanted == active && after.iter().filter(|node| node.interfaces.is_some()).count() == before.len() {
+    let keeps_speakers = after.iter().filter(|node| node.interfaces.is_some()).count() == before.len();
+    if keeps_speakers && evaluation.content.as_ref() == Some(active) {
         return;
     }
-    // A failover or a restart of the Service's pods must not let a change through that is being held back.
     let validity = condition::get(&stack.status.conditions, ConditionType::ConfigurationValid);
     let is_held = validity.is_some_and(|it| it.reason == Reason::WouldWithdraw.as_str());
-    let unannounced = BTreeSet::from_iter(holdings.unannounced.iter().filter(|_| !is_held).map(|it| it.address));
-    let announced = holdings.by_address.iter().filter(|(address, _)| !unannounced.contains(address));
-    let found = withdrawals((active, &before), (wanted, &after), announced, holdings);
-    if found.is_empty() {
-        return;
-    }
-    // One value of `spec.approved` must satisfy both guards.
-    let own_id = || approval::id([active, wanted].map(without_holders), &[]);
-    let id = evaluation.approval.as_ref().map_or_else(own_id, |approval| approval.id.clone());
-    if evaluation.spec.as_ref().and_then(|spec| spec.approved.as_deref()).map(str::trim) != Some(&id) {
-        let why = format!(
-            "holds back a change that {}. Correct that, or set spec.approved to {id}",
-            listed_with(&found, ". It ")
-        );
+    let hold = check(evaluation, active, Surroundings { holdings, nodes: Some([&before, &after]), is_held });
+    if let Some(Hold { id, is_approved: false, reasons }) = hold {
+        let reasons = listed_with(&reasons, ". It ");
+        let why = format!("holds back a change that {reasons}. Correct that, or set spec.approved to {id}");
         let error = ValidationError::new(stack.title(), "spec.rollout", Reason::WouldWithdraw, why);
         // The rest of the commit may add the missing path.
         evaluation.hold(active, error.with_value("Guarded").between_objects());
     }
 }
 
-/// One phrase for each cause, with the addresses that it withdraws.
-fn withdrawals<'h>(
-    (active, before): (&Content, &[&Node]),
-    (wanted, after): (&Content, &[&Node]),
-    announced: impl Iterator<Item = (&'h IpAddr, &'h Vec<ServiceKey>)>,
-    holdings: &Holdings,
-) -> Vec<String> {
-    let (old_reach, new_reach) = (Reach::new(active), Reach::new(wanted));
-    let (mut old, mut new) = (Announcers::new(&old_reach, Some(before)), Announcers::new(&new_reach, Some(after)));
-    let mut found = BTreeMap::<String, Vec<String>>::new();
-    for (&address, services) in announced {
-        let labels = Vec::from_iter(services.iter().map(|key| holdings.labels.get(key).cloned().unwrap_or_default()));
-        let holders = Vec::from_iter(services.iter().zip(labels.iter().cloned()));
-        let (had, has) = (old.ways(address, &holders), new.ways(address, &holders));
-        let uses = |ways: &BTreeSet<Way<'_>>, protocol| ways.iter().any(|way| way.protocol() == protocol);
-        for protocol in [Protocol::Layer2, Protocol::Bgp].into_iter().filter(|it| uses(&had, *it) && !uses(&has, *it)) {
-            let known = old.obstacles(address, &holders, protocol);
-            let mut causes = &new.obstacles(address, &holders, protocol) - &known;
-            let family = Family::of(address);
-            let keeps_peer = had.iter().any(|way| matches!(way, Way::Peer(name) if new_reach.peer(name).is_some()));
-            let selecting =
-                new_reach.advertisements(address, &labels).into_iter().filter(|it| it.protocol() == protocol);
-            let peerless = selecting.filter(|it| keeps_peer && new_reach.paths(it, family).next().is_none());
-            causes.extend(peerless.map(|it| format!("{it} has no peer that gets {family} routes")));
-            if let Some((cause, service)) = causes.pop_first().zip(services.first()) {
-                found.entry(cause).or_default().push(format!("{address} of {service}"));
+/// The hold that replacing `active` by the evaluated configuration meets, if any.
+#[must_use]
+pub fn check(evaluation: &Evaluation, active: &Content, cluster: Surroundings<'_>) -> Option<Hold> {
+    let wanted = evaluation.content.as_ref().filter(|wanted| wanted.rollout == Rollout::Guarded)?;
+    let change = Change { old: Reach::new(active), new: Reach::new(wanted), cluster };
+    // A node that is down will return, so its addresses count. Until then it cannot take those of other nodes.
+    let mut reasons = change.withdrawals(|_| true, "");
+    if reasons.is_empty() {
+        reasons = change.withdrawals(|node| node.state != NodeState::Down, " while some nodes are down");
+    }
+    if reasons.is_empty() {
+        reasons = change.abandoned_peers();
+    }
+    if reasons.is_empty() {
+        return None;
+    }
+    // One value of `spec.approved` must satisfy both guards.
+    let id = evaluation
+        .approval
+        .as_ref()
+        .map_or_else(|| own_id(evaluation, [active, wanted]), |approval| approval.id.clone());
+    let is_approved = evaluation.spec.as_ref().and_then(|spec| spec.approved.as_deref()).map(str::trim) == Some(&id);
+    Some(Hold { id, is_approved, reasons })
+}
+
+/// A configuration may not record the speakers' placement. If nothing else changes, the ID covers the new placement, or
+/// one approval would let all later ones through.
+fn own_id(evaluation: &Evaluation, change: [&Content; 2]) -> String {
+    let [old, mut new] = change.map(without_holders);
+    let losses = Vec::from_iter((old == new).then_some(approval::Loss::Placement));
+    new.speaker_placement = evaluation.spec.as_ref().map(|spec| (&daemonset::settings(spec)).into());
+    approval::id([old, new], &losses)
+}
+
+struct Change<'a> {
+    old: Reach<'a>,
+    new: Reach<'a>,
+    cluster: Surroundings<'a>,
+}
+
+impl Change<'_> {
+    /// One phrase for each cause, with the addresses that it withdraws from the nodes for which `counts` holds.
+    fn withdrawals(&self, counts: impl Fn(&Node) -> bool, when: &str) -> Vec<String> {
+        let Surroundings { holdings, nodes, is_held } = self.cluster;
+        let [before, after] =
+            [0, 1].map(|side| nodes.map(|it| Vec::from_iter(it[side].iter().copied().filter(|node| counts(node)))));
+        let mut old = Announcers::new(&self.old, before.as_deref());
+        let mut new = Announcers::new(&self.new, after.as_deref());
+        let unannounced = BTreeSet::from_iter(holdings.unannounced.iter().filter(|_| !is_held).map(|it| it.address));
+        let mut found = BTreeMap::<String, BTreeMap<IpAddr, &ServiceKey>>::new();
+        for (&address, services) in holdings.by_address.iter().filter(|(address, _)| !unannounced.contains(address)) {
+            let [former, holders] = [&self.old, &self.new].map(|reach| self.served(reach, services));
+            let (had, has) = (old.protocols(address, &former), new.protocols(address, &holders));
+            for &protocol in had.difference(&has) {
+                let (working, known) = old.assess(address, &former, protocol);
+                if !outright::is_stated(&self.old, &self.new, address, &working) {
+                    let obstacle = (&new.assess(address, &holders, protocol).1 - &known).pop_first();
+                    let cause = obstacle.unwrap_or_else(|| self.missing_path(address, &holders, protocol, &working));
+                    found.entry(cause).or_default().extend(former.first().map(|(service, _)| (address, *service)));
+                }
             }
         }
+        let phrase = |(cause, addresses): (String, BTreeMap<_, _>)| {
+            let addresses =
+                Vec::from_iter(addresses.iter().map(|(address, service)| format!("{address} of {service}")));
+            format!("would withdraw {}{when}: {cause}", listed(&addresses))
+        };
+        found.into_iter().map(phrase).collect()
     }
-    found.into_iter().map(|(cause, addresses)| format!("would withdraw {}: {cause}", listed(&addresses))).collect()
+
+    /// The Services whose class a configuration serves, with their labels.
+    fn served<'k>(&self, reach: &Reach<'_>, services: &'k [ServiceKey]) -> Vec<(&'k ServiceKey, Labels)> {
+        let Holdings { classes, labels, .. } = self.cluster.holdings;
+        let served = services.iter().filter(|key| serves_class(classes.get(key).map(String::as_str), reach.class()));
+        served.map(|key| (key, labels.get(key).cloned().unwrap_or_default())).collect()
+    }
+
+    /// Why the new configuration has no path in place of the `lost` ones.
+    fn missing_path(
+        &self,
+        address: IpAddr,
+        holders: &[(&ServiceKey, Labels)],
+        protocol: Protocol,
+        lost: &[Path<'_, '_>],
+    ) -> String {
+        if holders.is_empty() {
+            return format!("spec.loadBalancerClass {:?} is not the class of the Service", self.new.class());
+        }
+        let was_implicit = lost.iter().any(|path| path.advertisement.implicit.is_some());
+        let note = if was_implicit { ", and the pool loses its implicit advertisement" } else { "" };
+        self.new.why_no_path(address, holders, protocol) + note
+    }
+
+    /// One phrase for each peer that loses its last node. A node that is down or being drained may be about to be
+    /// replaced, so its peer is free to select the next one.
+    fn abandoned_peers(&self) -> Vec<String> {
+        let Some([before, after]) = self.cluster.nodes else { return Vec::new() };
+        let serving = Vec::from_iter(before.iter().copied().filter(|it| it.state == NodeState::Serving));
+        let (old, new) = (Announcers::new(&self.old, Some(&serving)), Announcers::new(&self.new, Some(after)));
+        let abandoned = |peer: &Peer<'_>| {
+            // Where each node has its own peer for one router, the peers of the other nodes do not continue this one.
+            let (same, others): (Vec<_>, Vec<_>) =
+                self.new.successors(peer).partition(|it| it.resolved.config.has_same_endpoints(&peer.resolved.config));
+            let successors = if same.is_empty() { others } else { same };
+            let causes: Option<Vec<_>> = successors.into_iter().map(|it| new.why_no_session(it)).collect();
+            let cause = causes.filter(|_| !outright::deletes(&self.old, &self.new, peer))?.pop()?;
+            Some(format!("would end all sessions with peer {}: {cause}", peer.name()))
+        };
+        self.old.peers().iter().filter(|peer| old.why_no_session(peer).is_none()).filter_map(abandoned).collect()
+    }
 }
 
 #[cfg(test)]

@@ -129,8 +129,7 @@ pub fn is_selected(node: &Node, pod: &Value) -> bool {
 /// The first taint of the node that a pod of a DaemonSet with that spec does not tolerate.
 #[must_use]
 pub fn untolerated<'a>(node: &'a Node, pod: &Value) -> Option<&'a Taint> {
-    let tolerations = pod["tolerations"].as_array().map_or(&[][..], Vec::as_slice);
-    node.taints.iter().find(|taint| !is_tolerated(taint, tolerations))
+    node.taints.iter().find(|taint| !is_tolerated(taint, pod))
 }
 
 /// Taints that every DaemonSet tolerates (`AddOrUpdateDaemonPodTolerations`), the last because of the host network.
@@ -144,12 +143,12 @@ const TOLERATED: [(&str, &str); 7] = [
     ("node.kubernetes.io/network-unavailable", "NoSchedule"),
 ];
 
-fn is_tolerated(taint: &Taint, tolerations: &[Value]) -> bool {
+pub(crate) fn is_tolerated(taint: &Taint, pod: &Value) -> bool {
     let by_default = TOLERATED.contains(&(taint.key.as_str(), taint.effect.as_str()));
     if by_default || taint.effect == "PreferNoSchedule" {
         return true;
     }
-    tolerations.iter().any(|toleration| {
+    items(&pod["tolerations"]).any(|toleration| {
         let text = |field: &str| toleration[field].as_str().unwrap_or_default();
         let exists = text("operator") == "Exists";
         let key_fits = if text("key").is_empty() { exists } else { text("key") == taint.key };

@@ -1,12 +1,13 @@
 use super::*;
 use crate::address::Unannounced;
+use crate::cluster::Taint;
 use crate::stack::configuration::{Settings, StackPresence, active, evaluate};
 use crds::announcement::Severity;
 use serde_json::{Value, json};
 
 /// A node with the label `rack=left` and the interface `eth0`, and a Service that holds 192.0.2.1.
 struct Cluster {
-    nodes: [Node; 1],
+    nodes: Vec<Node>,
     holdings: Holdings,
     status: Value,
 }
@@ -19,7 +20,18 @@ impl Cluster {
         let mut holdings = Holdings::default();
         holdings.by_address.insert([192, 0, 2, 1].into(), vec![ServiceKey::new("shop", "web")]);
         holdings.labels.insert(ServiceKey::new("shop", "web"), [("tier", "public")].into_iter().collect());
-        Self { nodes: [Node { name: "a".into(), labels, interfaces }], holdings, status: json!({}) }
+        Self {
+            nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }],
+            holdings,
+            status: json!({}),
+        }
+    }
+
+    /// Adds a second node, with the label `rack=right`.
+    fn with_right(mut self, state: NodeState) -> Self {
+        let labels = [("rack".into(), "right".into())].into();
+        self.nodes.push(Node { name: "b".into(), labels, state, ..self.nodes[0].clone() });
+        self
     }
 
     /// The message with which a change between two stacks with these further fields is held back.
@@ -70,6 +82,18 @@ fn mistake_is_held_back_and_named_with_its_nearest_match() {
         (&plain, json!({"speakers": {"nodeSelector": {"rack": "lefft"}}}), "speakers.nodeSelector"),
         (&working, routed("192.0.2.254", "lefft"), "of peer tor (rack=lefft)"),
         (&working, routed("2001:db8::1", "left"), "has no peer that gets IPv4 routes"),
+        (&working, json!({"bgpPeers": [peer("renamed", "192.0.2.254", "lefft")]}), "of peer renamed (rack=lefft)"),
+        (&plain, json!({"loadBalancerClass": "example.com/lb"}), "loadBalancerClass \"example.com/lb\""),
+        (
+            &json!({"l2Advertisements": [{"name": "old-name"}]}),
+            layer2("serviceSelectors", json!([{"matchLabels": {"tier": "pubilc"}}])),
+            "L2Advertisement lan (tier=pubilc) match no Service with that address; the nearest match is tier=public",
+        ),
+        (
+            &working,
+            json!({"bgpPeers": working["bgpPeers"], "bgpAdvertisements": [{"name": "all"}]}),
+            "no L2Advertisement announces pool main, and the pool loses its implicit advertisement",
+        ),
     ] {
         let message = Cluster::new().holds(old, &new).unwrap_or_default();
         assert!(message.contains("192.0.2.1 of shop/web") && message.contains(words), "{new}: {message}");
@@ -116,4 +140,92 @@ fn unannounced_address_starts_no_hold_and_ends_none() {
     cluster.status =
         json!({"conditions": [condition::condition(ConditionType::ConfigurationValid, false, "WouldWithdraw", "")]});
     assert!(cluster.holds(&json!({}), &new).is_some());
+}
+
+#[test]
+fn withdrawal_that_the_commit_states_is_not_held_back() {
+    let other = json!({"name": "other", "addresses": ["192.0.2.32/28"]});
+    let stack = |advertise: &str, pools: Value, peers: Value| {
+        json!({
+            "pools": [{"name": "main", "addresses": ["192.0.2.0/28"], "advertise": advertise}, other],
+            "l2Advertisements": [{"name": "lan", "ipAddressPools": pools}],
+            "bgpAdvertisements": [{"name": "all", "peers": peers}],
+            "bgpPeers": [peer("v4", "192.0.2.254", "left"), peer("v6", "2001:db8::1", "left")],
+        })
+    };
+    let (pools, peers) = (json!(["main", "other"]), json!(["v4", "v6"]));
+    let old = stack("Auto", pools.clone(), peers.clone());
+    for new in [
+        stack("None", pools.clone(), peers.clone()),
+        stack("Auto", json!(["other"]), peers),
+        stack("Auto", pools, json!(["v6"])),
+        json!({"pools": [other], "onRemoval": "Release"}),
+    ] {
+        assert_eq!(Cluster::new().holds(&old, &new), None, "{new}");
+    }
+}
+
+#[test]
+fn peer_keeps_its_last_node_unless_that_node_is_being_replaced() {
+    let peers = |name, rack| json!({"bgpPeers": [peer("a", "192.0.2.254", "left"), peer(name, "192.0.2.253", rack)]});
+    let old = peers("b", "right");
+    for new in [peers("b", "next"), peers("renamed", "next")] {
+        let message = Cluster::new().with_right(NodeState::Serving).holds(&old, &new).unwrap();
+        assert!(message.contains("would end all sessions with peer b: the nodeSelectors of peer"), "{message}");
+        for state in [NodeState::Leaving, NodeState::Down] {
+            assert_eq!(Cluster::new().with_right(state).holds(&old, &new), None);
+        }
+        assert_eq!(Cluster::new().holds(&old, &new), None, "the node is deleted");
+    }
+}
+
+#[test]
+fn router_is_renumbered_while_a_node_is_off() {
+    let peers = |router| json!({"bgpPeers": [peer("a", router, "left"), peer("b", router, "right")]});
+    assert_eq!(Cluster::new().with_right(NodeState::Down).holds(&peers("192.0.2.254"), &peers("192.0.2.253")), None);
+}
+
+#[test]
+fn interface_is_renamed_node_by_node() {
+    let mut cluster = Cluster::new().with_right(NodeState::Serving);
+    let [old, both, new] = [json!(["eth0"]), json!(["eth0", "lan"]), json!(["lan"])].map(|it| layer2("interfaces", it));
+    assert_eq!(cluster.holds(&old, &both), None);
+    for node in 0..2 {
+        cluster.nodes[node].interfaces.as_mut().unwrap()[0].name = "lan".into();
+        assert_eq!((cluster.holds(&both, &new), cluster.holds(&old, &new)), (None, None));
+    }
+}
+
+#[test]
+fn move_to_a_node_that_is_down_is_held_back() {
+    let new = layer2("nodeSelectors", rack("right"));
+    let message = Cluster::new().with_right(NodeState::Down).holds(&json!({}), &new).unwrap();
+    assert!(message.contains("while some nodes are down"), "{message}");
+    assert_eq!(Cluster::new().with_right(NodeState::Leaving).holds(&json!({}), &new), None);
+}
+
+#[test]
+fn mistyped_toleration_is_held_back() {
+    let mut cluster = Cluster::new();
+    cluster.nodes[0].taints.push(Taint { key: "edge".into(), effect: "NoSchedule".into(), ..Taint::default() });
+    let [old, new] =
+        ["edge", "egde"].map(|key| json!({"speakers": {"tolerations": [{"key": key, "operator": "Exists"}]}}));
+    assert_eq!(cluster.holds(&old, &old), None);
+    assert!(cluster.holds(&old, &new).unwrap().contains("tolerations"));
+}
+
+#[test]
+fn deleted_advertisement_does_not_hide_a_mistake_that_breaks_the_implicit_one() {
+    let old = json!({"l2Advertisements": [{"name": "lan"}]});
+    assert_eq!(Cluster::new().holds(&old, &json!({})), None);
+    assert!(Cluster::new().holds(&old, &json!({"loadBalancerClass": "example.com/lb"})).is_some());
+}
+
+#[test]
+fn approved_placement_lets_no_other_one_through() {
+    let placed = |rack, approved: &str| json!({"speakers": {"nodeSelector": {"rack": rack}}, "approved": approved});
+    let holds = |new| Cluster::new().holds(&json!({}), &new);
+    let message = holds(placed("right", "none")).unwrap();
+    let id = message.rsplit(' ').next().unwrap();
+    assert_eq!(["right", "lefft"].map(|rack| holds(placed(rack, id)).is_some()), [false, true]);
 }

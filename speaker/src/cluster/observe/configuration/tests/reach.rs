@@ -105,7 +105,12 @@ fn nodes() -> impl Strategy<Value = Vec<Node>> {
         let each = all.into_iter().enumerate().map(|(index, (rack, marks, interfaces, count))| {
             let labels = marks.into_iter().map(|mark| (mark, "")).chain([("rack", rack)]);
             let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-            Node { name: format!("node{index}"), labels, interfaces: Some(interfaces[..count].to_vec()) }
+            Node {
+                name: format!("node{index}"),
+                labels,
+                interfaces: Some(interfaces[..count].to_vec()),
+                ..Node::default()
+            }
         });
         each.collect()
     })
