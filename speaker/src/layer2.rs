@@ -6,7 +6,6 @@
 
 pub(crate) mod announcer;
 pub(crate) mod driver;
-pub(crate) mod membership;
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -29,9 +28,9 @@ use crate::cluster::snapshot::Snapshots;
 use crate::handover::shutdown::Ending;
 use crate::host;
 use crate::med_counter::SharedCounter;
+use crate::membership::{self, MembershipMetrics, MembershipState};
 use announcer::{Announcer, Decision, Takeovers};
 use driver::{Driver, Layer2Metrics, StartError};
-use membership::{MembershipMetrics, MembershipState};
 
 /// The announcer and the responder thread each reset a watchdog every second. After this long without a reset, the
 /// liveness probe fails and the container is restarted.

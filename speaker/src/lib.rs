@@ -18,6 +18,7 @@ mod handover;
 mod host;
 mod layer2;
 mod med_counter;
+mod membership;
 mod metrics;
 mod node_rules;
 mod reachability;

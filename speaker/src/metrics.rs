@@ -21,7 +21,7 @@ use crate::bgp::advertiser::Reports;
 use crate::cluster::metrics::WatchMetrics;
 use crate::layer2::announcer::{Decision, Takeovers};
 use crate::layer2::driver::{FramesCollector, Layer2Metrics};
-use crate::layer2::membership::MembershipMetrics;
+use crate::membership::MembershipMetrics;
 use crate::status::reasons;
 use crate::status::writer::StatusMetrics;
 

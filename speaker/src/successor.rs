@@ -19,7 +19,7 @@ use crate::args::Args;
 use crate::bgp::advertiser::PasswordGate;
 use crate::cluster::snapshot::{Snapshot, Snapshots};
 use crate::handover::{layer2, socket, transfer};
-use crate::layer2::membership::{keys, wildcard_address};
+use crate::membership::{keys, wildcard_address};
 
 /// Time between checks of the predecessor and the key files, which send no events.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -18,8 +18,8 @@ use std::time::Duration;
 use network::{Network, State, Traffic, bytes, id};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use speaker_core::layer2::membership::gossip::{Change, Config};
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::gossip::{Change, Config};
+use speaker_core::membership::message::Incarnation;
 
 /// The size of a record in bytes.
 const RECORD: usize = 300;

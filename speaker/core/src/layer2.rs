@@ -13,16 +13,13 @@
 //!   gossip                     report                ARP, NDP
 //! ```
 //!
-//! The [`Announcer`] holds all policy. It is composed of [`member_table`], [`availability`], [`election`] and
-//! [`ownership`].
+//! The [`Announcer`] holds all policy. It is composed of [`availability`], [`election`] and [`ownership`].
 
 pub mod announcer;
 mod arp;
 pub mod availability;
 pub mod election;
 mod ethernet;
-pub mod member_table;
-pub mod membership;
 mod ndp;
 pub mod ownership;
 mod responder;

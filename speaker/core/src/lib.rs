@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | [`view`] | the input: this node's knowledge of the cluster, as plain data |
+//! | [`membership`] | detects dead nodes, and spreads each node's record |
 //! | [`eligibility`] | the conditions for announcing an address that layer 2 and BGP share |
 //! | [`layer2`] | elects one node per address, which answers ARP and NDP for it |
 //! | [`bgp`] | computes routes and runs BGP sessions |
@@ -31,6 +32,7 @@ mod hash;
 mod jitter;
 pub mod layer2;
 pub mod mac;
+pub mod membership;
 pub mod node_rules;
 pub mod reachability;
 #[cfg(any(test, feature = "testing"))]

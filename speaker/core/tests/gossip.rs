@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use network::{Network, State, bytes, id};
-use speaker_core::layer2::membership::gossip::{Change, Config, DropReason, MAX_PAYLOAD, MAX_RECORD};
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::gossip::{Change, Config, DropReason, MAX_PAYLOAD, MAX_RECORD};
+use speaker_core::membership::message::Incarnation;
 
 #[path = "gossip/network.rs"]
 mod network;

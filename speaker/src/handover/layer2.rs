@@ -17,8 +17,8 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use speaker_core::layer2::membership::crypto::{KeyId, MAX_KEYS};
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::crypto::{KeyId, MAX_KEYS};
+use speaker_core::membership::message::Incarnation;
 use speaker_core::view::MedCounter;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};

@@ -12,7 +12,7 @@ use runtime::deadline::sleep_until;
 use runtime::health::{Part, Readiness, Watchdog};
 use speaker_core::layer2::Output as Event;
 use speaker_core::layer2::announcer::{self as policy, MembershipInput, Observation, Output, Report};
-use speaker_core::layer2::membership::MembershipState;
+use speaker_core::membership::MembershipState;
 use speaker_core::view::{Configuration, InterfaceName, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};

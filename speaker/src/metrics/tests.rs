@@ -3,9 +3,9 @@ use std::time::Duration;
 
 use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::AddressDecision;
-use speaker_core::layer2::membership::message::{Incarnation, NodeId};
-use speaker_core::layer2::membership::{Liveness, MembershipSnapshot, RemoteMember};
 use speaker_core::layer2::{DropReason, FrameKind};
+use speaker_core::membership::message::{Incarnation, NodeId};
+use speaker_core::membership::{Liveness, MembershipSnapshot, RemoteMember};
 use speaker_core::view::ServiceName;
 
 use super::*;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use speaker_core::layer2::membership::detector::Timing;
+use speaker_core::membership::detector::Timing;
 
 use crate::world::{Setup, World};
 

@@ -6,10 +6,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use speaker_core::layer2::membership::gossip::{
-    ClusterId, Config, DropReason, Gossip, Identity, MAX_PAYLOAD, Output, Seed,
-};
-use speaker_core::layer2::membership::message::{Incarnation, Message, NodeId};
+use speaker_core::membership::gossip::{ClusterId, Config, DropReason, Gossip, Identity, MAX_PAYLOAD, Output, Seed};
+use speaker_core::membership::message::{Incarnation, Message, NodeId};
 use speaker_core::testing::epoch;
 use speaker_core::view::NodeName;
 

@@ -2,8 +2,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use speaker_core::layer2::membership::codec::{Batch, messages};
-use speaker_core::layer2::membership::crypto::{BootId, Decryptor, Key, Keyring, VERSION};
+use speaker_core::membership::codec::{Batch, messages};
+use speaker_core::membership::crypto::{BootId, Decryptor, Key, Keyring, VERSION};
 
 fuzz_target!(|input: &[u8]| {
     let (Some(boot), Ok(key)) = (BootId::new(1), Key::parse(&[7; 32])) else { return };

@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use speaker_core::layer2::membership::record::Record;
+use speaker_core::membership::record::Record;
 
 fuzz_target!(|input: &[u8]| {
     let Ok(record) = Record::decode(input) else { return };

@@ -17,13 +17,13 @@ use std::time::{Duration, Instant};
 
 use super::availability::{ApiServerChange, AvailabilityTracker};
 use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, unserved};
-use super::member_table::{self, MemberTable};
-use super::membership::MembershipState;
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::api_server;
 use crate::eligibility::{Arrivals, Health, HealthCheck};
 use crate::mac::Mac;
+use crate::membership::MembershipState;
+use crate::membership::member_table::{self, MemberTable};
 use crate::view::{InterfaceName, KubeProxy, Member, MemberRecord, NodeName, SegmentId, Speakers, View};
 
 mod kube_proxy;

@@ -13,8 +13,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::membership::MembershipSnapshot;
-use super::membership::segments::segment;
+use crate::membership::MembershipSnapshot;
+use crate::membership::segments::segment;
 use crate::view::{Availability, HoldDownScope, Interface, MemberRecord, SAME_OUTAGE, SegmentId, Speakers, View};
 
 mod api_server;

@@ -25,10 +25,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::election::Announcements;
-use super::membership::MembershipSnapshot;
-use super::membership::message::Incarnation;
 use super::responder::{Output, Take};
 use crate::mac::Mac;
+use crate::membership::MembershipSnapshot;
+use crate::membership::message::Incarnation;
 use crate::view::{NodeName, View};
 
 mod new_addresses;

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use speaker_core::layer2::membership::gossip::{Change, ClusterId, Config, Gossip, Identity, Output, Seed};
-use speaker_core::layer2::membership::message::{Incarnation, Message, NodeId};
+use speaker_core::membership::gossip::{Change, ClusterId, Config, Gossip, Identity, Output, Seed};
+use speaker_core::membership::message::{Incarnation, Message, NodeId};
 use speaker_core::view::NodeName;
 
 /// The overhead of IPv4, UDP and encryption: version, key, nonce, sender, counter, tag.
@@ -42,7 +42,7 @@ pub(crate) struct Network {
     pub(crate) changes: Vec<(Instant, Number, NodeId, Change)>,
     pub(crate) new_incarnations: Vec<(Number, Incarnation)>,
     /// The drops that each speaker has reported.
-    pub(crate) dropped: Vec<(Number, speaker_core::layer2::membership::gossip::DropReason)>,
+    pub(crate) dropped: Vec<(Number, speaker_core::membership::gossip::DropReason)>,
     config: Config,
     random: SmallRng,
     events: BinaryHeap<Reverse<(Instant, u64, Event)>>,

@@ -2,7 +2,7 @@
 
 use crate::s;
 use crate::world::{Setup, World};
-use speaker_core::layer2::membership::detector::State;
+use speaker_core::membership::detector::State;
 
 #[test]
 fn broken_link_between_two_nodes_causes_no_death_notice() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use speaker_core::layer2::membership::roster::{Admission, RosterEntry};
+use speaker_core::membership::roster::{Admission, RosterEntry};
 
 use super::{Event, SEGMENT, World, nanos};
 

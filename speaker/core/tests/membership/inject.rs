@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use speaker_core::layer2::membership::detector::Detector;
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::detector::Detector;
+use speaker_core::membership::message::Incarnation;
 
 use super::{NEVER, World};
 

@@ -2,8 +2,8 @@
 
 use crate::world::{Setup, World};
 use crate::{ms, s};
-use speaker_core::layer2::membership::detector::State;
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::detector::State;
+use speaker_core::membership::message::Incarnation;
 
 #[test]
 fn death_is_known_to_all_in_a_median_of_350_ms_and_at_most_450_ms() {

@@ -2,7 +2,7 @@
 
 use crate::s;
 use crate::world::{Setup, World};
-use speaker_core::layer2::membership::detector::State;
+use speaker_core::membership::detector::State;
 
 /// Heals the partition and asserts that each address has one answerer within a second.
 fn assert_healed(world: &mut World, context: &str) {

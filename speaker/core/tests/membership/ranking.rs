@@ -1,6 +1,6 @@
 //! A stand-in election for tests of the detector alone. Like the real one, it uses rendezvous hashing.
 
-use speaker_core::layer2::membership::message::NodeId;
+use speaker_core::membership::message::NodeId;
 
 use crate::answers::Answers;
 use crate::link::mix;

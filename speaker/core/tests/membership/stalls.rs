@@ -2,8 +2,8 @@
 
 use crate::world::{Setup, World};
 use crate::{ms, s};
-use speaker_core::layer2::membership::detector::State;
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::detector::State;
+use speaker_core::membership::message::Incarnation;
 
 #[test]
 fn short_stall_moves_nothing() {

@@ -2,7 +2,7 @@
 
 use crate::s;
 use crate::world::{Setup, World};
-use speaker_core::layer2::membership::detector::State;
+use speaker_core::membership::detector::State;
 
 #[test]
 fn nodes_that_start_together_are_all_alive_without_a_death_notice() {

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use speaker_core::layer2::membership::detector::{Detector, Output, State, Timing};
-use speaker_core::layer2::membership::message::{Incarnation, Message, NodeId, SegmentId};
-use speaker_core::layer2::membership::roster::{Admission, Roster, RosterEntry};
+use speaker_core::membership::detector::{Detector, Output, State, Timing};
+use speaker_core::membership::message::{Incarnation, Message, NodeId, SegmentId};
+use speaker_core::membership::roster::{Admission, Roster, RosterEntry};
 
 use crate::answers::Answers;
 use crate::link::{Link, Random};

@@ -5,9 +5,9 @@ use prometheus_client::registry::Registry;
 use runtime::health::Health;
 use speaker_core::Mac;
 use speaker_core::eligibility::Withheld;
-use speaker_core::layer2::membership::message::Incarnation;
-use speaker_core::layer2::membership::{Liveness, MembershipSnapshot, RemoteMember};
 use speaker_core::layer2::{Output, Take, Wanted};
+use speaker_core::membership::message::Incarnation;
+use speaker_core::membership::{Liveness, MembershipSnapshot, RemoteMember};
 use speaker_core::view::MemberRecord;
 use tokio::task::JoinHandle;
 

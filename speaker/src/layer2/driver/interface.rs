@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use api_client::error::chain;
 use speaker_core::Mac;
-use speaker_core::layer2::membership::detector::STALL_THRESHOLD;
 use speaker_core::layer2::{FrameKind, Members, Output, READ_AHEAD, Responder, Wanted};
+use speaker_core::membership::detector::STALL_THRESHOLD;
 use speaker_core::view::InterfaceName;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{self, Instant};

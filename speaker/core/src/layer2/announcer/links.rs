@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::eligibility::Withheld;
 use crate::layer2::election::Announcements;
-use crate::layer2::membership::segments::segment;
+use crate::membership::segments::segment;
 use crate::view::{Configuration, Interface, SegmentId};
 
 /// For this long after link-up, a speaker probes before taking an address: the others may have declared it dead. The

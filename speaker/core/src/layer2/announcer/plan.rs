@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use super::links::Link;
 use crate::layer2::election::Announcements;
-use crate::layer2::membership::MembershipState;
-use crate::layer2::membership::segments::segment;
 use crate::layer2::ownership::Ownership;
 use crate::layer2::responder::{Members, Take, Wanted};
 use crate::mac::Mac;
+use crate::membership::MembershipState;
+use crate::membership::segments::segment;
 use crate::view::{InterfaceName, SegmentId};
 
 /// The desired state of all responders.

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crate::eligibility::is_excluded;
-use crate::layer2::membership::hold_down::HoldDown;
+use crate::membership::hold_down::HoldDown;
 use crate::view::{Member, NodeName, View};
 
 /// Nodes notice the start and the end of one outage minutes apart, because a connection can die without an error.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use crate::layer2::membership::MembershipSnapshot;
 use crate::mac::Mac;
+use crate::membership::MembershipSnapshot;
 use crate::view::View;
 
 /// How long a rejoined member still counts as the minority side. Its death notice and join ack take a millisecond, so

@@ -3,7 +3,7 @@
 //! Records with unknown sections are covered by `tests/golden`.
 
 use chacha20poly1305::{AeadInOut, KeyInit, XChaCha20Poly1305};
-use speaker_core::layer2::membership::crypto::MAX_DATAGRAM;
+use speaker_core::membership::crypto::MAX_DATAGRAM;
 
 use super::site::KEY;
 

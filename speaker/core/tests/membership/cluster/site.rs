@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use speaker_core::Mac;
 use speaker_core::layer2::election::ELECTION_RULE;
-use speaker_core::layer2::membership::crypto::{Key, Keyring};
-use speaker_core::layer2::membership::gossip::ClusterId;
+use speaker_core::membership::crypto::{Key, Keyring};
+use speaker_core::membership::gossip::ClusterId;
 use speaker_core::view::{
     AddressRange, Configuration, EndpointConditions, Endpoints, Interface, InterfaceName, KubeProxy, L2Advertisement,
     Labels, MemberRecord, Node, NodeName, Pool, PoolName, Service, ServiceName, SpeakerEndpoint, Speakers,

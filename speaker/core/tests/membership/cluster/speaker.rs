@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use speaker_core::layer2::announcer::{self, Announcer, Link, MembershipInput, Observation, Plan};
-use speaker_core::layer2::membership::crypto::BootId;
-use speaker_core::layer2::membership::gossip::Seed;
-use speaker_core::layer2::membership::message::Incarnation;
-use speaker_core::layer2::membership::{self, Event, Membership, MembershipSnapshot, MembershipState, Start};
 use speaker_core::layer2::{Frame, FrameKind, Output, Responder, Take, Wanted};
+use speaker_core::membership::crypto::BootId;
+use speaker_core::membership::gossip::Seed;
+use speaker_core::membership::message::Incarnation;
+use speaker_core::membership::{self, Event, Membership, MembershipSnapshot, MembershipState, Start};
 use speaker_core::view::{KubeProxy, NodeName};
 
 use super::site::{self, Site};

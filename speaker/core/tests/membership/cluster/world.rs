@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use speaker_core::Mac;
-use speaker_core::layer2::membership::Liveness;
-use speaker_core::layer2::membership::message::Incarnation;
+use speaker_core::membership::Liveness;
+use speaker_core::membership::message::Incarnation;
 
 use crate::answers::Answers;
 use crate::link::{Link, Random};

@@ -59,7 +59,7 @@ fn a_record_of_sixteen_interfaces_with_both_families_is_not_above_four_kilobytes
 
 #[test]
 fn the_gossip_record_holds_the_hosts_addresses_which_name_its_segment() {
-    let segment = |link: &Link| speaker_core::layer2::membership::segments::segment(&interface(link));
+    let segment = |link: &Link| speaker_core::membership::segments::segment(&interface(link));
     assert_eq!(interface(&link(7)).subnets, ["192.0.2.7/24".parse().unwrap()]);
     assert_eq!(segment(&link(7)), segment(&link(9)), "the same on all nodes of the segment");
     let addresses = ["192.0.2.7/24", "10.0.0.7/24"].map(|address| address.parse().unwrap()).into();
