@@ -32,6 +32,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::args::Args;
 use crate::bfd;
 use crate::cluster::snapshot::Snapshots;
+use crate::fitness::Assessments;
 use crate::handover::shutdown::Ending;
 use crate::host::links::Links;
 use advertiser::{Advertiser, PasswordGate, Shutdown};
@@ -41,7 +42,7 @@ pub(crate) struct Setup {
     pub(crate) passwords: PasswordGate,
     pub(crate) snapshots: Snapshots,
     pub(crate) links: watch::Receiver<Links>,
-    pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
+    pub(crate) assessments: Assessments,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
@@ -61,8 +62,7 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { passwords, snapshots, links, kube_proxy_answers, leaving, med, api_servers_not_ready, ready, .. } =
-        setup;
+    let Setup { passwords, snapshots, links, assessments, leaving, med, api_servers_not_ready, ready, .. } = setup;
     let (desired_tx, desired) = watch::channel(None);
     let (reports_tx, reports) = watch::channel(None);
     let (ending_tx, ending) = watch::channel(false);
@@ -70,16 +70,15 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         .context("cannot start the BGP driver")?;
 
     let inputs = advertiser::Inputs {
-        snapshots: snapshots.clone(),
         links,
-        kube_proxy_answers,
+        assessments,
         sessions: driver.sessions.clone(),
         ending,
         med,
         api_servers_not_ready,
     };
     let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
-    tasks.spawn(Advertiser::new(args.node(), args.pod_name.clone(), inputs, outputs, passwords).run());
+    tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
 
     let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());
     let shutdown = Shutdown { pod, snapshots, reports: reports.clone(), leaving, ending: ending_tx, stop };

@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api_server::LocalServer;
 use crate::args::Args;
-use crate::cluster::snapshot::Snapshots;
+use crate::fitness::Assessments;
 use crate::handover::shutdown::Ending;
 use crate::host;
 use crate::med_counter::SharedCounter;
@@ -55,7 +55,7 @@ impl Responders {
 pub(crate) struct Setup<'a> {
     pub(crate) responders: Responders,
     pub(crate) host: &'a host::Watches,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) assessments: Assessments,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med_counter: SharedCounter,
@@ -104,9 +104,8 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
     let (decisions_tx, decisions) = watch::channel(Arc::new(Decision::nothing(args.node())));
     let (released_tx, released) = watch::channel(false);
     let inputs = announcer::Inputs {
-        snapshots: setup.snapshots,
+        assessments: setup.assessments,
         links: setup.host.links.clone(),
-        kube_proxy: setup.host.kube_proxy.clone(),
         api_server: setup.api_server,
         host: setup.host.settings.clone(),
         membership: state,

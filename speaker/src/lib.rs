@@ -1,19 +1,21 @@
 //! The speaker announces Service addresses from one node. This crate does the IO; `speaker-core` decides.
 //!
 //! ```text
-//! cluster (API server) ─┬─► layer2 (ARP, NDP, membership) ─┬─► status (Speaker object, /announcements)
-//! host (netlink, sysctl)┴─► bgp (sessions, with bfd) ──────┴─► metrics
+//! cluster (API server) ──┬─► fitness ─┬─► layer2 (ARP, NDP) ◄─► membership ─┬─► status (Speaker object, /announcements)
+//! host (netlink, sysctl) ┘            └─► bgp (sessions, with bfd) ─────────┴─► metrics
 //! ```
 //!
 //! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
 //! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `api_server`,
-//! `handover`, `med_counter`, `bfd`, `bgp`, `layer2`, `successor`, `node_rules`, `reachability`, `status`, `metrics`.
+//! `handover`, `med_counter`, `membership`, `fitness`, `bfd`, `bgp`, `layer2`, `successor`, `node_rules`,
+//! `reachability`, `status`, `metrics`.
 
 mod api_server;
 mod args;
 mod bfd;
 mod bgp;
 mod cluster;
+mod fitness;
 mod handover;
 mod host;
 mod layer2;
@@ -96,9 +98,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     // Inputs.
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
-    let latest = snapshots.clone();
-    let nodes = move || Some(latest.borrow().as_ref()?.endpoints.iter().filter_map(|pod| pod.address).collect());
-    let host = host::start(&mut tasks, args.host_ip, args.kube_proxy_healthz, nodes).await?;
+    let host = host::start(&mut tasks, args.host_ip).await?;
+    let assessments = fitness::start(&mut tasks, args, snapshots.clone(), host.links.clone());
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
     let mut passwords = password_gate(args, client.clone());
@@ -114,7 +115,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         passwords,
         snapshots: snapshots.clone(),
         links: host.links.clone(),
-        kube_proxy_answers: host.kube_proxy_answers.clone(),
+        assessments: assessments.clone(),
         leaving: shutdown.leaving(),
         med: med_counter.subscribe(),
         api_servers_not_ready: api_servers_not_ready.subscribe(),
@@ -125,7 +126,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let setup = layer2::Setup {
         responders,
         host: &host,
-        snapshots: snapshots.clone(),
+        assessments,
         leaving: shutdown.leaving(),
         med_counter,
         api_server: api_server.clone(),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api_client::error::chain;
-pub(crate) use speaker_core::layer2::announcer::MembershipInput;
+pub(crate) use speaker_core::membership::MembershipInput;
 use speaker_core::membership::crypto::{BootId, KEY_RETENTION, KeyId, Keyring};
 use speaker_core::membership::detector::STALL_THRESHOLD;
 use speaker_core::membership::gossip::{ClusterId, Seed};

@@ -18,8 +18,7 @@ use tokio::time::Instant;
 
 use crate::cluster::observe;
 use crate::cluster::snapshot::Snapshots;
-use crate::host::cilium;
-use crate::host::links::Links;
+use crate::host::links::{Links, has_cilium};
 use crate::host::packet_socket::probes::{ProbeSocket, reserve_port};
 use crate::layer2::announcer::Decision;
 
@@ -96,7 +95,7 @@ impl Task {
             layer2: &decision.announcements,
             sessions: &snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
             has_bfd: snapshot.configuration.iter().flat_map(|it| &it.peers).any(|peer| peer.config.bfd.is_some()),
-            has_cilium: cilium::is_present(&links),
+            has_cilium: has_cilium(&links),
             pods: &snapshot.endpoints,
             interfaces: &Vec::from_iter(links.iter().filter(|link| link.can_answer).map(observe::interface)),
         });

@@ -5,6 +5,7 @@
 //! | [`view`] | the input: this node's knowledge of the cluster, as plain data |
 //! | [`membership`] | detects dead nodes, and spreads each node's record |
 //! | [`eligibility`] | the conditions for announcing an address that layer 2 and BGP share |
+//! | [`fitness`] | decides whether this node should carry addresses |
 //! | [`layer2`] | elects one node per address, which answers ARP and NDP for it |
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
@@ -28,6 +29,7 @@ pub mod api_server;
 pub mod bfd;
 pub mod bgp;
 pub mod eligibility;
+pub mod fitness;
 mod hash;
 mod jitter;
 pub mod layer2;

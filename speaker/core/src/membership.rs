@@ -16,6 +16,7 @@ pub mod crypto;
 pub mod detector;
 pub mod gossip;
 pub mod hold_down;
+mod input;
 mod isolation;
 pub mod member_table;
 pub mod message;
@@ -30,6 +31,7 @@ mod state;
 mod transport;
 
 pub use crate::view::Liveness;
+pub use input::MembershipInput;
 pub use output::{Event, Output};
 pub use snapshot::{MembershipSnapshot, RemoteMember};
 pub use state::MembershipState;

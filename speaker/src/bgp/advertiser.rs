@@ -11,17 +11,17 @@ use crds::configuration::Turns;
 use crds::stack::Rollout;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
-use speaker_core::bgp::routes::{Drain, Forwarding, Input, Phase, Startup, routes};
+use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
 use speaker_core::bgp::{Peer, Stage};
-use speaker_core::eligibility::{Arrivals, Withheld};
-use speaker_core::view::{KubeProxy, MedState, NodeName};
+use speaker_core::fitness::Cause;
+use speaker_core::view::{MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
 use super::report::SessionReport;
 use crate::cluster::observe;
-use crate::cluster::snapshot::{Accepted, Snapshot};
-use crate::host::health_ports::HealthPorts;
+use crate::cluster::snapshot::Accepted;
+use crate::fitness::{Assessment, Assessments};
 use crate::host::links::Links;
 
 mod passwords;
@@ -40,16 +40,11 @@ pub(crate) use shutdown::Shutdown;
 const THROTTLE: u32 = 9;
 /// The longest such pause.
 const LONGEST_PAUSE: Duration = Duration::from_millis(250);
-/// How long a terminating endpoint keeps its route after the node with the new one has started to announce. That node
-/// sees the endpoint at about the same time as this one, and routers batch their changes.
-const ROUTE_OVERLAP: Duration = Duration::from_millis(500);
 
 /// The channels that the advertiser reads.
 pub(crate) struct Inputs {
-    pub(crate) snapshots: watch::Receiver<Option<Arc<Snapshot>>>,
+    pub(crate) assessments: Assessments,
     pub(crate) links: watch::Receiver<Links>,
-    /// Whether kube-proxy passed its latest check; `None` before the first.
-    pub(crate) kube_proxy_answers: watch::Receiver<Option<bool>>,
     /// The state of the driver's sessions, sorted by peer.
     pub(crate) sessions: watch::Receiver<Vec<SessionReport>>,
     /// True once this pod ends without a successor.
@@ -70,33 +65,17 @@ pub(crate) struct Outputs {
 
 pub(crate) struct Advertiser {
     node: NodeName,
-    pod: String,
     inputs: Inputs,
     outputs: Outputs,
     passwords: PasswordGate,
     /// The number of the latest configuration whose passwords have arrived too; 0 before the first.
     configuration: u64,
-    startup: Startup,
     drain: Drain,
-    arrivals: Arrivals,
-    health_ports: HealthPorts,
 }
 
 impl Advertiser {
-    pub(crate) fn new(node: NodeName, pod: String, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
-        let arrivals = Arrivals::with_overlap(node.clone(), ROUTE_OVERLAP);
-        Self {
-            node,
-            pod,
-            inputs,
-            outputs,
-            passwords,
-            configuration: 0,
-            startup: Startup::default(),
-            drain: Drain::default(),
-            arrivals,
-            health_ports: HealthPorts::default(),
-        }
+    pub(crate) fn new(node: NodeName, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
+        Self { node, inputs, outputs, passwords, configuration: 0, drain: Drain::default() }
     }
 
     /// Runs until the watches end.
@@ -105,49 +84,36 @@ impl Advertiser {
             let started = Instant::now();
             self.reconcile(started);
             time::sleep((started.elapsed() * THROTTLE).min(LONGEST_PAUSE)).await;
-            let timeouts = [self.startup.poll_timeout(), self.drain.poll_timeout(), self.arrivals.poll_timeout()];
             let inputs = &mut self.inputs;
             tokio::select! {
-                changed = inputs.snapshots.changed() => if changed.is_err() { return },
+                changed = inputs.assessments.changed() => if changed.is_err() { return },
                 Ok(()) = inputs.links.changed() => {}
-                Ok(()) = inputs.kube_proxy_answers.changed() => {}
                 Ok(()) = inputs.sessions.changed() => {}
                 Ok(()) = inputs.ending.changed() => {}
                 Ok(()) = inputs.med.changed() => {}
                 Ok(()) = inputs.api_servers_not_ready.changed() => {}
                 () = self.passwords.changed() => {}
-                Some(results) = self.health_ports.next() => {
-                    let now = Instant::now().into_std();
-                    results.iter().for_each(|(check, health)| self.arrivals.handle_health(check, *health, now));
-                }
-                () = sleep_until(timeouts.into_iter().flatten().min().map(Instant::from_std)) => {}
+                () = sleep_until(self.drain.poll_timeout().map(Instant::from_std)) => {}
             }
         }
     }
 
     fn reconcile(&mut self, now: Instant) {
-        let Some(snapshot) = self.inputs.snapshots.borrow_and_update().clone() else { return };
+        let Some(assessment) = self.inputs.assessments.borrow_and_update().clone() else { return };
+        let Assessment { snapshot, health, .. } = &*assessment;
         let Some(accepted) = &snapshot.configuration else { return };
         let uses_bgp = !(accepted.peers.is_empty() && accepted.facts.bgp_advertisements.is_empty());
-        let forwarding = self.forwarding(&snapshot, now);
-        let services = if uses_bgp { observe::services(&snapshot) } else { Vec::new() };
-        self.arrivals.handle_services(&services, now.into_std());
-        self.health_ports.set(self.arrivals.checks(), &snapshot.endpoints);
+        let services = if uses_bgp { observe::services(snapshot) } else { Vec::new() };
         let med = *self.inputs.med.borrow_and_update();
         // A starting speaker learns the other nodes' MED first. One that already announces continues meanwhile.
         let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));
         if is_learning && self.outputs.desired.borrow().is_none() {
             return;
         }
-        let phase = match forwarding {
-            Forwarding::Unknown if uses_bgp => return,
-            Forwarding::Unknown => Phase::Serving,
-            Forwarding::No(cause) => self.phase(&snapshot, Some(cause), now),
-            Forwarding::Yes => self.phase(&snapshot, None, now),
-        };
-        let node_addresses = observe::node_addresses(&snapshot, &self.node, &self.inputs.links.borrow_and_update());
-        let (nodes, serving) = (observe::nodes(&snapshot), speakers::serving(&snapshot));
-        let (established, arriving) = (speakers::sessions(&snapshot), self.arrivals.nodes());
+        let phase = self.phase(health.verdict.cause, now);
+        let node_addresses = observe::node_addresses(snapshot, &self.node, &self.inputs.links.borrow_and_update());
+        let (nodes, serving) = (observe::nodes(snapshot), speakers::serving(snapshot));
+        let established = speakers::sessions(snapshot);
         let api_servers_not_ready = self.inputs.api_servers_not_ready.borrow_and_update().clone();
         let node = self.node.clone();
         let routes = routes(&Input {
@@ -158,7 +124,7 @@ impl Advertiser {
             nodes: &nodes,
             serving: &serving,
             sessions: &established,
-            arriving: &arriving,
+            arriving: &health.arriving_for_routes,
             node_addresses: &node_addresses,
             api_servers_not_ready: &api_servers_not_ready,
             phase,
@@ -194,31 +160,8 @@ impl Advertiser {
         }
     }
 
-    fn forwarding(&mut self, snapshot: &Snapshot, now: Instant) -> Forwarding {
-        let answers = *self.inputs.kube_proxy_answers.borrow_and_update();
-        let signs = speakers::signs(snapshot, (&self.node, &self.pod), answers);
-        let before = self.startup.forwarding();
-        let after = self.startup.handle_signs(&signs, now.into_std());
-        match (before, after) {
-            (_, Forwarding::No(reason)) if before != after => tracing::info!(?reason, "this node cannot forward yet"),
-            (Forwarding::No(_), Forwarding::Yes) => tracing::info!("this node can forward now"),
-            _ => {}
-        }
-        after
-    }
-
-    /// `starting` is the reason why this node cannot forward yet.
-    fn phase(&mut self, snapshot: &Snapshot, starting: Option<Withheld>, now: Instant) -> Phase {
-        let record = snapshot.speakers.get(&self.node).and_then(|speaker| speaker.record.as_deref());
-        // The record's `draining` is not used: layer 2 also sets it for reasons of its own.
-        let cause = if observe::is_drained(snapshot, &self.node) {
-            Some(Withheld::Draining)
-        } else {
-            record
-                .is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
-                .then_some(Withheld::KubeProxyUnhealthy)
-        };
-        let phase = self.drain.handle_cause(cause.or(starting), now.into_std());
+    fn phase(&mut self, unfit: Option<Cause>, now: Instant) -> Phase {
+        let phase = self.drain.handle_cause(unfit.map(Cause::reason), now.into_std());
         // A pod that ends withdraws by closing its sessions.
         if *self.inputs.ending.borrow_and_update() && phase == Phase::Serving { Phase::Signalling } else { phase }
     }

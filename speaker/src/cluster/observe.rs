@@ -21,7 +21,7 @@ pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
     ServiceFacts, established, network_grace, node, ready_on, service, slice, speaker, speaker_endpoints,
 };
-pub(crate) use record::{interface, kube_proxy, own_record, record};
+pub(crate) use record::{interface, own_record, record};
 
 /// The parts of a [`View`] that come straight from the cluster. The core fills in the members and the other fields.
 pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View {

@@ -7,12 +7,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crds::speaker::KubeProxyHealth;
 use runtime::deadline::sleep_until;
 use runtime::health::{Part, Readiness, Watchdog};
 use speaker_core::layer2::Output as Event;
-use speaker_core::layer2::announcer::{self as policy, MembershipInput, Observation, Output, Report};
-use speaker_core::membership::MembershipState;
+use speaker_core::layer2::announcer::{self as policy, Observation, Output, Report};
+use speaker_core::membership::{MembershipInput, MembershipState};
 use speaker_core::view::{Configuration, InterfaceName, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};
@@ -20,9 +19,8 @@ use tokio::time::{self, Instant};
 use crate::api_server::LocalServer;
 use crate::cluster::observe;
 use crate::cluster::rank::Rank;
-use crate::cluster::snapshot::Snapshot;
+use crate::fitness::{Assessment, Assessments};
 use crate::host::alarm::now;
-use crate::host::health_ports::HealthPorts;
 use crate::host::links::{Link, Links};
 use crate::host::preflight;
 use crate::host::settings::Host;
@@ -39,9 +37,8 @@ pub(crate) use takeovers::Takeovers;
 /// The channels that the announcer reads.
 #[derive(Debug)]
 pub(crate) struct Inputs {
-    pub(crate) snapshots: watch::Receiver<Option<Arc<Snapshot>>>,
+    pub(crate) assessments: Assessments,
     pub(crate) links: watch::Receiver<Links>,
-    pub(crate) kube_proxy: watch::Receiver<Option<KubeProxyHealth>>,
     pub(crate) api_server: watch::Receiver<LocalServer>,
     pub(crate) host: watch::Receiver<Option<Arc<Host>>>,
     pub(crate) membership: watch::Receiver<MembershipState>,
@@ -89,7 +86,6 @@ pub(crate) struct Announcer {
     inputs: Inputs,
     outputs: Outputs,
     log: EventLog,
-    health_ports: HealthPorts,
     /// The driver's current plan.
     plan: Arc<Plan>,
     /// The source of the observation whose outputs are being published.
@@ -98,7 +94,7 @@ pub(crate) struct Announcer {
 
 /// The inputs behind one observation.
 struct Source {
-    snapshot: Arc<Snapshot>,
+    assessment: Arc<Assessment>,
     configuration: Arc<Configuration>,
     links: Links,
     membership: MembershipState,
@@ -110,17 +106,7 @@ struct Source {
 impl Announcer {
     pub(crate) fn new(node: NodeName, driver: Driver, inputs: Inputs, outputs: Outputs) -> Self {
         let (policy, log) = (policy::Announcer::new(node.clone(), now()), EventLog::new());
-        Self {
-            node,
-            policy,
-            driver,
-            inputs,
-            outputs,
-            log,
-            health_ports: HealthPorts::default(),
-            plan: Arc::default(),
-            source: None,
-        }
+        Self { node, policy, driver, inputs, outputs, log, plan: Arc::default(), source: None }
     }
 
     /// Runs for as long as the process does, unless one of the threads ends.
@@ -143,12 +129,8 @@ impl Announcer {
                     self.policy.handle_event(&interface, &event, now());
                     self.log.event(&interface, &event, Instant::now());
                 }
-                Some(results) = self.health_ports.next() => {
-                    results.iter().for_each(|(check, health)| self.policy.handle_health(check, *health, now()));
-                }
-                () = changed_after(&mut inputs.snapshots, self.policy.throttled_until().into()) => self.observe(),
+                () = changed_after(&mut inputs.assessments, self.policy.throttled_until().into()) => self.observe(),
                 _ = inputs.links.changed() => self.observe(),
-                _ = inputs.kube_proxy.changed() => self.observe(),
                 Ok(()) = inputs.api_server.changed() => self.observe(),
                 _ = inputs.host.changed() => self.observe(),
                 _ = inputs.leaving.changed() => self.observe(),
@@ -173,30 +155,28 @@ impl Announcer {
         if inputs.inherited.has_changed().unwrap_or(false) {
             self.policy.handle_inherited(Arc::clone(&inputs.inherited.borrow_and_update()));
         }
-        let is_new = inputs.snapshots.has_changed().unwrap_or(false);
-        let Some(snapshot) = inputs.snapshots.borrow_and_update().clone() else { return };
+        let is_new = inputs.assessments.has_changed().unwrap_or(false);
+        let Some(assessment) = inputs.assessments.borrow_and_update().clone() else { return };
+        let Assessment { snapshot, health, seen } = &*assessment;
         let links = Arc::clone(&inputs.links.borrow_and_update());
         let membership = inputs.membership.borrow_and_update().clone();
-        let kube_proxy = *inputs.kube_proxy.borrow_and_update();
         let api_server_not_ready = inputs.api_server.borrow_and_update().is_not_ready();
-        let view = observe::view(&snapshot, &self.node, &links);
+        let mut view = observe::view(snapshot, &self.node, &links);
+        (view.arriving, view.departing) = (health.arriving.clone(), health.departing.clone());
         let configuration = Arc::clone(&view.configuration);
         let observation = Observation {
             view,
-            speakers: &observe::speakers(&snapshot),
+            speakers: &observe::speakers(snapshot),
             membership: &membership,
             links: &links.iter().map(link).collect::<Vec<_>>(),
-            kube_proxy: kube_proxy.map(observe::kube_proxy),
+            fitness: health.verdict,
             api_server_not_ready,
             is_ready: self.outputs.readiness.is_ready(),
-            is_drained: observe::is_drained(&snapshot, &self.node),
         };
         self.policy.handle_observation(observation, started_at.into_std());
-        let uses_layer2 = !configuration.l2_advertisements.is_empty();
-        self.health_ports.set(self.policy.health_checks().filter(|_| uses_layer2), &snapshot.endpoints);
-        // Only snapshots wait for the throttle. Any other change, such as a death, is observed as it arrives.
-        let changed_at = if is_new { snapshot.seen } else { started_at };
-        self.source = Some(Source { snapshot, configuration, links, membership, changed_at, started_at });
+        // Only assessments wait for the throttle. Any other change, such as a death, is observed as it arrives.
+        let changed_at = if is_new { *seen } else { started_at };
+        self.source = Some(Source { assessment, configuration, links, membership, changed_at, started_at });
     }
 
     fn drain(&mut self) {
@@ -224,13 +204,14 @@ impl Announcer {
     }
 
     fn publish(&mut self, report: Report) {
-        let Some(Source { snapshot, configuration, links, membership, started_at, .. }) = self.source.take() else {
+        let Some(Source { assessment, configuration, links, membership, started_at, .. }) = self.source.take() else {
             return;
         };
+        let Assessment { snapshot, health, .. } = &*assessment;
         let planned: Vec<_> =
             links.iter().filter(|link| self.plan.interfaces.contains_key(link.name.as_str())).collect();
         let host = self.inputs.host.borrow_and_update().clone();
-        let is_control_plane = observe::is_control_plane(&snapshot, &self.node);
+        let is_control_plane = observe::is_control_plane(snapshot, &self.node);
         self.outputs.takeovers.add(&report.takeovers);
         if *self.outputs.api_servers_not_ready.borrow() != report.api_servers_not_ready {
             self.outputs.api_servers_not_ready.send_replace(report.api_servers_not_ready);
@@ -238,6 +219,7 @@ impl Announcer {
         self.outputs.decisions.send_replace(Arc::new(Decision {
             node: self.node.clone(),
             informed: true,
+            unfit: health.verdict.cause,
             announcements: report.announcements,
             explanations: report.explanations,
             node_addresses: observe::own_addresses(&links),

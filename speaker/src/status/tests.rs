@@ -111,11 +111,11 @@ fn warnings_name_their_addresses_and_survive_a_restart() {
 fn unhealthy_kube_proxy_is_a_warning_unless_the_node_has_drained() {
     let mut unhealthy = decision();
     unhealthy.record.kube_proxy = crds::speaker::KubeProxyHealth::Unhealthy;
-    assert!(warnings::of_kube_proxy(&of(&unhealthy)).unwrap().message.contains("cannot take over"));
+    assert!(warnings::of_fitness(None, &of(&unhealthy)).unwrap().message.contains("cannot take over"));
     unhealthy.record.draining = true;
-    assert_eq!(warnings::of_kube_proxy(&of(&unhealthy)), None);
+    assert_eq!(warnings::of_fitness(None, &of(&unhealthy)), None);
     unhealthy.insert(addr(7), announced_on(&["eth0"], false));
-    assert_eq!(warnings::of_kube_proxy(&of(&unhealthy)).unwrap().reason, "KubeProxySick");
+    assert_eq!(warnings::of_fitness(None, &of(&unhealthy)).unwrap().reason, "KubeProxySick");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
 use crds::speaker::{KubeProxyHealth, SpeakerStatus, Warning};
-use speaker_core::eligibility::Withheld;
+use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::Outcome;
 
 use crate::host::preflight::Finding;
@@ -25,18 +25,20 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
     warnings
 }
 
-/// A node with an unhealthy kube-proxy announces only the addresses that no other node can take. Until it recovers, it
-/// is no substitute for another node. That is intended if it drains: kube-proxy also fails its check before a deletion.
-pub(super) fn of_kube_proxy(status: &SpeakerStatus) -> Option<Warning> {
-    let member = status.member.as_ref().filter(|member| member.kube_proxy == KubeProxyHealth::Unhealthy)?;
+/// An unfit node announces only the addresses that no other node can take. Until it recovers, it is no substitute for
+/// another node. That is intended if it drains: kube-proxy also fails its check before a deletion.
+pub(super) fn of_fitness(unfit: Option<Cause>, status: &SpeakerStatus) -> Option<Warning> {
+    let member = status.member.as_ref()?;
+    let published = (member.kube_proxy == KubeProxyHealth::Unhealthy).then_some(Cause::ServiceProxy);
+    let fault = unfit.filter(|cause| *cause != Cause::Draining).or(published)?;
     let announces =
         status.announcing_count > Some(0) || status.bgp.as_ref().is_some_and(|bgp| bgp.announcing_count > 0);
     let message = match (announces, member.draining) {
-        (true, _) => "the node announces addresses although its kube-proxy is unhealthy",
-        (false, false) => "the node cannot take over addresses, because its kube-proxy is unhealthy",
+        (true, _) => format!("the node announces addresses although {fault}"),
+        (false, false) => format!("the node cannot take over addresses, because {fault}"),
         (false, true) => return None,
     };
-    Some(Warning::new(AnnouncementReason::KubeProxyUnhealthy, message))
+    Some(Warning::new(super::reasons::of_withheld(fault.reason()), message))
 }
 
 fn of_carrier(decision: &Decision) -> impl Iterator<Item = Warning> {
@@ -46,23 +48,18 @@ fn of_carrier(decision: &Decision) -> impl Iterator<Item = Warning> {
     })
 }
 
-/// The reasons for which this node can no longer take over an address that another announces.
-fn of_standby(decision: &Decision) -> impl Iterator<Item = Warning> {
+/// This node has lost its interface for an address that another announces.
+fn of_standby(decision: &Decision) -> Option<Warning> {
     let addresses = &decision.announcements.addresses;
     let lost =
         decision.lost_interface_for.filter(|address| addresses.get(address).is_some_and(|it| it.owner.is_some()));
-    let interface = lost.map(|address| {
+    lost.map(|address| {
         Warning::new(
             AnnouncementReason::NoInterface,
             format!("the node can no longer take over {address}, because its interface for that address is gone"),
         )
         .with_fix("restore the interface, or leave the node out of the advertisement's nodeSelectors")
-    });
-    let is_unavailable = addresses.values().any(|it| it.outcome.withheld() == Some(Withheld::NodeNetworkUnavailable));
-    let message = "the node takes over no address, because its condition NetworkUnavailable is True";
-    interface
-        .into_iter()
-        .chain(is_unavailable.then(|| Warning::new(AnnouncementReason::NodeNetworkUnavailable, message)))
+    })
 }
 
 /// The stored warnings with these reasons.

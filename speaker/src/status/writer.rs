@@ -178,7 +178,7 @@ impl Writer {
         let Some(known) = &self.known else { return Ok(None) };
         let mut wanted = status(decision, self.gossip_port, own.identity.generation, &known.status, Timestamp::now());
         bgp::add(&mut wanted, report, decision.rank, &known.status);
-        wanted.warnings.extend(warnings::of_kube_proxy(&wanted));
+        wanted.warnings.extend(warnings::of_fitness(decision.unfit, &wanted));
         let of_rules = self.rule_warnings.borrow_and_update().clone();
         let kept = || warnings::kept(&known.status, &node_rules::WARNINGS).collect();
         wanted.warnings.extend(of_rules.unwrap_or_else(kept));

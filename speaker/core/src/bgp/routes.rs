@@ -1,6 +1,6 @@
 //! The routes that each peer of this node should have, and why an address has none.
 //!
-//! Every eligible node announces; there is no election. A node that drains, has an unavailable network, or has only
+//! Every eligible node announces; there is no election. A node that is [unfit](crate::fitness), or has only
 //! new or terminating endpoints of a `Local` Service stays back, unless its route is the last one that works.
 //! Membership contributes only the MED counter and the API servers' readiness, so a lost heartbeat cannot withdraw a
 //! route.
@@ -19,7 +19,6 @@ use crate::view::{
 mod drain;
 mod med;
 mod others;
-mod startup;
 mod tables;
 
 pub use drain::{DRAIN_WAIT, Drain, Phase};
@@ -27,7 +26,6 @@ use med::Outbid;
 use others::Other;
 pub use others::{Established, LEADING_NODES};
 pub use resolved::ConfiguredPeer;
-pub use startup::{Forwarding, Signs, Startup};
 pub(crate) use tables::aggregate;
 use tables::{Route, Tables};
 
@@ -44,7 +42,7 @@ pub struct Input<'a> {
     pub services: &'a [Arc<Service>],
     /// The Nodes of the cluster.
     pub nodes: &'a BTreeMap<NodeName, Node>,
-    /// The nodes whose speaker is ready and not draining, according to the API server.
+    /// The nodes whose speaker is ready and that are fit, according to the API server.
     pub serving: &'a BTreeSet<NodeName>,
     /// The established sessions of each node whose speaker is ready, according to the API server.
     pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
@@ -228,9 +226,6 @@ fn step_back(input: &Input<'_>, is_api_server: bool) -> Option<Withheld> {
     // A node rule forwards this address. The service proxy and the network plugin may need it before they can start.
     if is_api_server && input.configuration.settings.node_rules {
         return Some(Withheld::Draining).filter(|drain| input.phase == Phase::Withdrawn(*drain));
-    }
-    if input.nodes.get(input.node).is_some_and(|node| node.network_unavailable) {
-        return Some(Withheld::NodeNetworkUnavailable);
     }
     if let Phase::Withdrawn(reason) = input.phase { Some(reason) } else { None }
 }

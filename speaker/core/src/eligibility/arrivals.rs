@@ -19,6 +19,9 @@ pub const PROGRAMMING_TIME: Duration = Duration::from_secs(2);
 /// The longest wait for a proxy that serves the port. A speaker that starts meanwhile knows of no arrival, so an endless
 /// wait would let the speakers disagree for ever.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// How long a terminating endpoint keeps its route after the node with the new one has started to announce. That node
+/// sees the endpoint at about the same time as this one, and routers batch their changes.
+const ROUTE_OVERLAP: Duration = Duration::from_millis(500);
 
 /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
 pub type Arriving = BTreeMap<ServiceName, Vec<NodeName>>;
@@ -68,18 +71,11 @@ pub struct Arrivals {
     new: BTreeMap<ServiceName, BTreeMap<NodeName, Arrival>>,
     /// The nodes of [`Arrivals::departing`], and until when they count.
     departing: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
-    /// This node, and for how much longer the endpoints of all other nodes count as new.
-    overlap: Option<(NodeName, Duration)>,
+    /// The nodes whose endpoints have just stopped being new, and when their [`ROUTE_OVERLAP`] ends.
+    overlapping: Vec<(ServiceName, NodeName, Instant)>,
 }
 
 impl Arrivals {
-    /// Counts the endpoints of nodes other than `node` as new for `overlap` longer. A node that takes an address over
-    /// then starts before the previous one stops, although the two do not hear each other.
-    #[must_use]
-    pub fn with_overlap(node: NodeName, overlap: Duration) -> Self {
-        Self { overlap: Some((node, overlap)), ..Self::default() }
-    }
-
     /// Takes the complete list of Services.
     pub fn handle_services(&mut self, services: &[Arc<Service>], now: Instant) {
         let local = services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local);
@@ -110,7 +106,8 @@ impl Arrivals {
     /// When [`Arrivals::handle_services`] must be called again even if nothing has changed.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let ends = self.new.values().flatten().map(|(node, arrival)| arrival.ends(self.overlap.as_ref(), node));
+        let ends = self.new.values().flat_map(BTreeMap::values).map(Arrival::ends);
+        let ends = ends.chain(self.overlapping.iter().map(|(.., until)| *until));
         ends.chain(self.departing.values().flat_map(BTreeMap::values).copied()).min()
     }
 
@@ -130,6 +127,17 @@ impl Arrivals {
         names(&self.new)
     }
 
+    /// The same for the routes of the node `own`, for which other nodes arrive a little later. A node that takes an
+    /// address over then starts before the previous one stops, although the two do not hear each other.
+    #[must_use]
+    pub fn nodes_for_routes(&self, own: &NodeName) -> Arriving {
+        let mut nodes = self.nodes();
+        for (service, node, _) in self.overlapping.iter().filter(|(_, node, _)| node != own) {
+            nodes.entry(service.clone()).or_default().push(node.clone());
+        }
+        nodes
+    }
+
     /// The nodes whose endpoints have just started to terminate, while another node's endpoint was new. A rolling update
     /// does that at each step. A node counts for at most [`PROGRAMMING_TIME`], because its pods will soon exit.
     #[must_use]
@@ -140,9 +148,12 @@ impl Arrivals {
     fn expire(&mut self, now: Instant) {
         self.new.retain(|name, new| {
             let exists = |node: &NodeName| self.known.get(name).is_some_and(|it| families(it).any(|it| it.on(node)));
-            new.retain(|node, arrival| exists(node) && now < arrival.ends(self.overlap.as_ref(), node));
+            new.retain(|node, _| exists(node));
+            let ended = new.extract_if(.., |_, arrival| arrival.ends() <= now);
+            self.overlapping.extend(ended.map(|(node, arrival)| (name.clone(), node, arrival.ends() + ROUTE_OVERLAP)));
             !new.is_empty()
         });
+        self.overlapping.retain(|(.., until)| now < *until);
         self.departing.retain(|name, departing| {
             departing.retain(|_, until| now < *until);
             !departing.is_empty() && self.new.contains_key(name)
@@ -167,14 +178,13 @@ impl Arrivals {
 }
 
 impl Arrival {
-    /// When the endpoint on this node stops counting as new.
-    fn ends(&self, overlap: Option<&(NodeName, Duration)>, node: &NodeName) -> Instant {
-        let programmed = match self.proxy {
+    /// When the endpoint stops counting as new.
+    fn ends(&self) -> Instant {
+        match self.proxy {
             Proxy::Unknown => self.since + PROGRAMMING_TIME,
             Proxy::Pending => self.since + LONGEST_WAIT,
             Proxy::Programmed { at } => at,
-        };
-        programmed + overlap.filter(|(own, _)| own != node).map_or(Duration::ZERO, |(_, overlap)| *overlap)
+        }
     }
 }
 

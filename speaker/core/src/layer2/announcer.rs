@@ -20,18 +20,16 @@ use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, un
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::api_server;
-use crate::eligibility::{Arrivals, Health, HealthCheck};
+use crate::fitness::{Cause, Verdict};
 use crate::mac::Mac;
-use crate::membership::MembershipState;
 use crate::membership::member_table::{self, MemberTable};
-use crate::view::{InterfaceName, KubeProxy, Member, MemberRecord, NodeName, SegmentId, Speakers, View};
+use crate::membership::{MembershipInput, MembershipState};
+use crate::view::{InterfaceName, Member, MemberRecord, NodeName, SegmentId, Speakers, View};
 
-mod kube_proxy;
 mod links;
 mod plan;
 mod takeover_cause;
 
-use kube_proxy::LastKnown;
 pub use links::Link;
 use links::LinkUps;
 pub use plan::{InterfacePlan, Plan, Takeover};
@@ -51,7 +49,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members`, `answering`, `arriving` and `departing`.
+    /// The cluster. The announcer fills in `members` and `answering`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -59,14 +57,12 @@ pub struct Observation<'a> {
     pub membership: &'a MembershipState,
     /// All Ethernet interfaces of this node.
     pub links: &'a [Link],
-    /// The result of the local kube-proxy's health check; `None` until there is one.
-    pub kube_proxy: Option<KubeProxy>,
+    /// The fitness of this node.
+    pub fitness: Verdict,
     /// Whether the API server on this node fails its readiness check.
     pub api_server_not_ready: bool,
     /// Whether this process passes its readiness probe.
     pub is_ready: bool,
-    /// Whether the Node asks to be drained.
-    pub is_drained: bool,
 }
 
 /// An effect of the announcer.
@@ -86,21 +82,6 @@ pub enum Output {
     Report(Box<Report>),
     /// The graceful leave is complete: this node no longer answers.
     Left,
-}
-
-/// The input of membership.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MembershipInput {
-    /// This node's record.
-    pub facts: MemberRecord,
-    /// Whether membership must run: a layer-2 advertisement is active, or a setting needs it.
-    pub is_needed: bool,
-    /// Whether `fastFailover.routes` is on.
-    pub outbids: bool,
-    /// The segments that carry heartbeats.
-    pub segments: BTreeSet<SegmentId>,
-    /// The other speakers and their addresses.
-    pub seeds: Vec<(NodeName, IpAddr)>,
 }
 
 /// The result of one observation, for the status and the metrics.
@@ -140,9 +121,7 @@ pub struct Announcer {
     members: MemberTable,
     availability: AvailabilityTracker,
     ownership: Ownership,
-    arrivals: Arrivals,
     link_ups: LinkUps,
-    kube_proxy: LastKnown,
     phase: Phase,
     emitted: Emitted,
     /// When the responder events since the last election are to be evaluated.
@@ -175,9 +154,7 @@ impl Announcer {
             members: MemberTable::new(node),
             availability: AvailabilityTracker::default(),
             ownership: Ownership::default(),
-            arrivals: Arrivals::default(),
             link_ups: LinkUps::default(),
-            kube_proxy: LastKnown::default(),
             phase: Phase::Serving,
             emitted: Emitted::default(),
             batch_ends: None,
@@ -194,7 +171,7 @@ impl Announcer {
         let members = member_table::Observation { speakers, membership, interfaces, is_ready };
         self.complete_view(&mut observation.view, &members, now);
         let view = &observation.view;
-        let elected = Arc::new(elect(view));
+        let elected = Arc::new(elect(view).with_cause(observation.fitness.cause));
         let (record, segments) = self.update_record(&observation, now);
         let silent_on = membership.silent_on(&segments);
 
@@ -250,16 +227,6 @@ impl Announcer {
         }
     }
 
-    /// Takes the result of one of the [`Announcer::health_checks`].
-    pub fn handle_health(&mut self, check: &HealthCheck, health: Health, now: Instant) {
-        self.arrivals.handle_health(check, health, now);
-    }
-
-    /// The requests to repeat until the next observation.
-    pub fn health_checks(&self) -> impl Iterator<Item = HealthCheck> {
-        self.arrivals.checks()
-    }
-
     /// Takes the addresses that the previous speaker on this node owned. They count from the next observation on.
     pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>) {
         self.ownership.handle_inherited(addresses);
@@ -297,12 +264,7 @@ impl Announcer {
     /// The earliest timer that cannot wait for the next [`TICK`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        let timeouts = [
-            self.batch_ends,
-            self.availability.poll_timeout(),
-            self.arrivals.poll_timeout(),
-            self.ownership.poll_timeout(),
-        ];
+        let timeouts = [self.batch_ends, self.availability.poll_timeout(), self.ownership.poll_timeout()];
         timeouts.into_iter().flatten().min().map(|timeout| timeout.max(self.throttled_until))
     }
 
@@ -322,21 +284,21 @@ impl Announcer {
         let membership = members.membership.snapshot();
         view.members = self.members.handle_observation(members, now);
         self.availability.apply_hold_downs(view, membership, now);
-        self.arrivals.handle_services(&view.services, now);
-        (view.arriving, view.departing) = (self.arrivals.nodes(), self.arrivals.departing());
         self.ownership.handle_view(view, membership, now);
         view.answering = self.ownership.current_owners(view);
     }
 
     /// Builds this node's record and passes it to membership. Also returns the segments that carry heartbeats.
     fn update_record(&mut self, observation: &Observation<'_>, now: Instant) -> (MemberRecord, BTreeSet<SegmentId>) {
-        let Observation { view, speakers, links, kube_proxy, is_drained, .. } = observation;
+        let Observation { view, speakers, links, fitness, .. } = observation;
         let configuration = &view.configuration;
         self.outputs.extend(self.availability.handle_api_server(speakers, view, now).map(Output::ApiServer));
         let mut facts = MemberRecord {
             interfaces: links::admitted(links, configuration).map(|link| link.interface.clone()).collect(),
-            draining: self.phase != Phase::Serving || *is_drained || self.availability.has_stepped_down(),
-            kube_proxy: self.kube_proxy.handle_check(*kube_proxy, speakers, view),
+            draining: self.phase != Phase::Serving
+                || fitness.cause == Some(Cause::Draining)
+                || self.availability.has_stepped_down(),
+            kube_proxy: fitness.kube_proxy,
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,
             configuration: configuration.number,

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::eligibility::{Holding, Pools, Withheld, covers, holdings};
+use crate::fitness;
 use crate::layer2::{Take, Wanted};
 use crate::view::{Configuration, Few, InterfaceName, NodeName, Pool, ServiceName, View};
 
@@ -87,6 +88,16 @@ impl Outcome {
 }
 
 impl Announcements {
+    /// Names this node's fault. The election reads only its record, which has one value for all faults.
+    pub(super) fn with_cause(mut self, cause: Option<fitness::Cause>) -> Self {
+        if let Some(fault) = cause.filter(|cause| *cause != fitness::Cause::Draining) {
+            let unfit =
+                self.addresses.values_mut().filter(|it| it.outcome.withheld() == Some(Withheld::KubeProxyUnhealthy));
+            unfit.for_each(|decision| decision.outcome = Outcome::Withheld(fault.reason()));
+        }
+        self
+    }
+
     /// Whether this node answers for the address.
     #[must_use]
     pub fn announces(&self, address: IpAddr) -> bool {

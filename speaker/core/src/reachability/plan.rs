@@ -18,7 +18,7 @@ use crate::view::{
     Availability, Endpoints, Interface, InterfaceName, KubeProxy, Liveness, MemberRecord, NodeName, Pool, Port,
     Service, SpeakerEndpoint, View, any_matches,
 };
-use crate::{Mac, hash};
+use crate::{Mac, fitness, hash};
 
 /// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node.
 const MAX_STANDBY_ADDRESSES: usize = 100;
@@ -127,8 +127,7 @@ impl Coverage {
                 sessions.any(|(peer, families)| advertisement.is_for(peer) && families.contains(&self.family))
             });
             let is_unfit = members.get(name)?.availability == Availability::Draining
-                || node.network_unavailable
-                || record.kube_proxy == KubeProxy::Unhealthy
+                || !fitness::is_fit(node, record)
                 || (self.is_api_server && record.api_server_not_ready);
             let is_restricted = layer2.iter().all(|it| !it.interfaces.is_empty());
             let interfaces = layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces).collect();

@@ -104,6 +104,6 @@ pub enum KubeProxy {
     Unknown,
     /// Its `healthz` answers 200.
     Healthy,
-    /// Its `healthz` answers 503, or refuses connections after it once answered.
+    /// The node cannot forward: see [`crate::fitness`].
     Unhealthy,
 }

@@ -8,12 +8,14 @@ use serde_json::json;
 use speaker_core::bgp::Password;
 use speaker_core::bgp::routes::{DRAIN_WAIT, Reason};
 use speaker_core::eligibility::PROGRAMMING_TIME;
-use speaker_core::view::MedCounter;
+use speaker_core::fitness::Check;
+use speaker_core::view::{KubeProxy, MedCounter};
 
 use super::*;
 use crate::bgp::Stop;
-use crate::cluster::snapshot::SpeakerEndpoint;
+use crate::cluster::snapshot::{Snapshot, SpeakerEndpoint};
 use crate::cluster::watch::passwords::Passwords;
+use crate::fitness::tests::assess;
 use crate::testing::{bgp_document, endpoint, link, service, snapshot};
 
 mod med;
@@ -31,7 +33,7 @@ struct World {
     reports: Reports,
     watches: Watches,
     readiness: Readiness,
-    kube_proxy_answers: watch::Sender<Option<bool>>,
+    kube_proxy_answers: watch::Sender<Check>,
     stop: watch::Receiver<Option<Stop>>,
 }
 
@@ -51,11 +53,10 @@ impl World {
         });
         let links = watch::channel::<Links>([link(1)].into()).1;
         let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
-        let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Some(false)), watch::channel(None));
+        let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Check::Refused), watch::channel(None));
         let inputs = Inputs {
-            snapshots: seen.clone(),
+            assessments: assess("a", seen.clone(), answers),
             links,
-            kube_proxy_answers: answers,
             sessions: sessions_out,
             ending,
             med: med.subscribe(),
@@ -63,7 +64,7 @@ impl World {
         };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
         let pod = "a-1".to_owned();
-        tokio::spawn(Advertiser::new("a".into(), pod.clone(), inputs, outputs, passwords).run());
+        tokio::spawn(Advertiser::new("a".into(), inputs, outputs, passwords).run());
         let shutdown = Shutdown {
             pod,
             snapshots: seen,
@@ -249,8 +250,8 @@ fn with_kube_proxy() -> Snapshot {
 async fn booting_node_connects_at_once_and_announces_after_kube_proxy_has_synced() {
     let world = World::start(with_kube_proxy()).await;
     assert!(world.signals().is_empty() && world.readiness.is_ready());
-    world.kube_proxy_answers.send_replace(Some(true));
-    settle().await;
+    world.kube_proxy_answers.send_replace(Check::Good);
+    time::sleep(Duration::from_secs(1)).await;
     assert!(world.signals().is_empty());
     time::sleep(PROGRAMMING_TIME).await;
     assert_eq!(world.signals(), [false]);

@@ -67,7 +67,7 @@ pub(crate) fn interface(link: &Link) -> Interface {
 }
 
 /// The core's form of a kube-proxy health.
-pub(crate) fn kube_proxy(health: KubeProxyHealth) -> KubeProxy {
+fn kube_proxy(health: KubeProxyHealth) -> KubeProxy {
     match health {
         KubeProxyHealth::Unknown => KubeProxy::Unknown,
         KubeProxyHealth::Healthy => KubeProxy::Healthy,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
+use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::{Announcements, Unserved};
 use speaker_core::view::{InterfaceName, Member, NodeName};
 
@@ -19,6 +20,8 @@ pub(crate) struct Decision {
     pub(crate) node: NodeName,
     /// False until the first snapshot of the cluster.
     pub(crate) informed: bool,
+    /// Why this node is unfit.
+    pub(crate) unfit: Option<Cause>,
     /// The owner of each address, except for addresses that are still being probed.
     pub(crate) announcements: Arc<Announcements>,
     /// Messages that say more about a withheld address than its reason does.
@@ -65,6 +68,7 @@ impl Decision {
         Self {
             node,
             informed: false,
+            unfit: None,
             announcements: Arc::default(),
             explanations: BTreeMap::new(),
             node_addresses: Vec::new(),

@@ -5,6 +5,7 @@ use prometheus_client::registry::Registry;
 use runtime::health::Health;
 use speaker_core::Mac;
 use speaker_core::eligibility::Withheld;
+use speaker_core::fitness::Check;
 use speaker_core::layer2::{Output, Take, Wanted};
 use speaker_core::membership::message::Incarnation;
 use speaker_core::membership::{Liveness, MembershipSnapshot, RemoteMember};
@@ -12,7 +13,8 @@ use speaker_core::view::MemberRecord;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::cluster::snapshot::{DrainSignals, NodeFacts};
+use crate::cluster::snapshot::{DrainSignals, NodeFacts, Snapshot};
+use crate::fitness::tests::assess;
 use crate::testing::{endpoint, link, record_of, service, snapshot};
 
 mod api_server;
@@ -315,7 +317,7 @@ struct World {
     plans: watch::Receiver<Arc<Plan>>,
     snapshots: watch::Sender<Option<Arc<Snapshot>>>,
     links: watch::Sender<Links>,
-    kube_proxy: watch::Sender<Option<KubeProxyHealth>>,
+    kube_proxy: watch::Sender<Check>,
     host: watch::Sender<Option<Arc<Host>>>,
     membership: watch::Sender<MembershipState>,
     input: watch::Receiver<Option<Arc<MembershipInput>>>,
@@ -335,7 +337,7 @@ impl World {
         let (driver, plans) = Driver::inert();
         let (snapshots, snapshots_out) = watch::channel(None);
         let (links, links_out) = watch::channel::<Links>([link(number)].into());
-        let (kube_proxy, kube_proxy_out) = watch::channel(None);
+        let (kube_proxy, kube_proxy_out) = watch::channel(Check::Refused);
         let (host, host_out) = watch::channel(None);
         let (membership, membership_out) = watch::channel(MembershipState::Disabled("no key".into()));
         let (beats, _) = watch::channel(Instant::now());
@@ -349,9 +351,8 @@ impl World {
         let watchdog = health.liveness.watchdog("deciding", Duration::from_secs(5));
         let inputs = Inputs {
             inherited: watch::channel([].into()).1,
-            snapshots: snapshots_out,
+            assessments: assess(node, snapshots_out, kube_proxy_out),
             links: links_out,
-            kube_proxy: kube_proxy_out,
             api_server: watch::Sender::default().subscribe(),
             host: host_out,
             membership: membership_out,

@@ -284,6 +284,7 @@ fn the_exclude_label_withdraws_a_nodes_routes() {
 #[test]
 fn an_unavailable_network_withdraws_routes_except_from_the_last_node() {
     let mut world = World::new();
+    world.phase = Drain::Serving.handle_cause(Some(Withheld::NodeNetworkUnavailable), crate::testing::epoch());
     for (node, reason) in [("a", Some(Reason::Shared(Withheld::NodeNetworkUnavailable))), ("b", None)] {
         world.nodes.get_mut(node).unwrap().network_unavailable = true;
         assert_eq!(world.reason(), reason);

@@ -50,14 +50,14 @@ fn nodes_that_are_all_new_expire_together() {
 
 #[test]
 fn overlap_makes_other_nodes_arrive_later_than_this_one() {
-    let (overlap, start) = (Duration::from_secs(1), epoch());
-    let mut arrivals = Arrivals::with_overlap("b".into(), overlap);
+    let (mut arrivals, start) = (Arrivals::default(), epoch());
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), start);
     let services = service(TrafficPolicy::Local, &["a", "b", "c"]);
     arrivals.handle_services(&services, start);
     arrivals.handle_services(&services, start + PROGRAMMING_TIME);
-    assert_eq!(arriving(&arrivals), ["c"]);
-    assert_eq!(arrivals.poll_timeout(), Some(start + PROGRAMMING_TIME + overlap));
+    assert_eq!(arriving(&arrivals).len(), 0);
+    assert_eq!(arrivals.nodes_for_routes(&"b".into())[&services[0].name], ["c".into()]);
+    assert_eq!(arrivals.poll_timeout(), Some(start + PROGRAMMING_TIME + ROUTE_OVERLAP));
 }
 
 #[test]

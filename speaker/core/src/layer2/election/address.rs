@@ -35,7 +35,7 @@ impl<'a> Ballot<'a, '_> {
         let local = self.local()?;
         let (coverage, placement) =
             placements.get(covering, subnets.of(self.holding.address), self.rules, self.cluster);
-        let mut base = self.cluster.fit.and(&coverage.nodes);
+        let mut base = self.cluster.live.and(&coverage.nodes);
         if let Some(local) = &local {
             base = base.and(local);
         }

@@ -11,9 +11,10 @@ use std::net::IpAddr;
 use super::node_set::NodeSet;
 use super::rendezvous::Ticket;
 use crate::eligibility::{Withheld, is_excluded};
+use crate::fitness::Cause;
 use crate::view::{
-    Availability, Interface, KubeProxy, L2Advertisement, Member, Node, NodeName, Pool, PoolName, Service, ServiceName,
-    View, any_matches,
+    Availability, Interface, L2Advertisement, Member, Node, NodeName, Pool, PoolName, Service, ServiceName, View,
+    any_matches,
 };
 
 /// The nodes of the cluster, numbered in name order, with the facts that do not depend on the address.
@@ -26,7 +27,7 @@ pub(super) struct Cluster<'a> {
     /// The reason, other than the exclude label, why this node cannot announce any address.
     pub(super) my_exclusion: Option<Withheld>,
     /// The nodes that have a live speaker and a Node object.
-    pub(super) fit: NodeSet,
+    pub(super) live: NodeSet,
     /// The nodes whose network is unavailable.
     pub(super) unavailable: NodeSet,
     /// The nodes that the exclude label keeps out.
@@ -62,14 +63,18 @@ impl<'a> Cluster<'a> {
         let record = |name: &NodeName| view.members.get(name).and_then(|member| member.record.as_deref());
         let availability = |name: &NodeName| view.members.get(name).map(|member| &member.availability);
         let node_is = |name: &NodeName, test: &dyn Fn(&Node) -> bool| view.nodes.get(name).is_some_and(test);
-        let unavailable = |name: &NodeName| node_is(name, &|node| node.network_unavailable);
+        let shows =
+            |name: &NodeName, cause: Cause| record(name).is_some_and(|it| node_is(name, &|node| cause.shows(node, it)));
         let admitted = |interface: &&Interface| settings.interface_filter.admits(interface.name.as_str());
         Self {
             me: names.binary_search(&&view.node).expect("this node was put into the list above"),
-            my_exclusion: exclusion(view.members.get(&view.node), view.nodes.get(&view.node))
-                .or(unavailable(&view.node).then_some(Withheld::NodeNetworkUnavailable)),
-            fit: set(&|name| exclusion(view.members.get(name), view.nodes.get(name)).is_none()),
-            unavailable: set(&unavailable),
+            my_exclusion: exclusion(view.members.get(&view.node), view.nodes.get(&view.node)).or(shows(
+                &view.node,
+                Cause::Network,
+            )
+            .then_some(Cause::Network.reason())),
+            live: set(&|name| exclusion(view.members.get(name), view.nodes.get(name)).is_none()),
+            unavailable: set(&|name| shows(name, Cause::Network)),
             excluded: set(&|name| node_is(name, &|node| is_excluded(node, settings))),
             deferring: set(&|name| availability(name).is_some_and(Availability::defers_all)),
             returning: names
@@ -78,7 +83,7 @@ impl<'a> Cluster<'a> {
                 .filter_map(|(number, name)| Some((number, availability(name)?)))
                 .filter(|(_, availability)| matches!(availability, Availability::Returning(_)))
                 .collect(),
-            unhealthy: set(&|name| record(name).is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)),
+            unhealthy: set(&|name| shows(name, Cause::ServiceProxy)),
             api_server_not_ready: set(&|name| record(name).is_some_and(|record| record.api_server_not_ready)),
             tickets: names.iter().map(|name| Ticket::of_node(name)).collect(),
             interfaces: names

@@ -7,12 +7,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use speaker_core::layer2::announcer::{self, Announcer, Link, MembershipInput, Observation, Plan};
+use speaker_core::fitness::Verdict;
+use speaker_core::layer2::announcer::{self, Announcer, Link, Observation, Plan};
 use speaker_core::layer2::{Frame, FrameKind, Output, Responder, Take, Wanted};
 use speaker_core::membership::crypto::BootId;
 use speaker_core::membership::gossip::Seed;
 use speaker_core::membership::message::Incarnation;
-use speaker_core::membership::{self, Event, Membership, MembershipSnapshot, MembershipState, Start};
+use speaker_core::membership::{self, Event, Membership, MembershipInput, MembershipSnapshot, MembershipState, Start};
 use speaker_core::view::{KubeProxy, NodeName};
 
 use super::site::{self, Site};
@@ -147,10 +148,9 @@ impl Speaker {
             speakers: &site.speakers,
             membership: &self.state,
             links: std::slice::from_ref(&self.link),
-            kube_proxy: Some(KubeProxy::Healthy),
+            fitness: Verdict { cause: None, kube_proxy: KubeProxy::Healthy },
             api_server_not_ready: false,
             is_ready: true,
-            is_drained: false,
         };
         self.announcer.handle_observation(observation, now);
     }

@@ -1,14 +1,17 @@
 //! The kube-proxy health that a restarted speaker publishes.
 
+use crds::speaker::KubeProxyHealth;
+
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn published_health_is_kept_until_the_first_check_result() {
+async fn successor_keeps_the_published_health_until_five_checks_fail() {
     let mut world = World::start();
-    world.see(published(KubeProxyHealth::Healthy, KubeProxyHealth::Healthy));
+    let endpoints = [endpoint("a", "a-0", true), endpoint("a", "a-1", false), endpoint("b", "b-1", true)].into();
+    world.see(Snapshot { endpoints, ..published(KubeProxyHealth::Healthy, KubeProxyHealth::Healthy) });
     world.plan().await;
     assert_eq!(world.decision().record.kube_proxy, KubeProxyHealth::Healthy);
-    assert_eq!(world.finds(KubeProxyHealth::Unhealthy).await, KubeProxyHealth::Unhealthy);
+    assert_eq!(world.finds(Check::Bad).await, KubeProxyHealth::Unhealthy);
 }
 
 #[tokio::test(start_paused = true)]
@@ -17,8 +20,9 @@ async fn refusal_is_unhealthy_if_kube_proxy_was_known_before_the_restart() {
         let mut world = World::start();
         world.see(published(before, KubeProxyHealth::Healthy));
         world.plan().await;
-        assert_eq!(world.finds(KubeProxyHealth::Unknown).await, KubeProxyHealth::Unhealthy, "{before:?} before");
-        assert_eq!(world.finds(KubeProxyHealth::Healthy).await, KubeProxyHealth::Healthy, "it is back");
+        assert_eq!(world.decision().record.kube_proxy, KubeProxyHealth::Unhealthy, "from the first plan on");
+        assert_eq!(world.finds(Check::Refused).await, KubeProxyHealth::Unhealthy, "{before:?} before");
+        assert_eq!(world.finds(Check::Good).await, KubeProxyHealth::Healthy, "it is back");
     }
 }
 
@@ -27,17 +31,17 @@ async fn refusal_is_unknown_if_kube_proxy_is_healthy_nowhere() {
     let mut world = World::start();
     world.see(published(KubeProxyHealth::Unhealthy, KubeProxyHealth::Unhealthy));
     world.plan().await;
-    assert_eq!(world.finds(KubeProxyHealth::Unknown).await, KubeProxyHealth::Unknown);
+    assert_eq!(world.finds(Check::Refused).await, KubeProxyHealth::Unknown);
 }
 
 impl World {
-    /// The published health after a health check with this result.
-    async fn finds(&mut self, health: KubeProxyHealth) -> KubeProxyHealth {
-        self.kube_proxy.send_replace(Some(health));
-        time::sleep(Duration::from_millis(1)).await;
-        let published = self.decision().record.kube_proxy;
-        assert_eq!(self.input.borrow().as_ref().unwrap().facts.kube_proxy, observe::kube_proxy(published));
-        published
+    /// The published health after five health checks with this result.
+    async fn finds(&mut self, check: Check) -> KubeProxyHealth {
+        self.kube_proxy.send_replace(check);
+        time::sleep(Duration::from_millis(5_500)).await;
+        let record = self.decision().record.clone();
+        assert_eq!(self.input.borrow().as_ref().unwrap().facts.kube_proxy, observe::record(&record, None).kube_proxy);
+        record.kube_proxy
     }
 }
 

@@ -13,7 +13,7 @@ use speaker_core::view::SpeakerEndpoint;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use super::kube_proxy::status_code;
+use super::checks::status_code;
 
 /// The pause before each request. The speakers' answers differ by up to this time, so it is below the overlap of routes.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -24,14 +24,14 @@ const MAX_RUNNING: usize = 64;
 
 /// The running checks.
 #[derive(Default)]
-pub(crate) struct HealthPorts {
+pub(super) struct HealthPorts {
     running: BTreeMap<HealthCheck, AbortHandle>,
     results: SelectAll<BoxStream<'static, (HealthCheck, Health)>>,
 }
 
 impl HealthPorts {
     /// Repeats the `wanted` checks, and ends all others. A node has the address of its speaker's pod.
-    pub(crate) fn set(&mut self, wanted: impl Iterator<Item = HealthCheck>, speakers: &[SpeakerEndpoint]) {
+    pub(super) fn set(&mut self, wanted: impl Iterator<Item = HealthCheck>, speakers: &[SpeakerEndpoint]) {
         let mut previous = std::mem::take(&mut self.running);
         for check in wanted.take(MAX_RUNNING) {
             let address = speakers.iter().filter(|speaker| speaker.node == check.node).find_map(|it| it.address);
@@ -42,7 +42,7 @@ impl HealthPorts {
     }
 
     /// The next results; `None` while no check runs.
-    pub(crate) async fn next(&mut self) -> Option<Vec<(HealthCheck, Health)>> {
+    pub(super) async fn next(&mut self) -> Option<Vec<(HealthCheck, Health)>> {
         self.results.by_ref().ready_chunks(MAX_RUNNING).next().await
     }
 

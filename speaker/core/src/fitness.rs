@@ -1,0 +1,238 @@
+//! Decides whether this node should carry addresses. Layer 2, BGP and the probes all follow this one [`Verdict`].
+//!
+//! A node is fit, or unfit with a [`Cause`]. An unfit node is the last resort: it keeps what no other node can take.
+//! Membership is no input, so a lost heartbeat withdraws no route.
+//!
+//! | state | meaning | verdict | next |
+//! |---|---|---|---|
+//! | `Unchecked` | the speaker has just started | none | any, with the first check |
+//! | `Absent` | no service proxy answers | unfit if one is healthy on another node | `Syncing` |
+//! | `Syncing` | the proxy answers, which it does before its first sync | stays as it was | `Working` after 2 s |
+//! | `Working` | the proxy has its rules | fit | `Absent` or `Failing` after five failed checks |
+//! | `Failing` | the proxy answers 503 | unfit | `Working` |
+//!
+//! A speaker cannot tell a boot from a restart of its container, and the records in the API server predate both. So it
+//! also waits once for the network plugin. Only a successor in a rollout starts from what its predecessor has published.
+//!
+//! Nothing is announced before the first verdict. A router that kept the routes of a crashed speaker would otherwise drop
+//! them at the End-of-RIB marker (RFC 4724 §4.2).
+
+use std::time::{Duration, Instant};
+
+use crate::eligibility::{PROGRAMMING_TIME, Withheld};
+use crate::view::{KubeProxy, MemberRecord, Node};
+
+/// A restarting kube-proxy fails fewer checks in a row than this, while its rules keep working.
+const FAILURE_THRESHOLD: u32 = 5;
+/// The taints that Kubernetes and Cilium put on a Node until its network plugin runs.
+const NETWORK_TAINTS: [&str; 4] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+    "node.kubernetes.io/network-unavailable",
+    "node.cilium.io/agent-not-ready",
+];
+/// A node that shows no trace of Cilium for this long is not meant to run it, although other nodes do.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Why a node is unfit. If several apply, the first one counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Cause {
+    /// The Node asks to be drained.
+    #[error("it is drained")]
+    Draining,
+    /// Its service proxy has failed, or has not started.
+    #[error("its kube-proxy is unhealthy")]
+    ServiceProxy,
+    /// Its network plugin has failed, or has not started.
+    #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
+    Network,
+}
+
+impl Cause {
+    /// Whether a member's Node and record show this cause. A record has one value for every fault that the Node does not
+    /// show, which all releases obey.
+    #[must_use]
+    pub fn shows(self, node: &Node, record: &MemberRecord) -> bool {
+        match self {
+            Self::Draining => record.draining,
+            Self::ServiceProxy => record.kube_proxy == KubeProxy::Unhealthy,
+            Self::Network => node.network_unavailable,
+        }
+    }
+
+    /// The reason for which the node withholds its addresses.
+    #[must_use]
+    pub const fn reason(self) -> Withheld {
+        match self {
+            Self::Draining => Withheld::Draining,
+            Self::ServiceProxy => Withheld::KubeProxyUnhealthy,
+            Self::Network => Withheld::NodeNetworkUnavailable,
+        }
+    }
+}
+
+/// Whether a member is fit, as far as the other nodes can see.
+#[must_use]
+pub fn is_fit(node: &Node, record: &MemberRecord) -> bool {
+    ![Cause::Draining, Cause::ServiceProxy, Cause::Network].iter().any(|cause| cause.shows(node, record))
+}
+
+/// The fitness of this node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// Why the node is unfit; `None` if it is fit.
+    pub cause: Option<Cause>,
+    /// The value for its record.
+    pub kube_proxy: KubeProxy,
+}
+
+/// The answer of a service proxy's health port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Check {
+    /// Status 200.
+    Good,
+    /// Status 503.
+    Bad,
+    /// The connection was refused.
+    Refused,
+    /// A timeout or any other outcome.
+    Unclear,
+}
+
+/// The ports of Cilium's node health checks. An agent and its Node are ready many seconds before they forward, and only
+/// this port opens afterwards. The checks can be off, so a closed port counts only if it is open on another node.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct AgentPorts {
+    /// This node's port refuses connections.
+    pub is_closed: bool,
+    /// Whether another node has it open; `None` if none has answered.
+    pub is_open_elsewhere: Option<bool>,
+    /// This node has Cilium's interface.
+    pub has_interface: bool,
+}
+
+/// What the API server shows.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Signals<'a> {
+    /// This Node asks to be drained.
+    pub is_drained: bool,
+    /// See [`Node::network_unavailable`].
+    pub network_unavailable: bool,
+    /// The keys of this Node's taints.
+    pub taints: &'a [String],
+    /// kube-proxy is healthy on another node. If it is nowhere, the cluster uses a replacement, or all nodes are alike.
+    pub proxy_runs_elsewhere: bool,
+    /// The value in this node's record, if another speaker of this node is ready.
+    pub predecessor: Option<KubeProxy>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum State {
+    #[default]
+    Unchecked,
+    Absent,
+    Syncing {
+        until: Instant,
+    },
+    Working {
+        failures: u32,
+    },
+    Failing,
+}
+
+/// The wait for the network plugin. It ends for good, because a plugin's rules stay when it restarts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Plugin {
+    #[default]
+    Starting,
+    AgentLoading {
+        since: Instant,
+    },
+    Started,
+}
+
+/// The machine behind the [`Verdict`].
+#[derive(Debug, Default)]
+pub struct Fitness {
+    state: State,
+    plugin: Plugin,
+    has_verdict: bool,
+}
+
+impl Fitness {
+    /// Takes a check of this node, which is due once a second. `ports` count only while [`Fitness::awaits_plugin`].
+    pub fn handle_check(&mut self, check: Check, ports: AgentPorts, now: Instant) {
+        self.state = match (self.state, check) {
+            (State::Unchecked | State::Absent, Check::Good) => State::Syncing { until: now + PROGRAMMING_TIME },
+            (State::Working { .. } | State::Failing, Check::Good) => State::Working { failures: 0 },
+            (State::Syncing { .. }, Check::Good) | (State::Working { .. } | State::Failing, Check::Unclear) => {
+                self.state
+            }
+            (State::Working { failures }, _) if failures + 1 < FAILURE_THRESHOLD => {
+                State::Working { failures: failures + 1 }
+            }
+            (_, Check::Bad) => State::Failing,
+            (_, Check::Refused | Check::Unclear) => State::Absent,
+        };
+        let (since, was_loading) = match self.plugin {
+            Plugin::Starting => (now, false),
+            Plugin::AgentLoading { since } => (since, true),
+            Plugin::Started => return,
+        };
+        let is_expected = ports.has_interface || now < since + AGENT_TIMEOUT;
+        let is_loading = ports.is_closed && is_expected && ports.is_open_elsewhere.unwrap_or(was_loading);
+        self.plugin = if is_loading { Plugin::AgentLoading { since } } else { Plugin::Starting };
+    }
+
+    /// Returns the verdict, once there is one. Call it after each check, and at [`Fitness::poll_timeout`].
+    pub fn handle_signals(&mut self, signals: &Signals<'_>, now: Instant) -> Option<Verdict> {
+        let inherited = signals.predecessor.filter(|it| !self.has_verdict && *it != KubeProxy::Unhealthy);
+        // A wait helps only if another node can serve meanwhile.
+        let may_wait = signals.proxy_runs_elsewhere && inherited.is_none();
+        match self.state {
+            _ if inherited == Some(KubeProxy::Healthy) => self.state = State::Working { failures: 0 },
+            State::Syncing { until } if until <= now || !may_wait => self.state = State::Working { failures: 0 },
+            State::Unchecked | State::Syncing { .. } if !self.has_verdict => return None,
+            State::Unchecked | State::Absent | State::Syncing { .. } | State::Working { .. } | State::Failing => {}
+        }
+        let is_tainted = signals.taints.iter().any(|key| NETWORK_TAINTS.contains(&key.as_str()));
+        if inherited.is_some() || (self.plugin == Plugin::Starting && !is_tainted) {
+            self.plugin = Plugin::Started;
+        }
+        self.has_verdict = true;
+        Some(self.verdict(signals))
+    }
+
+    /// When the verdict changes without new input.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        if let State::Syncing { until } = self.state { Some(until) } else { None }
+    }
+
+    /// Whether the wait for the network plugin still lasts.
+    #[must_use]
+    pub fn awaits_plugin(&self) -> bool {
+        self.plugin != Plugin::Started
+    }
+
+    fn verdict(&self, signals: &Signals<'_>) -> Verdict {
+        let proxy = match self.state {
+            _ if matches!(self.plugin, Plugin::AgentLoading { .. }) => KubeProxy::Unhealthy,
+            State::Working { .. } => KubeProxy::Healthy,
+            State::Absent if !signals.proxy_runs_elsewhere => KubeProxy::Unknown,
+            State::Unchecked | State::Absent | State::Syncing { .. } | State::Failing => KubeProxy::Unhealthy,
+        };
+        let causes = [
+            (signals.is_drained, Cause::Draining),
+            (proxy == KubeProxy::Unhealthy, Cause::ServiceProxy),
+            (signals.network_unavailable || self.awaits_plugin(), Cause::Network),
+        ];
+        Verdict {
+            cause: causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause)),
+            kube_proxy: if self.awaits_plugin() { KubeProxy::Unhealthy } else { proxy },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

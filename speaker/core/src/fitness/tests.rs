@@ -1,0 +1,131 @@
+use super::Check::{Bad, Good, Refused, Unclear};
+use super::*;
+use crate::testing::epoch;
+
+const FIT: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Healthy });
+const WITHOUT_PROXY: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Unknown });
+const UNHEALTHY: Option<Verdict> = Some(Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy });
+const LOADING: AgentPorts = AgentPorts { is_closed: true, is_open_elsewhere: Some(true), has_interface: false };
+
+struct Speaker<'a> {
+    fitness: Fitness,
+    signals: Signals<'a>,
+    ports: AgentPorts,
+    now: Instant,
+}
+
+impl Speaker<'_> {
+    fn new(proxy_runs_elsewhere: bool) -> Self {
+        let signals = Signals { proxy_runs_elsewhere, ..Signals::default() };
+        Self { fitness: Fitness::default(), signals, ports: AgentPorts::default(), now: epoch() }
+    }
+
+    fn working() -> Self {
+        let mut speaker = Self::new(true);
+        assert_eq!(speaker.after(&[Good; 3]), FIT);
+        speaker
+    }
+
+    /// The verdict after these checks, which are a second apart.
+    fn after(&mut self, checks: &[Check]) -> Option<Verdict> {
+        checks.iter().fold(self.fitness.handle_signals(&self.signals, self.now), |_, check| {
+            self.now += Duration::from_secs(1);
+            self.fitness.handle_check(*check, self.ports, self.now);
+            self.fitness.handle_signals(&self.signals, self.now)
+        })
+    }
+}
+
+#[test]
+fn booted_node_is_unfit_until_its_proxy_has_had_time_to_sync() {
+    for late in [Refused, Unclear] {
+        let mut speaker = Speaker::new(true);
+        assert_eq!([&[][..], &[late], &[Good]].map(|checks| speaker.after(checks)), [None, UNHEALTHY, UNHEALTHY]);
+        assert_eq!(speaker.fitness.poll_timeout(), Some(speaker.now + PROGRAMMING_TIME));
+        assert_eq!((speaker.after(&[Good; 2]), speaker.fitness.poll_timeout()), (FIT, None));
+    }
+}
+
+#[test]
+fn speaker_that_finds_the_proxy_running_waits_without_a_verdict() {
+    let mut speaker = Speaker::new(true);
+    assert_eq!([Good; 3].map(|check| speaker.after(&[check])), [None, None, FIT]);
+}
+
+#[test]
+fn node_does_not_wait_if_the_proxy_is_healthy_nowhere_else() {
+    assert_eq!([Good, Refused].map(|check| Speaker::new(false).after(&[check])), [FIT, WITHOUT_PROXY]);
+}
+
+#[test]
+fn successor_starts_from_the_record_of_its_predecessor() {
+    let successor = |published, checks: &[Check]| {
+        let mut speaker = Speaker::new(true);
+        speaker.signals.predecessor = Some(published);
+        speaker.after(checks)
+    };
+    assert_eq!([0, 4, 5].map(|count| successor(KubeProxy::Healthy, &vec![Refused; count])), [FIT, FIT, UNHEALTHY]);
+    assert_eq!(successor(KubeProxy::Unknown, &[Good]), FIT);
+    assert_eq!(successor(KubeProxy::Unhealthy, &[Refused]), UNHEALTHY);
+}
+
+#[test]
+fn five_failures_in_a_row_make_the_node_unfit_and_a_restart_of_the_proxy_does_not() {
+    let mut speaker = Speaker::working();
+    assert_eq!(speaker.after(&[Refused, Refused, Bad, Bad, Good, Bad, Bad, Bad, Bad]), FIT);
+    assert_eq!(speaker.after(&[Unclear; 9]), FIT);
+    assert_eq!([Bad, Unclear, Good].map(|check| speaker.after(&[check])), [UNHEALTHY, UNHEALTHY, FIT]);
+}
+
+#[test]
+fn stopped_proxy_counts_only_while_one_is_healthy_elsewhere() {
+    let mut speaker = Speaker::working();
+    assert_eq!(speaker.after(&[Refused; 5]), UNHEALTHY);
+    speaker.signals.proxy_runs_elsewhere = false;
+    assert_eq!(speaker.after(&[]), WITHOUT_PROXY);
+}
+
+#[test]
+fn node_waits_once_for_its_network_plugin_with_or_without_kube_proxy() {
+    let taints = ["node.cilium.io/agent-not-ready".to_owned()];
+    let waiting = Some(Verdict { cause: Some(Cause::Network), kube_proxy: KubeProxy::Unhealthy });
+    for (check, fit) in [(Good, FIT), (Refused, WITHOUT_PROXY)] {
+        let mut speaker = Speaker::new(check == Good);
+        for (taints, expected) in [(&taints[..], waiting), (&[], fit), (&taints, fit)] {
+            speaker.signals.taints = taints;
+            assert_eq!(speaker.after(&[check; 3]), expected);
+        }
+    }
+}
+
+#[test]
+fn wait_for_cilium_starts_without_its_interface_and_outlasts_silence() {
+    let mut speaker = Speaker::new(false);
+    let (silence, open) = (AgentPorts { is_open_elsewhere: None, ..LOADING }, AgentPorts::default());
+    for (ports, expected) in
+        [(LOADING, UNHEALTHY), (silence, UNHEALTHY), (open, WITHOUT_PROXY), (LOADING, WITHOUT_PROXY)]
+    {
+        speaker.ports = ports;
+        assert_eq!(speaker.after(&[Refused]), expected, "{ports:?}");
+    }
+}
+
+#[test]
+fn node_without_cilium_stops_waiting_for_it() {
+    for (has_interface, expected) in [(false, FIT), (true, UNHEALTHY)] {
+        let mut speaker = Speaker { ports: AgentPorts { has_interface, ..LOADING }, ..Speaker::new(true) };
+        assert_eq!(speaker.after(&[Good; 301]), expected);
+    }
+}
+
+#[test]
+fn drain_is_named_first_and_does_not_hide_a_fault_from_other_nodes() {
+    let mut speaker = Speaker::working();
+    speaker.signals.network_unavailable = true;
+    assert_eq!(speaker.after(&[]), Some(Verdict { cause: Some(Cause::Network), kube_proxy: KubeProxy::Healthy }));
+    speaker.signals.is_drained = true;
+    assert_eq!(
+        speaker.after(&[Bad; 5]),
+        Some(Verdict { cause: Some(Cause::Draining), kube_proxy: KubeProxy::Unhealthy })
+    );
+}
