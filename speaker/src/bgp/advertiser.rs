@@ -20,7 +20,7 @@ use tokio::time::{self, Instant};
 
 use super::report::SessionReport;
 use crate::cluster::observe;
-use crate::cluster::snapshot::Accepted;
+use crate::cluster::snapshot::{Accepted, SAME_OUTAGE};
 use crate::fitness::{Assessment, Assessments};
 use crate::host::links::Links;
 
@@ -109,6 +109,10 @@ impl Advertiser {
         let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));
         if is_learning && self.outputs.desired.borrow().is_none() {
             return;
+        }
+        // Only the API server shows whether another route remains. On k3s, the service proxies fail together with it.
+        if let (Some(Cause::ServiceProxy), Some(failures)) = (health.verdict.cause, snapshot.failures) {
+            self.drain.postpone(failures.last + SAME_OUTAGE);
         }
         let phase = self.phase(health.verdict.cause, now);
         let node_addresses = observe::node_addresses(snapshot, &self.node, &self.inputs.links.borrow_and_update());

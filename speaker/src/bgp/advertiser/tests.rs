@@ -296,3 +296,17 @@ async fn renamed_peer_keeps_its_password_until_the_secret_has_the_new_name() {
     let config = world.peer().unwrap().config;
     assert_eq!((config.name.as_str(), config.password), ("renamed", Some(Password::new("hunter2"))));
 }
+
+#[tokio::test(start_paused = true)]
+async fn proxy_that_fails_with_the_api_server_withdraws_only_once_that_is_back() {
+    let endpoints = [endpoint("a", "a-0", true), endpoint("b", "b-1", true)].into();
+    let (world, first) = (World::start(Snapshot { endpoints, ..with_kube_proxy() }).await, Instant::now().into_std());
+    for _ in 0..6 {
+        let failures = Some(speaker_core::view::Failures { first, last: Instant::now().into_std() });
+        world.see(Snapshot { failures, ..with_kube_proxy() }).await;
+        time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(world.signals(), [true]);
+    }
+    time::sleep(SAME_OUTAGE).await;
+    assert!(world.signals().is_empty());
+}

@@ -53,6 +53,13 @@ impl Drain {
         if matches!(self, Self::Withdrawn) { Phase::Withdrawn(cause) } else { Phase::Signalling }
     }
 
+    /// Delays a withdrawal that is still to come.
+    pub fn postpone(&mut self, earliest: Instant) {
+        if let Self::Signalling { until } = self {
+            *until = earliest.max(*until);
+        }
+    }
+
     /// When to call [`Drain::handle_cause`] again.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
