@@ -71,7 +71,7 @@ pub(crate) fn start(
     receiver
 }
 
-/// `check` gets the nodes to compare this one with, for as long as it waits for its network plugin.
+/// `check` gets the nodes to compare this one with, for as long as it waits for Cilium.
 async fn run<F: Future<Output = (Check, AgentPorts)>>(
     node: NodeName,
     pod: String,
@@ -79,7 +79,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
     check: impl Fn(Option<Vec<IpAddr>>) -> F,
     assessments: watch::Sender<Option<Arc<Assessment>>>,
 ) {
-    let (mut fitness, mut arrivals) = (Fitness::default(), Arrivals::default());
+    let (mut fitness, mut arrivals) = (Fitness::new(now()), Arrivals::default());
     let (mut health_ports, mut running) = (health_ports::HealthPorts::default(), FuturesUnordered::new());
     let (mut tick, mut is_new) = (time::interval(CHECK_INTERVAL), true);
     tick.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
@@ -102,7 +102,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
             Ok(()) = snapshots.changed() => (snapshot, is_new) = (snapshots.borrow().clone().unwrap_or(snapshot), true),
             _ = tick.tick(), if running.is_empty() => {
                 let nodes = snapshot.endpoints.iter().filter(|pod| pod.ready).filter_map(|pod| pod.address);
-                running.push(check(fitness.awaits_plugin().then(|| nodes.collect())));
+                running.push(check(fitness.awaits_agent().then(|| nodes.collect())));
             }
             Some((check, ports)) = running.next() => fitness.handle_check(check, ports, now()),
             Some(results) = health_ports.next() => {
@@ -122,7 +122,10 @@ fn signals<'a>(snapshot: &'a Snapshot, node: &NodeName, pod: &str) -> Signals<'a
         network_unavailable: facts.is_some_and(|it| it.node.network_unavailable),
         taints: facts.map_or(&[], |it| &it.drain_signals.taints),
         proxy_runs_elsewhere: ready().any(|it| it.node != *node && published(it) == Some(KubeProxy::Healthy)),
-        predecessor: ready().find(|it| it.node == *node && it.pod.as_deref() != Some(pod)).and_then(published),
+        predecessor: ready()
+            .find(|it| it.node == *node && it.pod.as_deref() != Some(pod))
+            .and_then(published)
+            .filter(|_| !snapshot.restored),
     }
 }
 

@@ -41,7 +41,7 @@ pub enum Cause {
     #[error("it is drained")]
     Draining,
     /// Its service proxy has failed, or has not started.
-    #[error("its kube-proxy is unhealthy")]
+    #[error("its service proxy is unhealthy or has not started")]
     ServiceProxy,
     /// Its network plugin has failed, or has not started.
     #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
@@ -126,41 +126,35 @@ pub struct Signals<'a> {
     pub predecessor: Option<KubeProxy>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    #[default]
     Unchecked,
     Absent,
-    Syncing {
-        until: Instant,
-    },
-    Working {
-        failures: u32,
-    },
+    Syncing { until: Instant },
+    Working { failures: u32 },
     Failing,
 }
 
-/// The wait for the network plugin. It ends for good, because a plugin's rules stay when it restarts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Plugin {
-    #[default]
-    Starting,
-    AgentLoading {
-        since: Instant,
-    },
-    Started,
-}
-
-/// The machine behind the [`Verdict`].
-#[derive(Debug, Default)]
+/// The machine behind the [`Verdict`]. Its two waits end for good, because a plugin's rules stay when it restarts.
+#[derive(Debug)]
 pub struct Fitness {
     state: State,
-    plugin: Plugin,
+    /// The [`AGENT_TIMEOUT`] of the wait for Cilium, while that wait lasts.
+    agent_by: Option<Instant>,
+    is_agent_loading: bool,
+    awaits_taints: bool,
     has_verdict: bool,
 }
 
 impl Fitness {
-    /// Takes a check of this node, which is due once a second. `ports` count only while [`Fitness::awaits_plugin`].
+    /// The machine of a speaker that has just started.
+    #[must_use]
+    pub fn new(now: Instant) -> Self {
+        let agent_by = Some(now + AGENT_TIMEOUT);
+        Self { state: State::Unchecked, agent_by, is_agent_loading: false, awaits_taints: true, has_verdict: false }
+    }
+
+    /// Takes a check of this node, which is due once a second. `ports` count only while [`Fitness::awaits_agent`].
     pub fn handle_check(&mut self, check: Check, ports: AgentPorts, now: Instant) {
         self.state = match (self.state, check) {
             (State::Unchecked | State::Absent, Check::Good) => State::Syncing { until: now + PROGRAMMING_TIME },
@@ -174,14 +168,11 @@ impl Fitness {
             (_, Check::Bad) => State::Failing,
             (_, Check::Refused | Check::Unclear) => State::Absent,
         };
-        let (since, was_loading) = match self.plugin {
-            Plugin::Starting => (now, false),
-            Plugin::AgentLoading { since } => (since, true),
-            Plugin::Started => return,
-        };
-        let is_expected = ports.has_interface || now < since + AGENT_TIMEOUT;
-        let is_loading = ports.is_closed && is_expected && ports.is_open_elsewhere.unwrap_or(was_loading);
-        self.plugin = if is_loading { Plugin::AgentLoading { since } } else { Plugin::Starting };
+        let is_late = ports.is_open_elsewhere.unwrap_or(self.is_agent_loading);
+        // In a cold start, no node has opened its port yet.
+        let may_come = is_late || ports.has_interface || self.state == State::Absent;
+        self.agent_by.take_if(|by| !ports.is_closed || !may_come || (*by <= now && !(is_late && ports.has_interface)));
+        self.is_agent_loading = is_late && self.agent_by.is_some();
     }
 
     /// Returns the verdict, once there is one. Call it after each check, and at [`Fitness::poll_timeout`].
@@ -196,8 +187,9 @@ impl Fitness {
             State::Unchecked | State::Absent | State::Syncing { .. } | State::Working { .. } | State::Failing => {}
         }
         let is_tainted = signals.taints.iter().any(|key| NETWORK_TAINTS.contains(&key.as_str()));
-        if inherited.is_some() || (self.plugin == Plugin::Starting && !is_tainted) {
-            self.plugin = Plugin::Started;
+        self.awaits_taints &= is_tainted;
+        if inherited.is_some() {
+            (self.awaits_taints, self.agent_by, self.is_agent_loading) = (false, None, false);
         }
         self.has_verdict = true;
         Some(self.verdict(signals))
@@ -209,15 +201,15 @@ impl Fitness {
         if let State::Syncing { until } = self.state { Some(until) } else { None }
     }
 
-    /// Whether the wait for the network plugin still lasts.
+    /// Whether the wait for Cilium still lasts.
     #[must_use]
-    pub fn awaits_plugin(&self) -> bool {
-        self.plugin != Plugin::Started
+    pub fn awaits_agent(&self) -> bool {
+        self.agent_by.is_some()
     }
 
     fn verdict(&self, signals: &Signals<'_>) -> Verdict {
         let proxy = match self.state {
-            _ if matches!(self.plugin, Plugin::AgentLoading { .. }) => KubeProxy::Unhealthy,
+            _ if self.is_agent_loading => KubeProxy::Unhealthy,
             State::Working { .. } => KubeProxy::Healthy,
             State::Absent if !signals.proxy_runs_elsewhere => KubeProxy::Unknown,
             State::Unchecked | State::Absent | State::Syncing { .. } | State::Failing => KubeProxy::Unhealthy,
@@ -225,11 +217,11 @@ impl Fitness {
         let causes = [
             (signals.is_drained, Cause::Draining),
             (proxy == KubeProxy::Unhealthy, Cause::ServiceProxy),
-            (signals.network_unavailable || self.awaits_plugin(), Cause::Network),
+            (signals.network_unavailable || self.awaits_taints, Cause::Network),
         ];
         Verdict {
             cause: causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause)),
-            kube_proxy: if self.awaits_plugin() { KubeProxy::Unhealthy } else { proxy },
+            kube_proxy: if self.awaits_taints { KubeProxy::Unhealthy } else { proxy },
         }
     }
 }

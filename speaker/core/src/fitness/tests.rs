@@ -17,7 +17,7 @@ struct Speaker<'a> {
 impl Speaker<'_> {
     fn new(proxy_runs_elsewhere: bool) -> Self {
         let signals = Signals { proxy_runs_elsewhere, ..Signals::default() };
-        Self { fitness: Fitness::default(), signals, ports: AgentPorts::default(), now: epoch() }
+        Self { fitness: Fitness::new(epoch()), signals, ports: AgentPorts::default(), now: epoch() }
     }
 
     fn working() -> Self {
@@ -102,9 +102,13 @@ fn node_waits_once_for_its_network_plugin_with_or_without_kube_proxy() {
 fn wait_for_cilium_starts_without_its_interface_and_outlasts_silence() {
     let mut speaker = Speaker::new(false);
     let (silence, open) = (AgentPorts { is_open_elsewhere: None, ..LOADING }, AgentPorts::default());
-    for (ports, expected) in
-        [(LOADING, UNHEALTHY), (silence, UNHEALTHY), (open, WITHOUT_PROXY), (LOADING, WITHOUT_PROXY)]
-    {
+    for (ports, expected) in [
+        (silence, WITHOUT_PROXY),
+        (LOADING, UNHEALTHY),
+        (silence, UNHEALTHY),
+        (open, WITHOUT_PROXY),
+        (LOADING, WITHOUT_PROXY),
+    ] {
         speaker.ports = ports;
         assert_eq!(speaker.after(&[Refused]), expected, "{ports:?}");
     }

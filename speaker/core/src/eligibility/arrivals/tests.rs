@@ -33,7 +33,9 @@ fn node_with_a_new_endpoint_is_arriving_until_kube_proxy_has_had_time() {
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), due - Duration::from_millis(1));
     assert_eq!(arriving(&arrivals), ["b"]);
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), due);
-    assert_eq!((arriving(&arrivals).len(), arrivals.poll_timeout()), (0, None));
+    assert_eq!(arriving(&arrivals).len(), 0);
+    arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), due + ROUTE_OVERLAP);
+    assert_eq!(arrivals.poll_timeout(), None);
 }
 
 #[test]
