@@ -18,6 +18,7 @@
 pub mod announcer;
 mod arp;
 pub mod availability;
+mod drop_reason;
 pub mod election;
 mod ethernet;
 mod ndp;
@@ -25,7 +26,6 @@ pub mod ownership;
 mod responder;
 
 pub use announcer::Announcer;
+pub use drop_reason::DropReason;
 pub use ethernet::Frame;
-pub use responder::{
-    DropReason, FrameKind, HAND_OVER_LIMIT, LEAVE_LIMIT, Members, Output, READ_AHEAD, Responder, Take, Wanted,
-};
+pub use responder::{FrameKind, HAND_OVER_LIMIT, LEAVE_LIMIT, Members, Output, READ_AHEAD, Responder, Take, Wanted};

@@ -32,6 +32,7 @@ pub mod eligibility;
 pub mod fitness;
 mod hash;
 mod jitter;
+mod labels;
 pub mod layer2;
 pub mod mac;
 pub mod membership;

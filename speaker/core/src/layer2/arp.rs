@@ -7,6 +7,7 @@ use std::net::Ipv4Addr;
 use pnet::packet::arp::{ArpHardwareType, ArpOperation, ArpPacket, MutableArpPacket};
 use pnet::packet::ethernet::EtherType;
 
+use super::DropReason;
 use super::ethernet::{self, Frame, Header};
 use crate::mac::Mac;
 
@@ -34,30 +35,19 @@ pub(super) enum Operation {
     Reply = 2,
 }
 
-/// Why a payload is not a supported ARP packet.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ParseError {
-    #[error("ARP packet of {length} bytes, shorter than 28")]
-    Truncated { length: usize },
-    #[error("ARP packet is not for IPv4 over Ethernet")]
-    Unsupported,
-    #[error("ARP operation {operation} is neither a request nor a reply")]
-    UnknownOperation { operation: u16 },
-}
-
 impl Packet {
     /// Parses the payload of an Ethernet frame of type ARP.
-    pub(super) fn parse(payload: &[u8]) -> Result<Self, ParseError> {
-        let packet = ArpPacket::new(payload).ok_or(ParseError::Truncated { length: payload.len() })?;
+    pub(super) fn parse(payload: &[u8]) -> Result<Self, DropReason> {
+        let packet = ArpPacket::new(payload).ok_or(DropReason::Truncated)?;
         let ethernet = packet.get_hardware_type().0 == ETHERNET_HARDWARE && packet.get_hw_addr_len() == 6;
         let ipv4 = packet.get_protocol_type().0 == IPV4_PROTOCOL && packet.get_proto_addr_len() == 4;
         if !(ethernet && ipv4) {
-            return Err(ParseError::Unsupported);
+            return Err(DropReason::UnsupportedArp);
         }
         let operation = match packet.get_operation().0 {
             1 => Operation::Request,
             2 => Operation::Reply,
-            operation => return Err(ParseError::UnknownOperation { operation }),
+            _ => return Err(DropReason::UnknownOperation),
         };
         Ok(Self {
             operation,

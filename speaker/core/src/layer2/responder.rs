@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 use super::ethernet::Frame;
 use super::ndp::ReplyMode;
 use crate::hash;
+use crate::layer2::DropReason;
 use crate::mac::Mac;
 
 mod addresses;
@@ -41,7 +42,7 @@ mod schedule;
 mod wire;
 
 pub use members::Members;
-pub use output::{DropReason, FrameKind, Output};
+pub use output::{FrameKind, Output};
 
 use addresses::{Addresses, Phase};
 use claims::{Claim, Claims};

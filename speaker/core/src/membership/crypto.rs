@@ -38,6 +38,7 @@ pub use keyring::{KEY_RETENTION, Key, KeyError, KeyId, Keyring, KeyringError, MA
 use super::bytes::Reader;
 use super::codec::{self, Batch, DecodeError};
 use super::message::{Incarnation, Message, NodeId};
+use crate::labels::labelled_enum;
 use recent::Recent;
 use std::convert::Infallible;
 use std::fmt;
@@ -212,50 +213,31 @@ pub struct Sender {
     pub session: Session,
 }
 
-/// Why a datagram was rejected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DecryptError {
-    /// It is shorter than [`OVERHEAD`].
-    Truncated,
-    /// It is longer than [`MAX_DATAGRAM`].
-    Overlong,
-    /// Its layout version is unknown.
-    Version,
-    /// It names a key that this speaker does not hold.
-    UnknownKey,
-    /// Authentication failed.
-    Forged,
-    /// It is authentic, but its header is invalid.
-    Malformed,
-    /// This speaker sent it.
-    Own,
-    /// It is addressed to an earlier boot of this speaker, or to another speaker.
-    NotForThisBoot,
-    /// It comes from an untracked boot and names an earlier epoch.
-    NotForThisEpoch,
-    /// It was received before.
-    Replayed,
-    /// Its counter is behind the replay window.
-    Late,
-}
-
-impl DecryptError {
-    /// The value of the `reason` metric label.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Truncated => "Truncated",
-            Self::Overlong => "Overlong",
-            Self::Version => "Version",
-            Self::UnknownKey => "UnknownKey",
-            Self::Forged => "Forged",
-            Self::Malformed => "Malformed",
-            Self::Own => "Own",
-            Self::NotForThisBoot => "NotForThisBoot",
-            Self::NotForThisEpoch => "NotForThisEpoch",
-            Self::Replayed => "Replayed",
-            Self::Late => "Late",
-        }
+labelled_enum! {
+    /// Why a datagram was rejected.
+    pub enum DecryptError {
+        /// It is shorter than [`OVERHEAD`].
+        Truncated = "Truncated",
+        /// It is longer than [`MAX_DATAGRAM`].
+        Overlong = "Overlong",
+        /// Its layout version is unknown.
+        Version = "Version",
+        /// It names a key that this speaker does not hold.
+        UnknownKey = "UnknownKey",
+        /// Authentication failed.
+        Forged = "Forged",
+        /// It is authentic, but its header is invalid.
+        Malformed = "Malformed",
+        /// This speaker sent it.
+        Own = "Own",
+        /// It is addressed to an earlier boot of this speaker, or to another speaker.
+        NotForThisBoot = "NotForThisBoot",
+        /// It comes from an untracked boot and names an earlier epoch.
+        NotForThisEpoch = "NotForThisEpoch",
+        /// It was received before.
+        Replayed = "Replayed",
+        /// Its counter is behind the replay window.
+        Late = "Late",
     }
 }
 

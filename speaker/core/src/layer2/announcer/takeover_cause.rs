@@ -3,43 +3,29 @@
 use std::collections::BTreeMap;
 
 use crate::eligibility::Withheld;
+use crate::labels::labelled_enum;
 use crate::layer2::election::{AddressDecision, Announcements};
 use crate::view::View;
 
-/// Why this node began to answer for an address. If several causes apply, the first one counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TakeoverCause {
-    /// This speaker has started. After a rollout, it continues with the node's addresses.
-    Start,
-    /// The address had no owner, because it or its first endpoint is new.
-    New,
-    /// The previous owner is dead.
-    Death,
-    /// The previous owner is draining, stopping or in its hold-down.
-    Leave,
-    /// This node is back after it was declared dead or drained.
-    Return,
-    /// Labels, endpoints, an interface or the configuration changed.
-    Other,
+labelled_enum! {
+    /// Why this node began to answer for an address. If several causes apply, the first one counts.
+    pub enum TakeoverCause {
+        /// This speaker has started. After a rollout, it continues with the node's addresses.
+        Start = "Start",
+        /// The address had no owner, because it or its first endpoint is new.
+        New = "New",
+        /// The previous owner is dead.
+        Death = "Death",
+        /// The previous owner is draining, stopping or in its hold-down.
+        Leave = "Leave",
+        /// This node is back after it was declared dead or drained.
+        Return = "Return",
+        /// Labels, endpoints, an interface or the configuration changed.
+        Other = "Other",
+    }
 }
 
 impl TakeoverCause {
-    /// Every cause.
-    pub const ALL: [Self; 6] = [Self::Start, Self::New, Self::Death, Self::Leave, Self::Return, Self::Other];
-
-    /// The metric's label value.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Start => "Start",
-            Self::New => "New",
-            Self::Death => "Death",
-            Self::Leave => "Leave",
-            Self::Return => "Return",
-            Self::Other => "Other",
-        }
-    }
-
     fn of(previous: Option<&AddressDecision>, view: &View) -> Self {
         let Some(AddressDecision { owner: Some(owner), outcome, .. }) = previous else { return Self::New };
         let Some(owner) = view.members.get(owner).filter(|owner| owner.liveness.counts()) else { return Self::Death };

@@ -16,7 +16,7 @@ const REQUEST: [u8; 42] = [
     0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 192, 0, 2, 10, // target
 ];
 
-fn parse(frame: &[u8]) -> Result<Packet, ParseError> {
+fn parse(frame: &[u8]) -> Result<Packet, DropReason> {
     Packet::parse(&frame[HEADER..])
 }
 
@@ -74,7 +74,7 @@ fn padding_after_the_packet_is_ignored() {
 #[test]
 fn truncated_packet_reports_its_length_and_truncated_header_is_none() {
     for length in HEADER..REQUEST.len() {
-        assert_eq!(parse(&REQUEST[..length]), Err(ParseError::Truncated { length: length - HEADER }));
+        assert_eq!(parse(&REQUEST[..length]), Err(DropReason::Truncated));
     }
     for length in 0..HEADER {
         assert_eq!(Header::parse(&REQUEST[..length]), None);
@@ -86,7 +86,7 @@ fn other_hardware_and_protocols_are_unsupported() {
     for (byte, value) in [(14, 1), (15, 6), (16, 0x86), (17, 0xdd), (18, 8), (18, 0), (19, 16), (19, 0)] {
         let mut frame = REQUEST;
         frame[byte] = value;
-        assert_eq!(parse(&frame), Err(ParseError::Unsupported), "byte {byte} = {value}");
+        assert_eq!(parse(&frame), Err(DropReason::UnsupportedArp), "byte {byte} = {value}");
     }
 }
 
@@ -95,7 +95,7 @@ fn unknown_operation_is_named_in_the_error() {
     for operation in [0, 3, 8, 255] {
         let mut frame = REQUEST;
         frame[21] = operation;
-        assert_eq!(parse(&frame), Err(ParseError::UnknownOperation { operation: operation.into() }));
+        assert_eq!(parse(&frame), Err(DropReason::UnknownOperation));
     }
 }
 

@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv6Addr};
 
+use crate::labels::labelled_enum;
+use crate::layer2::DropReason;
 use crate::layer2::ethernet::Frame;
 use crate::mac::Mac;
 
@@ -85,116 +87,17 @@ pub enum Output {
     Dropped(DropReason),
 }
 
-/// The purpose of an outgoing frame.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum FrameKind {
-    /// A reply to an ARP request or neighbor solicitation.
-    Reply,
-    /// An announcement of a takeover, or a refresh.
-    Gratuitous,
-    /// An announcement that defends an address against a foreign host.
-    Defence,
-    /// A probe that tests whether an address is in use.
-    Probe,
-}
-
-impl FrameKind {
-    /// The kind's name in logs.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Reply => "Reply",
-            Self::Gratuitous => "Gratuitous",
-            Self::Defence => "Defence",
-            Self::Probe => "Probe",
-        }
-    }
-}
-
-/// Why a received frame was ignored, or an outgoing frame was discarded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DropReason {
-    /// The frame is too short.
-    Truncated,
-    /// The frame has a VLAN tag, so it belongs to the responder of a sub-interface.
-    VlanTagged,
-    /// The frame is neither ARP nor NDP, or has an IPv6 extension header.
-    OtherProtocol,
-    /// The destination is another host, or a group that the protocol does not use.
-    NotForUs,
-    /// The ARP packet is not for IPv4 over Ethernet.
-    UnsupportedArp,
-    /// The packet is neither a request nor a reply.
-    UnknownOperation,
-    /// The NDP hop limit is not 255, so a router forwarded the packet.
-    Forwarded,
-    /// The NDP checksum is wrong.
-    BadChecksum,
-    /// The NDP message fails another check of RFC 4861 §7.1.
-    InvalidNdp,
-    /// The sender's MAC or IP address is not valid for a host.
-    BadSender,
-    /// This node sent the frame.
-    OwnFrame,
-    /// The request is for an address that this node does not answer for, or is still probing.
-    NotAnswered,
-    /// The reply concerns none of our addresses.
-    UnrelatedReply,
-    /// A member used one of our addresses without announcing it, as in a reply during a hand-over.
-    MemberReply,
-    /// A member on the minority side announced one of our addresses, so the responder announced it again. This is
-    /// normal when a partition heals. Otherwise that member can send but not receive.
-    MinorityAnnouncement,
-    /// An outgoing frame was cancelled because a member announced its address first.
-    Overtaken,
-    /// An outgoing frame was discarded because the output queue was full.
-    OutputsFull,
-}
-
-impl DropReason {
-    /// Every reason.
-    pub const ALL: [Self; 17] = [
-        Self::Truncated,
-        Self::VlanTagged,
-        Self::OtherProtocol,
-        Self::NotForUs,
-        Self::UnsupportedArp,
-        Self::UnknownOperation,
-        Self::Forwarded,
-        Self::BadChecksum,
-        Self::InvalidNdp,
-        Self::BadSender,
-        Self::OwnFrame,
-        Self::NotAnswered,
-        Self::UnrelatedReply,
-        Self::MemberReply,
-        Self::MinorityAnnouncement,
-        Self::Overtaken,
-        Self::OutputsFull,
-    ];
-
-    /// The reason's metric label value. These strings are public and must not change.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Truncated => "Truncated",
-            Self::VlanTagged => "VlanTagged",
-            Self::OtherProtocol => "OtherProtocol",
-            Self::NotForUs => "NotForUs",
-            Self::UnsupportedArp => "UnsupportedArp",
-            Self::UnknownOperation => "UnknownOperation",
-            Self::Forwarded => "Forwarded",
-            Self::BadChecksum => "BadChecksum",
-            Self::InvalidNdp => "InvalidNdp",
-            Self::BadSender => "BadSender",
-            Self::OwnFrame => "OwnFrame",
-            Self::NotAnswered => "NotAnswered",
-            Self::UnrelatedReply => "UnrelatedReply",
-            Self::MemberReply => "FellowsAnswer",
-            Self::MinorityAnnouncement => "Outvoted",
-            Self::Overtaken => "Overtaken",
-            Self::OutputsFull => "OutputsFull",
-        }
+labelled_enum! {
+    /// The purpose of an outgoing frame.
+    pub enum FrameKind {
+        /// A reply to an ARP request or neighbor solicitation.
+        Reply = "Reply",
+        /// An announcement of a takeover, or a refresh.
+        Gratuitous = "Gratuitous",
+        /// An announcement that defends an address against a foreign host.
+        Defence = "Defence",
+        /// A probe that tests whether an address is in use.
+        Probe = "Probe",
     }
 }
 

@@ -6,10 +6,9 @@
 use std::net::{IpAddr, Ipv6Addr};
 
 use super::claims::Claim;
-use super::output::DropReason;
 use crate::layer2::ethernet::{self, Frame, Header};
 use crate::layer2::ndp::{Message, ReplyMode};
-use crate::layer2::{arp, ndp};
+use crate::layer2::{DropReason, arp, ndp};
 use crate::mac::Mac;
 
 /// The content of a received frame.
@@ -134,16 +133,6 @@ pub(super) fn announcement(address: IpAddr, mac: Mac) -> Frame {
 pub(super) fn gratuitous_reply(address: IpAddr, mac: Mac) -> Option<Frame> {
     let IpAddr::V4(address) = address else { return None };
     Some(arp::Packet::gratuitous_reply(address, mac).emit(Mac::BROADCAST))
-}
-
-impl From<arp::ParseError> for DropReason {
-    fn from(error: arp::ParseError) -> Self {
-        match error {
-            arp::ParseError::Truncated { .. } => Self::Truncated,
-            arp::ParseError::Unsupported => Self::UnsupportedArp,
-            arp::ParseError::UnknownOperation { .. } => Self::UnknownOperation,
-        }
-    }
 }
 
 impl From<ndp::ParseError> for DropReason {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 
+use crate::labels::labelled_enum;
 use crate::membership::message::{Incarnation, Message, NodeId};
 
 /// An output of gossip.
@@ -41,59 +42,37 @@ pub enum Change {
     Forgotten,
 }
 
-/// Why a message was ignored or not sent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum DropReason {
-    /// It is shorter than its format requires.
-    Truncated,
-    /// It is longer than [`super::MAX_PAYLOAD`].
-    Overlong,
-    /// This release does not know its format.
-    UnknownFormat,
-    /// It comes from another cluster.
-    OtherCluster,
-    /// It violates its format.
-    Malformed,
-    /// It comes from this node.
-    OwnNode,
-    /// It is addressed to another node.
-    NotForUs,
-    /// It is addressed to another incarnation of this node.
-    OtherIncarnation,
-    /// It comes from an outdated incarnation. The sender is corrected.
-    FormerIncarnation,
-    /// The member table has no room for a node that it names.
-    MembersFull,
-    /// A record is longer than [`super::MAX_RECORD`].
-    RecordTooLong,
-    /// This node has left.
-    Departed,
-    /// foca refused it.
-    Refused,
-    /// The output queue overflowed.
-    OutputsFull,
-}
-
-impl DropReason {
-    /// The value of the `reason` metric label.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Truncated => "Truncated",
-            Self::Overlong => "Overlong",
-            Self::UnknownFormat => "UnknownForm",
-            Self::OtherCluster => "OtherCluster",
-            Self::Malformed => "Malformed",
-            Self::OwnNode => "OwnNode",
-            Self::NotForUs => "NotForUs",
-            Self::OtherIncarnation => "OtherLife",
-            Self::FormerIncarnation => "FormerLife",
-            Self::MembersFull => "MembersFull",
-            Self::RecordTooLong => "RecordTooLong",
-            Self::Departed => "Departed",
-            Self::Refused => "Refused",
-            Self::OutputsFull => "OutputsFull",
-        }
+labelled_enum! {
+    /// Why a message was ignored or not sent.
+    pub enum DropReason {
+        /// It is shorter than its format requires.
+        Truncated = "Truncated",
+        /// It is longer than [`super::MAX_PAYLOAD`].
+        Overlong = "Overlong",
+        /// This release does not know its format.
+        UnknownFormat = "UnknownForm",
+        /// It comes from another cluster.
+        OtherCluster = "OtherCluster",
+        /// It violates its format.
+        Malformed = "Malformed",
+        /// It comes from this node.
+        OwnNode = "OwnNode",
+        /// It is addressed to another node.
+        NotForUs = "NotForUs",
+        /// It is addressed to another incarnation of this node.
+        OtherIncarnation = "OtherLife",
+        /// It comes from an outdated incarnation. The sender is corrected.
+        FormerIncarnation = "FormerLife",
+        /// The member table has no room for a node that it names.
+        MembersFull = "MembersFull",
+        /// A record is longer than [`super::MAX_RECORD`].
+        RecordTooLong = "RecordTooLong",
+        /// This node has left.
+        Departed = "Departed",
+        /// foca refused it.
+        Refused = "Refused",
+        /// The output queue overflowed.
+        OutputsFull = "OutputsFull",
     }
 }
 
