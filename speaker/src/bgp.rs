@@ -63,21 +63,13 @@ pub(crate) struct Bgp {
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
     let Setup { passwords, snapshots, links, assessments, leaving, med, api_servers_not_ready, ready, .. } = setup;
-    let (desired_tx, desired) = watch::channel(None);
-    let (reports_tx, reports) = watch::channel(None);
+    let outputs = advertiser::Outputs { desired: watch::Sender::default(), reports: watch::Sender::default(), ready };
     let (ending_tx, ending) = watch::channel(false);
-    let driver = Driver::start(args.node(), &args.namespace, args.host_ip, setup.metrics, desired)
+    let driver = Driver::start(args.node(), &args.namespace, args.host_ip, setup.metrics, outputs.desired.subscribe())
         .context("cannot start the BGP driver")?;
 
-    let inputs = advertiser::Inputs {
-        links,
-        assessments,
-        sessions: driver.sessions.clone(),
-        ending,
-        med,
-        api_servers_not_ready,
-    };
-    let outputs = advertiser::Outputs { desired: desired_tx, reports: reports_tx, ready };
+    let (sessions, reports) = (driver.sessions.clone(), outputs.reports.subscribe());
+    let inputs = advertiser::Inputs { links, assessments, sessions, ending, med, api_servers_not_ready };
     tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
 
     let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());

@@ -37,7 +37,7 @@ use api_client::error::chain;
 pub use args::Args;
 use futures::future::LocalBoxFuture;
 use kube::{Api, Client};
-use runtime::health::{Health, Readiness};
+use runtime::health::{Health, Part, Readiness};
 use runtime::http::{BindError, Endpoints};
 use runtime::telemetry::Identity;
 use tokio::task::{JoinError, JoinSet};
@@ -88,7 +88,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let health = Health::new(readiness);
     let mut registry = runtime::metrics::Metrics::new("speaker");
     let metrics = Metrics::new(registry.registry());
-    let responders = start_responders(args, &metrics, &health).await?;
+    let responders = start_responders(args, &metrics, &health, responders_ready).await?;
     let (client, config) = cluster::client::new(args).await?;
     let mut tasks = JoinSet::new();
 
@@ -133,7 +133,6 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         api_servers_not_ready,
         health: &health,
         watches_ready,
-        responders_ready,
         takeovers: metrics.takeovers.clone(),
         membership_metrics: Arc::clone(&metrics.membership),
     };
@@ -172,8 +171,13 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
 /// Starts the responders. A missing capability is also reported in the `Speaker` status, which is easier to find than
 /// the log of a container that has exited.
-async fn start_responders(args: &Args, metrics: &Metrics, health: &Health) -> Result<Responders, StartError> {
-    let started = Responders::start(args, Arc::clone(&metrics.layer2), health);
+async fn start_responders(
+    args: &Args,
+    metrics: &Metrics,
+    health: &Health,
+    ready: Part,
+) -> Result<Responders, StartError> {
+    let started = Responders::start(args, Arc::clone(&metrics.layer2), health, ready);
     if let Err(StartError::Capability(error)) = &started
         && let Some(finding) = host::preflight::missing_capability(error)
         && let Ok((client, _)) = cluster::client::new(args).await

@@ -31,6 +31,7 @@ mod events;
 pub(crate) mod keys;
 mod metrics;
 mod socket;
+pub(crate) mod thread;
 
 pub(crate) use metrics::MembershipMetrics;
 use socket::Port;

@@ -20,7 +20,7 @@ use crate::bgp;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::metrics::WatchMetrics;
 use crate::layer2::announcer::{Decision, Takeovers};
-use crate::layer2::driver::{FramesCollector, Layer2Metrics};
+use crate::layer2::driver::Layer2Metrics;
 use crate::membership::MembershipMetrics;
 use crate::status::reasons;
 use crate::status::writer::StatusMetrics;
@@ -42,7 +42,7 @@ impl Metrics {
         let speaker = registry.sub_registry_with_prefix("speaker");
         let (status, takeovers) = (StatusMetrics::new(speaker), Takeovers::new(speaker));
         let layer2 = Arc::new(Layer2Metrics::new(registry.sub_registry_with_prefix("layer2")));
-        registry.register_collector(Box::new(FramesCollector(Arc::clone(&layer2))));
+        registry.register_collector(Box::new(Arc::clone(&layer2)));
         let membership = Arc::new(MembershipMetrics::new(registry.sub_registry_with_prefix("membership")));
         Self { watch, status, takeovers, layer2, membership, bgp: bgp::Metrics::new(registry) }
     }

@@ -193,13 +193,12 @@ impl Announcer {
         }
     }
 
-    fn apply(&mut self, plan: policy::Plan, takeover: Option<policy::Takeover>) {
+    fn apply(&mut self, desired: policy::Plan, takeover: Option<policy::Takeover>) {
         let takeover = takeover.zip(self.source.as_ref()).map(|(policy::Takeover { addresses, example }, source)| {
             tracing::info!(addresses, %example, "taking over");
             Arc::new(Takeover::new(addresses, example, source.changed_at))
         });
-        let policy::Plan { interfaces, members, leaving, listening } = plan;
-        self.plan = Arc::new(Plan { interfaces, members, leaving, listening, takeover });
+        self.plan = Arc::new(Plan { desired, takeover });
         self.driver.apply(Arc::clone(&self.plan));
     }
 

@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use runtime::health::Watchdog;
+use runtime::health::{Part, Watchdog};
 use runtime::threads::request_short_time_slice;
 use speaker_core::layer2::Output;
+use speaker_core::layer2::announcer::{self as policy, InterfacePlan};
 use speaker_core::view::InterfaceName;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time;
@@ -24,12 +25,10 @@ use socket::TimedSocket;
 
 mod interface;
 mod metrics;
-mod plan;
 mod socket;
 mod takeover;
 
-pub(crate) use metrics::{FramesCollector, Layer2Metrics};
-pub(crate) use plan::{InterfacePlan, Plan};
+pub(crate) use metrics::Layer2Metrics;
 pub(crate) use takeover::Takeover;
 
 /// The capacity of the event queue. Events are rare: one per hand-over or conflict. If the queue is full, further
@@ -38,6 +37,22 @@ const EVENTS: usize = 1024;
 
 /// How often the thread resets its watchdog and checks for panicked tasks.
 const TICK: Duration = Duration::from_secs(1);
+
+/// The policy's plan, with its trace.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Plan {
+    pub(crate) desired: policy::Plan,
+    /// The takeover trace, if this plan adds addresses. The first announcement ends it.
+    pub(crate) takeover: Option<Arc<Takeover>>,
+}
+
+impl std::ops::Deref for Plan {
+    type Target = policy::Plan;
+
+    fn deref(&self) -> &policy::Plan {
+        &self.desired
+    }
+}
 
 /// A handle to the driver thread. Dropping it immediately stops answering on every interface.
 #[derive(Debug)]
@@ -55,28 +70,23 @@ pub(crate) enum StartError {
     Thread(#[source] io::Error),
 }
 
-/// The driver's channels to the rest of the speaker.
-#[derive(Debug)]
-pub(crate) struct Reports {
-    /// Events for the announcer: every responder output except `Send`, `Join`, `Leave` and `Dropped`, which the driver
-    /// handles itself. The channel closes when the thread ends.
-    pub(crate) events: mpsc::Receiver<(InterfaceName, Output)>,
-    /// Resolves once every interface has applied the first plan.
-    pub(crate) first_plan_applied: oneshot::Receiver<()>,
-}
+/// Events for the announcer: every responder output except `Send`, `Join`, `Leave` and `Dropped`, which the driver
+/// handles itself. The channel closes when the thread ends.
+pub(crate) type Events = mpsc::Receiver<(InterfaceName, Output)>;
 
 impl Driver {
-    /// Starts the thread. The seed spreads the refreshes of different nodes over time.
+    /// Starts the thread. The seed spreads the refreshes of different nodes over time. `applied` is set once every
+    /// interface has applied the first plan.
     pub(crate) fn start(
         seed: u64,
         metrics: Arc<Layer2Metrics>,
         watchdog: Watchdog,
-    ) -> Result<(Self, Reports), StartError> {
+        applied: Part,
+    ) -> Result<(Self, Events), StartError> {
         crate::host::packet_socket::check_capability()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(StartError::Thread)?;
         let (plan, plans) = watch::channel(Arc::new(Plan::default()));
         let (events_in, events) = mpsc::channel(EVENTS);
-        let (applied, first_plan_applied) = oneshot::channel();
         let supervisor = Supervisor { plans, events: events_in, metrics, seed, watchdog, running: BTreeMap::new() };
         let thread = std::thread::Builder::new()
             .name("layer2".to_owned())
@@ -86,7 +96,7 @@ impl Driver {
                 runtime.block_on(supervisor.run(applied));
             })
             .map_err(StartError::Thread)?;
-        Ok((Self { plan: Some(plan), thread: Some(thread) }, Reports { events, first_plan_applied }))
+        Ok((Self { plan: Some(plan), thread: Some(thread) }, events))
     }
 
     /// Replaces the plan.
@@ -123,7 +133,7 @@ struct Running {
 }
 
 impl Supervisor {
-    async fn run(mut self, applied: oneshot::Sender<()>) {
+    async fn run(mut self, applied: Part) {
         let mut first = Some(applied);
         let mut tick = time::interval(TICK);
         loop {
@@ -137,7 +147,7 @@ impl Supervisor {
                         for one in started {
                             let _ended_early = one.await;
                         }
-                        let _no_receiver = applied.send(());
+                        applied.set();
                     }
                 }
                 _ = tick.tick() => {

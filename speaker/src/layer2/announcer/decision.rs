@@ -15,7 +15,7 @@ use crate::cluster::snapshot::PublishedSpeaker;
 use crate::host::preflight::Finding;
 
 /// The input of the status, the metrics and the `/announcements` endpoint.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Decision {
     pub(crate) node: NodeName,
     /// False until the first snapshot of the cluster.
@@ -65,30 +65,6 @@ pub(crate) struct Decision {
 impl Decision {
     /// The value before the first snapshot.
     pub(crate) fn nothing(node: NodeName) -> Self {
-        Self {
-            node,
-            informed: false,
-            unfit: None,
-            announcements: Arc::default(),
-            explanations: BTreeMap::new(),
-            node_addresses: Vec::new(),
-            foreign_hosts: BTreeMap::new(),
-            record: MemberRecord::default(),
-            configuration: None,
-            configuration_error: None,
-            findings: None,
-            api_server_warnings: Vec::new(),
-            unreachable: None,
-            dead_nodes: Vec::new(),
-            lost_nodes: Vec::new(),
-            unserved: Vec::new(),
-            without_carrier: Vec::new(),
-            gossip_disabled: None,
-            own: None,
-            rank: Rank::default(),
-            members: BTreeMap::new(),
-            lost_interface_for: None,
-            suspect_settings: None,
-        }
+        Self { node, ..Self::default() }
     }
 }

@@ -21,9 +21,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{self, Instant};
 
 use super::metrics::Layer2Metrics;
-use super::plan::{InterfacePlan, Plan};
 use super::socket::FrameSocket;
 use super::takeover::Takeover;
+use super::{InterfacePlan, Plan};
 use crate::host::alarm::now;
 use crate::host::packet_socket::FRAME_CAPACITY;
 
@@ -39,9 +39,8 @@ pub(super) struct Interface {
     name: InterfaceName,
     responder: Responder,
     mac: Mac,
-    carrier: bool,
     leaving: bool,
-    /// See [`Plan::listening`].
+    /// See [`super::policy::Plan::listening`].
     listening: bool,
     members: Arc<Members>,
     plan: Option<InterfacePlan>,
@@ -68,7 +67,6 @@ impl Interface {
             name,
             responder: Responder::new(mac, seed),
             mac,
-            carrier: true,
             leaving: false,
             listening: false,
             members: Arc::default(),
@@ -224,10 +222,10 @@ impl Interface {
             // Skip the hand-over: the new owners have already announced their addresses.
             self.responder.handle_wanted(&Wanted::default(), now());
         }
-        if self.mac != own.mac || (own.carrier && !self.carrier) {
+        if self.mac != own.mac || (own.carrier && self.plan.as_ref().is_some_and(|before| !before.carrier)) {
             self.responder.handle_link(own.mac, now());
         }
-        (self.mac, self.carrier) = (own.mac, own.carrier);
+        self.mac = own.mac;
     }
 
     /// Removes the metrics of addresses that are no longer answered here. Replies during a hand-over recreate them, so

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::collector::Collector;
@@ -104,12 +104,9 @@ impl Layer2Metrics {
 type FrameFamily = (&'static str, &'static str, fn(&Frames) -> u64);
 
 /// Encodes the per-address counters.
-#[derive(Debug)]
-pub(crate) struct FramesCollector(pub(crate) Arc<Layer2Metrics>);
-
-impl Collector for FramesCollector {
+impl Collector for Layer2Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let by_address = self.0.by_address().clone();
+        let by_address = self.by_address().clone();
         let families: [FrameFamily; 3] = [
             ("layer2_requests_received", "ARP requests and neighbor solicitations received", |frames| frames.requests),
             ("layer2_responses_sent", "ARP replies and neighbor advertisements sent", |frames| frames.responses),

@@ -27,7 +27,7 @@ fn on_a_real_interface_a_wanted_address_is_announced_and_answered_for() {
         let world = World::start();
         let client = client(&handle, theirs).await;
         world.want("ours", ours, &["192.0.2.100"]);
-        time::timeout(LIMIT, world.reports.first_plan_applied).await.unwrap().unwrap();
+        time::timeout(LIMIT, world.readiness.ready()).await.unwrap();
         let announced = receive(&client).await;
         assert_eq!((&announced[0..6], &announced[28..32]), (&[0xff; 6][..], &[192, 0, 2, 100][..]));
         loop {
@@ -88,8 +88,10 @@ fn an_interface_that_cannot_be_opened_stops_neither_readiness_nor_the_others() {
         let client = client(&handle, theirs).await;
         let gone = own(4711, &["192.0.2.101"]);
         let interfaces = BTreeMap::from([("gone".into(), gone), ("ours".into(), own(ours, &["192.0.2.100"]))]);
-        world.driver.apply(Arc::new(Plan { interfaces, ..Plan::default() }));
-        time::timeout(LIMIT, world.reports.first_plan_applied).await.unwrap().unwrap();
+        world
+            .driver
+            .apply(Arc::new(Plan { desired: policy::Plan { interfaces, ..Default::default() }, takeover: None }));
+        time::timeout(LIMIT, world.readiness.ready()).await.unwrap();
         assert_eq!(receive(&client).await[28..32], [192, 0, 2, 100]);
     });
 }
@@ -122,9 +124,9 @@ fn an_interface_that_left_the_plan_is_silent() {
 #[test]
 fn the_thread_ends_with_its_driver() {
     in_own_network(|| async {
-        let World { driver, mut reports } = World::start();
+        let World { driver, mut events, .. } = World::start();
         drop(driver);
-        assert!(reports.events.recv().await.is_none());
+        assert!(events.recv().await.is_none());
     });
 }
 
@@ -134,21 +136,23 @@ const CLIENT: [u8; 6] = [2, 0, 0, 0, 0, 9];
 
 struct World {
     driver: Driver,
-    reports: Reports,
+    events: Events,
+    readiness: Readiness,
 }
 
 impl World {
     fn start() -> Self {
-        let (readiness, []) = Readiness::of([]);
-        let watchdog = Health::new(readiness).liveness.watchdog("answering", LIMIT);
+        let (readiness, [applied]) = Readiness::of(["responders"]);
+        let watchdog = Health::new(readiness.clone()).liveness.watchdog("answering", LIMIT);
         let metrics = Arc::new(Layer2Metrics::new(&mut Registry::default()));
-        let (driver, reports) = Driver::start(1, metrics, watchdog).unwrap();
-        Self { driver, reports }
+        let (driver, events) = Driver::start(1, metrics, watchdog, applied).unwrap();
+        Self { driver, events, readiness }
     }
 
     fn want(&self, name: &str, index: u32, addresses: &[&str]) {
         let interfaces = BTreeMap::from([(name.into(), own(index, addresses))]);
-        self.driver.apply(Arc::new(Plan { interfaces, ..Plan::default() }));
+        self.driver
+            .apply(Arc::new(Plan { desired: policy::Plan { interfaces, ..Default::default() }, takeover: None }));
     }
 }
 

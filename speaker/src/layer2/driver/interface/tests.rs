@@ -8,7 +8,7 @@ use speaker_core::layer2::Take;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::layer2::driver::FramesCollector;
+use crate::layer2::driver::policy;
 use cable::Cable;
 
 mod cable;
@@ -270,7 +270,7 @@ impl World {
         let (applied_in, applied) = oneshot::channel();
         let mut registry = Registry::default();
         let metrics = Arc::new(Layer2Metrics::new(&mut registry));
-        registry.register_collector(Box::new(FramesCollector(Arc::clone(&metrics))));
+        registry.register_collector(Box::new(Arc::clone(&metrics)));
         let opened = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&opened);
         let open = move || {
@@ -308,13 +308,13 @@ impl World {
         let answer = answer.iter().map(|address| (addr(address), self.take)).collect();
         let wanted = Wanted { answer, hand_over: Arc::new(hand_over.iter().map(|address| addr(address)).collect()) };
         let own = InterfacePlan { index: 2, mac: self.mac, carrier: self.carrier, death_notices: 0, wanted };
-        self.plans.send_replace(Arc::new(Plan {
+        let desired = policy::Plan {
             interfaces: BTreeMap::from([("eth0".into(), own)]),
             members: Arc::new(Members { ours: [self.mac].into(), others: [MEMBER].into(), ..Members::default() }),
             leaving,
             listening: false,
-            takeover: self.takeover.clone(),
-        }));
+        };
+        self.plans.send_replace(Arc::new(Plan { desired, takeover: self.takeover.clone() }));
     }
 
     fn hear(&self, frame: Vec<u8>) {

@@ -26,7 +26,7 @@ fn client_stays_with_the_new_owner_when_its_request_and_the_announcement_were_bo
 fn client_accepts_a_leaving_nodes_reply_but_prefers_a_crossing_announcement() {
     in_own_network(|| async {
         let scene = Scene::start().await;
-        scene.plans.send_modify(|plan| Arc::make_mut(plan).leaving = true);
+        scene.plans.send_modify(|plan| Arc::make_mut(plan).desired.leaving = true);
         forget_neighbors(&scene.handle).await;
         let_kernel_find_us(&scene.handle).await;
         let client = PacketSocket::open("theirs", scene.theirs).map(with_ipv6).unwrap();
@@ -58,7 +58,8 @@ impl Scene {
         settle_client(&handle, theirs).await;
         let members = Arc::new(Members { others: [NEW_OWNER].into(), ..Members::default() });
         let interfaces = BTreeMap::from([("ours".into(), own(ours, &[ADDRESS]))]);
-        let (plans, given) = watch::channel(Arc::new(Plan { interfaces, members, ..Plan::default() }));
+        let desired = policy::Plan { interfaces, members, ..Default::default() };
+        let (plans, given) = watch::channel(Arc::new(Plan { desired, takeover: None }));
         let ((events_in, events), (applied, is_applied)) = (mpsc::channel(EVENTS), oneshot::channel());
         let metrics = Arc::new(Layer2Metrics::new(&mut Registry::default()));
         let interface = Interface::new("ours".into(), US, 1, events_in, metrics);

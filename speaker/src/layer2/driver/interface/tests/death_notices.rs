@@ -10,7 +10,12 @@ async fn death_notice_skips_the_hand_over_even_if_its_plan_was_missed() {
         world.settle().await;
         world.plan(&[], &["192.0.2.100"], false);
         world.plans.send_modify(|plan| {
-            Arc::get_mut(plan).unwrap().interfaces.values_mut().for_each(|own| own.death_notices = death_notices);
+            Arc::get_mut(plan)
+                .unwrap()
+                .desired
+                .interfaces
+                .values_mut()
+                .for_each(|own| own.death_notices = death_notices);
         });
         world.settle().await;
         world.drain_sent();
