@@ -1,16 +1,23 @@
 //! The Nodes and Speakers, as all of the operator's decisions see them.
 
+pub mod placement;
+
 use crate::json::{condition, items, text};
-use crate::stack::rollout::{self, Progress};
 use crds::SpeakerStatus;
+use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::names::annotation;
-use crds::speaker::{MemberInterface, NodeAddressRole, SessionStatus};
+use crds::speaker::{MemberInterface, NodeAddressRole, SessionState, SessionStatus};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+
+/// The default of `spec.speakers.ports.metrics`.
+pub const METRICS_PORT: u16 = 7947;
+/// The default of `spec.speakers.ports.gossip`.
+pub const GOSSIP_PORT: u16 = 7945;
 
 /// The objects of one kind, by name. A Speaker has the name of its Node.
 pub type ByName<T> = BTreeMap<String, Arc<T>>;
@@ -133,10 +140,40 @@ impl SpeakerSummary {
         Self {
             configuration: status.configuration,
             sessions: status.bgp.iter().flat_map(|bgp| &bgp.sessions).cloned().map(session).collect(),
-            progress: rollout::progress(status),
+            progress: progress(status),
             interfaces: status.member.as_ref().map(|member| member.interfaces.clone()),
             addresses: bound.filter_map(|it| it.address.parse().ok()).collect(),
             is_partly_connected: crds::condition::get(&status.conditions, ConditionType::MembershipPartial).is_some(),
         }
     }
+}
+
+/// How far one session has come with the configuration that its speaker reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// It is established with older settings.
+    Waiting,
+    /// It has the new settings, and is not established or cannot send any of its routes.
+    Failing,
+    /// It is established with the new settings, and has sent its routes.
+    Working,
+}
+
+/// Reads the sessions of a `Speaker`, by peer.
+#[must_use]
+pub fn progress(status: &SpeakerStatus) -> BTreeMap<String, Progress> {
+    let read = |session: &SessionStatus| {
+        let has = |reason: AnnouncementReason| {
+            status.warnings.iter().any(|it| it.reason == reason.as_str() && it.peer.as_ref() == Some(&session.peer))
+        };
+        let sends_nothing = session.prefixes_sent == 0 && has(AnnouncementReason::FamilyNotSent);
+        if has(AnnouncementReason::AwaitingTurn) {
+            Progress::Waiting
+        } else if session.state != SessionState::Established || sends_nothing {
+            Progress::Failing
+        } else {
+            Progress::Working
+        }
+    };
+    status.bgp.iter().flat_map(|bgp| &bgp.sessions).map(|session| (session.peer.clone(), read(session))).collect()
 }

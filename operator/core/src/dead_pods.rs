@@ -25,7 +25,7 @@ pub use endpoints::SliceMark;
 pub use marker::{Marker, Output, Skip};
 pub use nodes::{Probe, ProbeResult};
 pub use readiness::{Checks, condition};
-pub use view::{Cluster, FastFailoverAnnotation, Key, Pod, PodRef, Service, Slice};
+pub use view::{Cluster, Key, Pod, PodRef, Service, Slice};
 
 /// The reason of the `Ready=False` condition and of the event on a marked pod. The admission policy allows no other.
 pub const REASON: &str = "NodeDeclaredDead";

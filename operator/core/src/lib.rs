@@ -1,10 +1,13 @@
 //! The operator's decisions, without IO, async code or a clock.
 //!
-//! [`stack`] turns a stack into an accepted configuration, child objects and a status. [`address`] allocates addresses
-//! to Services. The first produces the [`crds::Configuration`] that the second follows, and the second publishes the
-//! [`address::Holdings`] from which the first learns which addresses are draining. [`simulation`] runs both without a
-//! cluster. [`reach`] predicts which nodes announce an address, and to whom. [`dead_pods`] decides which pods of a dead
-//! node leave their Services early. All of them see Nodes and Speakers through the types of [`cluster`].
+//! Each module imports only those before it:
+//!
+//! 1. [`cluster`] reads Nodes and Speakers, and decides which Nodes get a speaker.
+//! 2. [`address`] allocates addresses to Services from a [`crds::Configuration`], and publishes [`address::Holdings`].
+//! 3. [`reach`] predicts which nodes announce an address, and to whom.
+//! 4. [`stack`] turns a stack and the holdings into the next configuration, child objects and a status.
+//! 5. [`dead_pods`] decides which pods of a dead node leave their Services early.
+//! 6. [`simulation`] runs [`stack`] and [`address`] without a cluster.
 
 pub mod address;
 pub mod cluster;

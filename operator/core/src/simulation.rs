@@ -7,7 +7,7 @@ use self::assumed::Assumed;
 use crate::address::allocator::driver::Driver;
 use crate::address::input::view::NodeView;
 use crate::address::{Allocation, Allocator, Blocker, Ledger, ServiceFacts, ServiceKey};
-use crate::stack::children::api_server::{service_facts, service_key};
+use crate::stack::children::api_server::service_facts;
 use crate::stack::configuration::active::next;
 use crate::stack::configuration::{Evaluation, Settings, StackPresence, empty_configuration, evaluate};
 use crate::stack::input::manifests::Stack;
@@ -193,7 +193,8 @@ impl Simulation {
     /// Creates, changes or deletes the API server's Service, as the stack controller does.
     fn follow_api_server(&mut self, former: Option<&Configuration>) {
         let wanted = self.configuration.as_ref().and_then(|it| it.content.api_server.as_ref()).map(service_facts);
-        let former = former.and_then(|it| it.content.api_server.as_ref()).map(|it| service_key(&it.namespace));
+        let former =
+            former.and_then(|it| it.content.api_server.as_ref()).map(|it| ServiceKey::of_api_server(&it.namespace));
         if let Some(key) = former.filter(|key| wanted.as_ref().is_none_or(|facts| facts.key != *key)) {
             self.allocations.remove(&key);
             self.allocator.forget(&key);

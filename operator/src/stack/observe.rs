@@ -5,6 +5,7 @@ use crds::names::object;
 use crds::stack::SpeakersSpec;
 use operator_core::address::Holdings;
 use operator_core::cluster::Node;
+use operator_core::cluster::placement::{is_selected, takes_speaker};
 use operator_core::json;
 use operator_core::reach;
 use operator_core::stack::children::api_server::ApiServers;
@@ -101,9 +102,9 @@ pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: &SpeakersSpec, ho
     let Some(set) = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER) else { return Vec::new() };
     let (present, wanted) = (&set["spec"]["template"]["spec"], daemonset::pod(spec, &OwnPod::default()));
     let read = |node: &Node| {
-        let speaker = cache.speakers.get(&node.name).filter(|_| fleet::is_selected(node, present));
+        let speaker = cache.speakers.get(&node.name).filter(|_| is_selected(node, present));
         let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());
-        let is_new = node.is_ready && !fleet::takes_speaker(node, present) && fleet::takes_speaker(node, &wanted);
+        let is_new = node.is_ready && !takes_speaker(node, present) && takes_speaker(node, &wanted);
         (interfaces.is_some() || is_new).then(|| reach::Node::new(node, interfaces, present))
     };
     nodes(cache, Some(holdings)).iter().filter_map(read).collect()

@@ -4,8 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use crds::names::label;
 use operator_core::cluster::Node;
+use operator_core::cluster::placement::untolerated;
 use operator_core::json::name;
-use operator_core::stack::status::fleet::untolerated;
 
 use super::{Finding, Platform, Product, Reason, Usage};
 use crate::output::list;

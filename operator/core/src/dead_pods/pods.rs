@@ -3,7 +3,8 @@
 //! A marked pod leaves all its Services, so each of them has a veto, including those of type ClusterIP.
 
 use super::nodes::Deaths;
-use super::view::{Cluster, Endpoint, FastFailoverAnnotation, Pod, PodRef, Service, Slice};
+use super::view::{Cluster, Endpoint, Pod, PodRef, Service, Slice};
+use crate::address::input::facts::FastFailoverAnnotation;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a Service asks for a pod. The greatest value among the pod's Services applies.

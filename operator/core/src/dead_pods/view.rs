@@ -1,6 +1,7 @@
 //! The facts that the rules need, read from API objects. A missing or malformed field never makes a pod eligible.
 
 use super::REASON;
+use crate::address::input::facts::FastFailoverAnnotation;
 use crate::cluster::{ByName, Node};
 use crate::json::{condition, items, text};
 use crds::SpeakerStatus;
@@ -33,29 +34,6 @@ impl Cluster {
     pub(super) fn slices_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Slice> {
         let from = self.slices.range((namespace.to_owned(), String::new())..);
         from.take_while(move |((other, _), _)| other == namespace).map(|(_, slice)| slice)
-    }
-}
-
-/// The value of the Service annotation `lbstack.dev/fast-failover`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FastFailoverAnnotation {
-    /// Every pod of the Service may be marked.
-    Include,
-    /// No pod of the Service may be marked.
-    Exempt,
-    /// Neither `true` nor `false`. It exempts the pods too, because the author may have meant that.
-    Invalid,
-}
-
-impl FastFailoverAnnotation {
-    /// Parses the value, ignoring case and surrounding spaces.
-    #[must_use]
-    pub fn parse(value: &str) -> Self {
-        match value.trim().to_ascii_lowercase().as_str() {
-            "true" => Self::Include,
-            "false" => Self::Exempt,
-            _ => Self::Invalid,
-        }
     }
 }
 

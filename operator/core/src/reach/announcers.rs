@@ -12,14 +12,11 @@ use crds::stack::SpeakersSpec;
 use ipnet::IpNet;
 use regex::RegexSet;
 use resolved::{Family, Labels, any_matches};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Path, Reach, Way};
 use crate::address::ServiceKey;
-use crate::cluster;
-use crate::stack::children::api_server::service_key;
-use crate::stack::children::daemonset::{self, OS_LABEL, OwnPod};
-use crate::stack::status::fleet;
+use crate::cluster::{self, placement};
 
 mod obstacles;
 
@@ -60,20 +57,20 @@ impl Node {
             (true, false) => NodeState::Leaving,
             (true, true) => NodeState::Serving,
         };
-        let taints = node.taints.iter().filter(|taint| fleet::is_tolerated(taint, pod)).cloned().collect();
+        let taints = node.taints.iter().filter(|taint| placement::is_tolerated(taint, pod)).cloned().collect();
         Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state }
     }
 
     /// The nodes on which the speakers' DaemonSet puts a pod.
     #[must_use]
     pub fn with_speaker<'n>(nodes: &'n [Self], speakers: &SpeakersSpec) -> Vec<&'n Self> {
-        let pod = daemonset::pod(speakers, &OwnPod::default());
+        let pod = placement::apply(speakers, json!({}));
         let takes_speaker = |node: &&Self| {
             let mut labels = node.labels.clone();
             // Every kubelet sets this label, but a Node in a file may lack it.
-            labels.entry(OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
+            labels.entry(placement::OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
             let (name, taints) = (node.name.clone(), node.taints.clone());
-            fleet::takes_speaker(&cluster::Node { name, labels, taints, ..cluster::Node::default() }, &pod)
+            placement::takes_speaker(&cluster::Node { name, labels, taints, ..cluster::Node::default() }, &pod)
         };
         nodes.iter().filter(takes_speaker).collect()
     }
@@ -124,7 +121,11 @@ impl<'r, 'a> Announcers<'r, 'a> {
         Self {
             reach,
             speakers: nodes.map(|nodes| nodes.iter().map(speaker).collect()),
-            api_server: reach.content.api_server.as_ref().map(|settings| service_key(&settings.namespace)),
+            api_server: reach
+                .content
+                .api_server
+                .as_ref()
+                .map(|settings| ServiceKey::of_api_server(&settings.namespace)),
             selected: BTreeMap::new(),
             unmatched: BTreeMap::new(),
         }

@@ -6,10 +6,9 @@
 //! turns are stored beside the configuration, where the next operator finds them.
 
 use crate::address::{AddressRange, Holdings};
+use crate::cluster::Progress;
 use crate::reach::{Peer, Reach};
-use crds::announcement::AnnouncementReason;
 use crds::configuration::{Configuration, Turns};
-use crds::speaker::{SessionState, SessionStatus, SpeakerStatus};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -17,17 +16,6 @@ use std::time::{Duration, Instant};
 /// How long the sessions of a wave must work before the next one starts. A router needs a moment to install their
 /// routes, and may end a session just after it has accepted it.
 const SOAK: Duration = Duration::from_secs(1);
-
-/// How far one session has come with the configuration that its speaker reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// It is established with older settings.
-    Waiting,
-    /// It has the new settings, and is not established or cannot send any of its routes.
-    Failing,
-    /// It is established with the new settings, and has sent its routes.
-    Working,
-}
 
 /// What a rollout needs to know of a node.
 #[derive(Clone, Debug)]
@@ -62,25 +50,6 @@ impl Participant {
             Progress::Working => false,
         }
     }
-}
-
-/// Reads the sessions of a `Speaker`, by peer.
-#[must_use]
-pub fn progress(status: &SpeakerStatus) -> BTreeMap<String, Progress> {
-    let read = |session: &SessionStatus| {
-        let has = |reason: AnnouncementReason| {
-            status.warnings.iter().any(|it| it.reason == reason.as_str() && it.peer.as_ref() == Some(&session.peer))
-        };
-        let sends_nothing = session.prefixes_sent == 0 && has(AnnouncementReason::FamilyNotSent);
-        if has(AnnouncementReason::AwaitingTurn) {
-            Progress::Waiting
-        } else if session.state != SessionState::Established || sends_nothing {
-            Progress::Failing
-        } else {
-            Progress::Working
-        }
-    };
-    status.bgp.iter().flat_map(|bgp| &bgp.sessions).map(|session| (session.peer.clone(), read(session))).collect()
 }
 
 /// Gives out the turns. It only measures time, so a new operator can start with the default.

@@ -112,3 +112,26 @@ pub enum FamilyPolicy {
     /// Both families or none.
     RequireDualStack,
 }
+
+/// The value of the Service annotation `lbstack.dev/fast-failover`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FastFailoverAnnotation {
+    /// Every pod of the Service may be marked.
+    Include,
+    /// No pod of the Service may be marked.
+    Exempt,
+    /// Neither `true` nor `false`. It exempts the pods too, because the author may have meant that.
+    Invalid,
+}
+
+impl FastFailoverAnnotation {
+    /// Parses the value, ignoring case and surrounding spaces.
+    #[must_use]
+    pub fn parse(value: &str) -> Self {
+        match value.trim().to_ascii_lowercase().as_str() {
+            "true" => Self::Include,
+            "false" => Self::Exempt,
+            _ => Self::Invalid,
+        }
+    }
+}

@@ -45,6 +45,12 @@ impl ServiceKey {
         Self { text: Arc::from(text), hash: hasher.finish() }
     }
 
+    /// The Service behind `spec.apiServer`, in the operator's namespace.
+    #[must_use]
+    pub fn of_api_server(namespace: &str) -> Self {
+        Self::new(namespace, crds::names::object::API_SERVER)
+    }
+
     /// The namespace.
     #[must_use]
     pub fn namespace(&self) -> &str {

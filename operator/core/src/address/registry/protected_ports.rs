@@ -2,7 +2,7 @@
 
 use crate::address::input::facts::Protocol::{Sctp, Tcp, Udp};
 use crate::address::input::facts::{Protocol, ServicePort};
-use crate::stack::children::daemonset::{GOSSIP_PORT, METRICS_PORT};
+use crate::cluster::{GOSSIP_PORT, METRICS_PORT};
 use crds::IPAddressPoolSpec;
 use crds::configuration::SpeakerSettings;
 use crds::ip_address_pool::{PortProtocol, ProtectedPort};

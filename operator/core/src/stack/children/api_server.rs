@@ -102,7 +102,7 @@ impl ApiServers {
 
     /// Why an address does not lead to an API server. Unlike for other Services, no reason is a normal state here.
     pub(crate) fn problem(&self, settings: &ApiServerSettings, holdings: &Holdings) -> Option<String> {
-        let key = service_key(&settings.namespace);
+        let key = ServiceKey::of_api_server(&settings.namespace);
         let why = |address: &IpAddr| {
             if self.endpoints(*address).next().is_none() {
                 return Some(self.why_no_endpoints(*address));
@@ -146,12 +146,6 @@ pub fn fix(reason: AnnouncementReason) -> Option<&'static str> {
     (needs_endpoints || reason == AnnouncementReason::EndpointsDown).then_some(fix)
 }
 
-/// The API server's Service in the operator's namespace.
-#[must_use]
-pub fn service_key(namespace: &str) -> ServiceKey {
-    ServiceKey::new(namespace, API_SERVER)
-}
-
 fn service(ownership: &Ownership, settings: &ApiServerSettings, ports: &[Value]) -> Child {
     let facts = service_facts(settings);
     let spec = json!({
@@ -173,7 +167,7 @@ fn service(ownership: &Ownership, settings: &ApiServerSettings, ports: &[Value])
 pub(crate) fn service_facts(settings: &ApiServerSettings) -> ServiceFacts {
     let addresses: Vec<_> = settings.addresses.iter().map(IpAddr::to_string).collect();
     ServiceFacts {
-        key: service_key(&settings.namespace),
+        key: ServiceKey::of_api_server(&settings.namespace),
         load_balancer: true,
         // With a class, other load balancers such as k3s' ServiceLB leave the Service alone.
         class: Some(LOAD_BALANCER_CLASS.to_owned()),

@@ -6,20 +6,14 @@
 //! The pod declares no ports and its probes use a Unix socket, so the old and the new pod can overlap during a rollout
 //! (`maxSurge: 1`). The pod template does not name the stack, so renaming a stack restarts no speaker.
 
+use crate::cluster::{GOSSIP_PORT, METRICS_PORT, placement};
 use crate::stack::object::{Child, Kind, Ownership};
 use crds::LoadBalancerStackSpec;
 use crds::names::{annotation, label, object};
 use crds::stack::SpeakersSpec;
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
 
-/// The default of `spec.speakers.ports.metrics`.
-pub const METRICS_PORT: u16 = 7947;
-/// The default of `spec.speakers.ports.gossip`.
-pub const GOSSIP_PORT: u16 = 7945;
-/// The label with a node's operating system.
-pub(crate) const OS_LABEL: &str = "kubernetes.io/os";
 /// The speaker's flag for the gossip port.
 const GOSSIP_FLAG: &str = "--gossip-port=";
 /// How long a speaker may take to hand its addresses over and withdraw its routes.
@@ -120,7 +114,6 @@ pub fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
         "priorityClassName": spec.priority_class_name.as_deref().unwrap_or("system-node-critical"),
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
-        "tolerations": tolerations(spec),
         "containers": [container(spec, own)],
         "volumes": [
             {"name": "run", "emptyDir": {"medium": "Memory"}},
@@ -135,14 +128,7 @@ pub fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
     if !secrets.is_empty() {
         pod["imagePullSecrets"] = json!(secrets);
     }
-    // Speakers run only on Linux, and other nodes often have no taint to keep them off.
-    let mut selector = BTreeMap::from([(OS_LABEL.to_owned(), "linux".to_owned())]);
-    selector.extend(spec.node_selector.clone().unwrap_or_default());
-    pod["nodeSelector"] = json!(selector);
-    if let Some(affinity) = affinity(spec) {
-        pod["affinity"] = affinity;
-    }
-    pod
+    placement::apply(spec, pod)
 }
 
 /// The speakers' metrics port, or 0 for none.
@@ -220,39 +206,6 @@ fn pull_secrets(spec: &SpeakersSpec, own: &OwnPod) -> Vec<Value> {
         return own.pull_secrets.iter().map(|name| json!({"name": name})).collect();
     }
     spec.image_pull_secrets.iter().map(|secret| json!(secret)).collect()
-}
-
-/// The control-plane toleration and the user's. The DaemonSet controller adds those for unhealthy nodes.
-fn tolerations(spec: &SpeakersSpec) -> Vec<Value> {
-    let mut tolerations = Vec::new();
-    if spec.control_plane.unwrap_or(true) {
-        tolerations.push(json!({"key": label::CONTROL_PLANE, "operator": "Exists"}));
-    }
-    tolerations.extend(spec.tolerations.iter().map(|toleration| json!(toleration)));
-    tolerations
-}
-
-/// The user's affinity. With `controlPlane: false`, every term also excludes control-plane nodes, tainted or not.
-fn affinity(spec: &SpeakersSpec) -> Option<Value> {
-    let mut affinity = spec.affinity.as_ref().map(|affinity| json!(affinity));
-    if spec.control_plane.unwrap_or(true) {
-        return affinity;
-    }
-    let keep_off = json!({"key": label::CONTROL_PLANE, "operator": "DoesNotExist"});
-    let whole = affinity.get_or_insert_with(|| json!({}));
-    let required = &mut whole["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    match required["nodeSelectorTerms"].as_array_mut() {
-        Some(terms) => {
-            for term in terms {
-                match term["matchExpressions"].as_array_mut() {
-                    Some(expressions) => expressions.push(keep_off.clone()),
-                    None => term["matchExpressions"] = json!([keep_off]),
-                }
-            }
-        }
-        None => *required = json!({"nodeSelectorTerms": [{"matchExpressions": [keep_off]}]}),
-    }
-    affinity
 }
 
 #[cfg(test)]

@@ -3,9 +3,9 @@
 //! A session is wanted for each peer on each counted Node ([`Fleet::wanted`]) that the peer selects. The count starts
 //! from the configuration, so a speaker that reports nothing cannot make the stack look healthy.
 
-use crate::cluster::Node;
+use crate::cluster::{Node, Progress};
 use crate::reach::Reach;
-use crate::stack::rollout::{Participant, Progress};
+use crate::stack::rollout::Participant;
 use crate::stack::status::fleet::Fleet;
 use crate::text::named;
 use crds::configuration::Content;

@@ -1,7 +1,7 @@
 //! Annotations that are meant for a load balancer but that lbstack does not read, and the right key for each.
 
 use super::{Annotations, NAMES, annotation, is_read};
-use crate::dead_pods::FastFailoverAnnotation;
+use crate::address::input::facts::FastFailoverAnnotation;
 
 /// Keys under our prefix or MetalLB's that ask nothing of the allocator. MetalLB writes the last two itself.
 const HARMLESS: [&str; 7] = [

@@ -86,7 +86,7 @@ fn problem_names_the_first_missing_link() {
     );
     assert!(problem("192.0.2.2", "2001:db8::240", &holdings).contains("has an IPv6 InternalIP"));
     assert!(problem("192.0.2.1", ADDRESS, &holdings).contains("does not hold it yet"));
-    let (address, service) = (ADDRESS.parse().unwrap(), service_key("lb"));
+    let (address, service) = (ADDRESS.parse().unwrap(), ServiceKey::of_api_server("lb"));
     holdings.by_address.insert(address, vec![service.clone()]);
     assert_eq!(problem("192.0.2.1", ADDRESS, &holdings), "");
     let reason = "NoLocalEndpoints".to_owned();

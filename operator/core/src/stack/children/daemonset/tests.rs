@@ -145,7 +145,7 @@ fn control_planes_are_tolerated_or_avoided_by_one_boolean() {
 #[test]
 fn speakers_run_on_dedicated_k3s_and_rke2_servers_only_for_the_api_servers_address() {
     use crate::cluster::Node;
-    use crate::stack::status::fleet::takes_speaker;
+    use crate::cluster::placement::takes_speaker;
     let server = Node::read(&json!({
         "metadata": {"labels": {"kubernetes.io/os": "linux", label::CONTROL_PLANE: "true"}},
         "spec": {"taints": [

@@ -4,9 +4,8 @@
 //! [`without_pool`] restores what users wrote before a configuration is validated again.
 
 use super::AcceptInput;
-use crate::address::Blocker;
 use crate::address::input::notation;
-use crate::stack::children::api_server::service_key;
+use crate::address::{Blocker, ServiceKey};
 use crate::stack::error::ErrorCollector;
 use crds::condition::Reason;
 use crds::configuration::{AcceptedPool, ApiServerSettings, Content};
@@ -67,7 +66,7 @@ fn held_by_another(address: IpAddr, input: &AcceptInput<'_>) -> Option<String> {
     if input.present.api_server.as_ref().is_some_and(|active| active.addresses.contains(&address)) {
         return None;
     }
-    let own = service_key(input.namespace);
+    let own = ServiceKey::of_api_server(input.namespace);
     let holder = input.holders.get(&address)?.iter().find(|holder| **holder != own)?;
     Some(format!("Service {holder} holds it; choose a free address, or give that Service another one first"))
 }
@@ -75,7 +74,10 @@ fn held_by_another(address: IpAddr, input: &AcceptInput<'_>) -> Option<String> {
 /// The allocator never gives the Service an address of a Node or a gateway. An address that is only on an interface is
 /// accepted, because kube-vip binds it there until it is removed.
 fn used_by_host(address: IpAddr, input: &AcceptInput<'_>) -> Option<String> {
-    let is_held = input.holders.get(&address).is_some_and(|holders| holders.contains(&service_key(input.namespace)));
+    let is_held = input
+        .holders
+        .get(&address)
+        .is_some_and(|holders| holders.contains(&ServiceKey::of_api_server(input.namespace)));
     let host = input.hosts.get(&address).filter(|host| !is_held && !matches!(host, Blocker::Interface { .. }))?;
     Some(format!("{host}; choose an address that no host has, so that it can move between the nodes"))
 }
@@ -88,7 +90,7 @@ pub(super) fn add_pool(content: &mut Content) {
         pool.spec.exclude.extend(listed);
     }
     let addresses: Vec<_> = settings.addresses.iter().map(IpAddr::to_string).collect();
-    let service = service_key(&settings.namespace).to_string();
+    let service = ServiceKey::of_api_server(&settings.namespace).to_string();
     let spec = IPAddressPoolSpec {
         reservations: vec![Reservation { service, addresses: addresses.clone() }],
         addresses,

@@ -429,7 +429,7 @@ fn api_server_address_counts_for_ready_but_not_its_full_pool_or_the_exclude_labe
     content.pools = vec![crds::configuration::AcceptedPool { name: "apiServer".to_owned(), ..Default::default() }];
     (world.fleet.is_excluded, world.policy) = (true, ReadyPolicy::Strict);
     let holdings = world.holdings.as_mut().unwrap();
-    holdings.by_address.insert(address, vec![crate::stack::children::api_server::service_key("lb")]);
+    holdings.by_address.insert(address, vec![ServiceKey::of_api_server("lb")]);
     holdings.pools.insert("apiServer".to_owned(), PoolCounters { assigned_v4: 1, total_v4: 1, ..Default::default() });
     let StackState::Broken(cause) = world.stack_state() else { panic!("{:?}", world.stack_state()) };
     assert!(cause.message.contains("no API server runs on a Node"), "{}", cause.message);

@@ -1,4 +1,5 @@
 use super::*;
+use crate::cluster::Taint;
 use crds::names::annotation;
 use serde_json::json;
 

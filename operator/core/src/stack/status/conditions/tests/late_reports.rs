@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::address::Announcements;
-use crate::stack::rollout::{self, Participant};
+use crate::stack::rollout::Participant;
 use crate::stack::status::kstatus::{Debouncer, Ready};
 use crate::testing::epoch;
 use crds::SpeakerStatus;
@@ -55,7 +55,7 @@ fn state(commit: Commit, seen: [[usize; 3]; 2]) -> StackState {
         is_live: true,
         is_counted: node < 2,
         configuration: direct[node].configuration.unwrap(),
-        sessions: rollout::progress(&direct[node]),
+        sessions: crate::cluster::progress(&direct[node]),
     });
     let nodes = NODES.map(|name| Node { name: name.into(), ..Node::default() });
     let reported = NODES.into_iter().zip(direct).map(|(node, status)| (node.into(), status.bgp.unwrap().sessions));
