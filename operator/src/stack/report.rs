@@ -97,13 +97,25 @@ pub(crate) struct Reporter {
 struct ActiveStack {
     uid: String,
     debounce: Debouncer,
-    is_working: bool,
-    /// The stack has been `Reconciling` since its creation.
-    is_first_install: bool,
+    phase: Phase,
     /// The number of the latest configuration that was Ready.
     proved: Option<u64>,
     source_due: Option<Instant>,
     source: Option<Source>,
+}
+
+/// Whether the active stack is applying a change.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    /// The stack has been `Reconciling` since its creation, so no earlier configuration is at risk.
+    Installing,
+    /// The install works. It resumes if the next reconcile finds that the status does not show this yet.
+    Installed,
+    /// A change has begun, and does not work yet.
+    Changing,
+    /// No change is in progress, so a problem is a failure.
+    #[default]
+    Steady,
 }
 
 impl Reporter {
@@ -140,9 +152,10 @@ impl Reporter {
     /// Reports on the active stack.
     pub(crate) async fn stack(&mut self, cache: &mut Cache, stack: &Stack, outcome: &Outcome<'_>, now: Now) -> Wake {
         self.begin(stack, outcome);
+        let is_working = matches!(self.active.phase, Phase::Installing | Phase::Changing);
         let mut wake = Wake::default();
         // A restart on an unchanged cluster must not write a status from incomplete data.
-        if !self.active.is_working && !outcome.has_seen_all && self.sync_deadline > Instant::now() {
+        if !is_working && !outcome.has_seen_all && self.sync_deadline > Instant::now() {
             wake.at(self.sync_deadline);
             return wake;
         }
@@ -173,10 +186,9 @@ impl Reporter {
             has_node_rules: daemonset.is_some_and(node_rules::is_enabled),
             holdings: outcome.holdings.as_deref(),
             policy: policy(stack, outcome),
-            is_working: self.active.is_working,
-            is_unproved: !self.has_proved(outcome.active) && !self.active.is_first_install,
-            awaits_new: self.active.is_working
-                && self.progress_since.is_none_or(|since| since + ANNOUNCE_GRACE > Instant::now()),
+            is_working,
+            is_unproved: !self.has_proved(outcome.active) && self.active.phase != Phase::Installing,
+            awaits_new: is_working && self.progress_since.is_none_or(|since| since + ANNOUNCE_GRACE > Instant::now()),
         };
         let mut report = report(stack, outcome, &observed_state);
         report.source = source;
@@ -199,18 +211,22 @@ impl Reporter {
     fn begin(&mut self, stack: &Stack, outcome: &Outcome<'_>) {
         let shown = stack.status.configuration.as_ref().map(|shown| shown.number);
         let is_unseen = stack.status.observed_generation <= Some(0);
+        let is_reconciling = report::is_reconciling(&stack.status);
         if self.active.uid != stack.uid {
-            let proved =
-                shown.filter(|_| report::ready(&stack.status) == Ready::True && !report::is_reconciling(&stack.status));
-            self.active =
-                ActiveStack { uid: stack.uid.clone(), proved, is_first_install: is_unseen, ..ActiveStack::default() };
+            let proved = shown.filter(|_| report::ready(&stack.status) == Ready::True && !is_reconciling);
+            let phase = if is_unseen { Phase::Installing } else { Phase::Steady };
+            self.active = ActiveStack { uid: stack.uid.clone(), proved, phase, ..ActiveStack::default() };
         }
-        self.active.is_first_install &= is_unseen || report::is_reconciling(&stack.status);
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let is_undecided = report::ready(&stack.status) == Ready::Unknown;
         let is_changing =
             outcome.has_written || outcome.is_superseded || outcome.active.is_some_and(|it| Some(it.number) != shown);
-        self.active.is_working |= is_changing || is_new || is_undecided || report::is_reconciling(&stack.status);
+        self.active.phase = match self.active.phase {
+            Phase::Installing | Phase::Installed if is_unseen || is_reconciling => Phase::Installing,
+            Phase::Installing | Phase::Changing => Phase::Changing,
+            _ if is_changing || is_new || is_undecided || is_reconciling => Phase::Changing,
+            Phase::Installed | Phase::Steady => Phase::Steady,
+        };
     }
 
     /// Whether the stack has been Ready with this configuration.
@@ -226,7 +242,8 @@ impl Reporter {
         }
         self.progress_since = None;
         if let StackState::Good(_) = report.stack_state {
-            (self.active.is_working, self.active.proved) = (false, report.configuration.map(|it| it.number));
+            self.active.phase = if self.active.phase == Phase::Installing { Phase::Installed } else { Phase::Steady };
+            self.active.proved = report.configuration.map(|it| it.number);
         }
         None
     }
