@@ -6,7 +6,8 @@ mod stack;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::{Metric, Registry};
+use prometheus_client::registry::Registry;
+use runtime::metrics::register as add;
 
 /// All metrics of the operator.
 pub struct Metrics {
@@ -37,13 +38,6 @@ impl Metrics {
         self.stack.reset_gauges();
         self.services.reset_gauges();
     }
-}
-
-/// Creates and registers a metric.
-fn add<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
-    let metric = M::default();
-    registry.register(name, help, metric.clone());
-    metric
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ pub(super) fn unmet(
             .get(key)
             .map(|outcome| &outcome.allocation)
             .filter(|_| request(old, key) == request(new, key));
-        let is_new = |remark: &&String| former.is_none_or(|former| !former.ignored().contains(remark));
-        let ignored: Vec<_> = allocation.ignored().iter().filter(is_new).collect();
+        let is_new = |remark: &&String| former.is_none_or(|former| !former.notes().ignored.contains(remark));
+        let ignored: Vec<_> = allocation.notes().ignored.iter().filter(is_new).collect();
         let starts_waiting =
             allocation.waits_for().is_some() && former.is_none_or(|former| former.waits_for().is_none());
         let is_edited = old.services.get(key).is_none_or(|former| former.facts != service.facts);

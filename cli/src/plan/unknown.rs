@@ -1,8 +1,9 @@
 //! What a plan does not know, as its output shows it.
 
 use crds::configuration::{AcceptedPool, Content};
+use operator_core::reach::compare::includes;
 use operator_core::simulation::Decision;
-use operator_core::stack::configuration::approval::losses::{PoolChange, includes, pool_changes};
+use operator_core::stack::configuration::approval::losses::{PoolChange, pool_changes};
 use serde::Serialize;
 
 use super::announcements::content_of;

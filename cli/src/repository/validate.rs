@@ -159,7 +159,8 @@ fn check_cluster(contents: Contents, namespace: Option<&str>, schemas: &mut Sche
     desired.report_evaluation(&decision.evaluation);
     if decision.configuration.is_some() && !desired.has_errors() && desired.apps.malformed.is_empty() {
         let warnings = decision.services.iter().flat_map(|(key, outcome)| {
-            let mut messages = [outcome.allocation.disagreements(), outcome.allocation.ignored()].concat();
+            let notes = outcome.allocation.notes();
+            let mut messages = [notes.disagreements.as_slice(), &notes.ignored].concat();
             if let Allocation::Waiting(waiting) = &outcome.allocation {
                 messages.push(format!("would get no address: {}", waiting.refusal.message));
             }

@@ -7,7 +7,7 @@ use futures::stream::{BoxStream, select_all};
 use k8s_openapi::api::{core::v1 as core, discovery::v1 as discovery};
 use kube::api::ApiResource;
 use kube::runtime::watcher::Event;
-use kube::{Api, Resource, ResourceExt as _};
+use kube::{Api, ResourceExt as _};
 use operator_core::dead_pods::{Cluster, Key, Service, Slice};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,8 +34,8 @@ pub(super) type Change = Box<dyn FnOnce(&mut Cache) + Send>;
 
 pub(super) fn changes(context: &Context, stores: &Stores) -> BoxStream<'static, Change> {
     let client = || context.client.clone();
-    let services = Api::all_with(client(), &kind::<core::Service>());
-    let slices = Api::all_with(client(), &kind::<discovery::EndpointSlice>());
+    let services = Api::all_with(client(), &ApiResource::erase::<core::Service>(&()));
+    let slices = Api::all_with(client(), &ApiResource::erase::<discovery::EndpointSlice>(&()));
     let watches: [_; KINDS] = [
         stores.nodes.snapshots().map(|all| listed("Node", all, |cluster| &mut cluster.nodes)).boxed(),
         stores.speakers.snapshots().map(|all| listed("Speaker", all, |cluster| &mut cluster.speakers)).boxed(),
@@ -43,10 +43,6 @@ pub(super) fn changes(context: &Context, stores: &Stores) -> BoxStream<'static, 
         watch_kind(slices, "EndpointSlice", Slice::read, |cluster| &mut cluster.slices),
     ];
     select_all(watches).boxed()
-}
-
-fn kind<K: Resource<DynamicType = ()>>() -> ApiResource {
-    ApiResource::erase::<K>(&())
 }
 
 /// Replaces one map of the cluster with a complete list.

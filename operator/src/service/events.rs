@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
 use operator_core::address::input::view::ObservedStatus;
-use operator_core::address::status::allocation::Risk;
+use operator_core::address::status::allocation::{Notes, Risk};
 use operator_core::address::{Allocation, ServiceKey, Yielded};
 use std::net::IpAddr;
 
@@ -59,13 +59,12 @@ pub(crate) fn for_change(
         events.extend(for_allocation(allocation, gains));
         let known = before.allocated.as_ref().map_or("", |condition| condition.message.as_str());
         // Each note is emitted once: the stored condition lists the notes that were already reported.
-        for (reason, notes) in
-            [(ANNOTATIONS_DISAGREE, allocation.disagreements()), (REQUEST_IGNORED, allocation.ignored())]
-        {
+        let Notes { disagreements, ignored, risks, .. } = allocation.notes();
+        for (reason, notes) in [(ANNOTATIONS_DISAGREE, disagreements), (REQUEST_IGNORED, ignored)] {
             let new = notes.iter().filter(|note| !known.contains(*note));
             events.extend(new.map(|note| ServiceEvent::new(EventType::Warning, reason, "Read", note)));
         }
-        let new = allocation.risks().iter().filter(|risk| !known.contains(&risk.sentence()));
+        let new = risks.iter().filter(|risk| !known.contains(&risk.sentence()));
         events.extend(new.map(at_risk));
     }
     let is_new = change.addresses.is_some();

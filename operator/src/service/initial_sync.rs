@@ -61,7 +61,7 @@ impl InitialSync {
 /// Tracks the objects of one kind across relists.
 ///
 /// Missing objects are reported only when a list is complete, so a failed list never looks like an empty one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Listing<K> {
     known: BTreeSet<K>,
     /// The objects of the list in progress.
@@ -78,12 +78,6 @@ pub(crate) enum Step<K, T> {
     Listed(Vec<K>),
     /// A list has started.
     Started,
-}
-
-impl<K> Default for Listing<K> {
-    fn default() -> Self {
-        Self { known: BTreeSet::new(), seen: None }
-    }
 }
 
 impl<K: Ord + Clone> Listing<K> {

@@ -74,10 +74,8 @@ pub(crate) async fn prepare(
     }
     if errors.is_empty() {
         for here in &mut todo {
-            let tried = try_step(writer, here, observed, settled, &mut errors).await;
-            if let Err(error) = tried {
-                let run = Run { objects: here.objects, is_done: false, failure: Some(error.to_string()) };
-                applied.runs.insert(here.step, run);
+            if let Err(error) = try_step(writer, here, observed, settled, &mut errors).await {
+                applied.fail(here.step, error.to_string());
                 return None;
             }
         }

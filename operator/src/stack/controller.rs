@@ -29,7 +29,7 @@ use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, Owner, Ownership, is_leaving, is_ours};
 use operator_core::stack::rollout::Stager;
 use operator_core::stack::status::kstatus::Cause;
-use operator_core::stack::status::observed::{ApplyResults, Run};
+use operator_core::stack::status::observed::ApplyResults;
 use operator_core::stack::status::report::Now;
 use operator_core::stack::status::update::ConditionUpdate;
 use std::collections::BTreeMap;
@@ -128,7 +128,7 @@ impl Controller {
         };
         let now = Instant::now();
         let wall = k8s_openapi::jiff::Timestamp::now();
-        let stack = self.elect(&mut wake, wall).await;
+        let stack = self.elect(wall).await;
         if let Some(stack) = &stack {
             tracing::Span::current().record("stack", stack.name.as_str());
         }
@@ -141,7 +141,7 @@ impl Controller {
         };
         let mut applied = ApplyResults::default();
         let mut has_written = self.define(&ownership, &mut applied).await.unwrap_or_else(|failure| {
-            applied.runs.insert(StepName::Definitions, Run { failure: Some(failure), ..Run::default() });
+            applied.fail(StepName::Definitions, failure);
             false
         });
         let is_suspended = stack.as_ref().is_some_and(|stack| stack.is_suspended);
@@ -170,12 +170,13 @@ impl Controller {
         };
         let now = Now { instant: Instant::now().into_std(), wall };
         if let Some(stack) = &stack {
-            wake.at(self.reporter.stack(&mut self.cache, stack, &outcome, now).await.0);
+            self.reporter.stack(&mut self.cache, stack, &outcome, now).await;
         } else {
             self.context.metrics.stack.set_conditions(&[]);
         }
         let is_proved = stack.is_none() || self.reporter.has_proved(outcome.active);
-        wake.at(self.reporter.objects(&mut self.cache, &outcome, is_proved, now).await.0);
+        self.reporter.objects(&mut self.cache, &outcome, is_proved, now).await;
+        wake.at(self.reporter.wake.0.take());
         wake
     }
 
@@ -214,7 +215,7 @@ impl Controller {
     }
 
     /// Elects the active stack, and reports on each other stack why it is not active.
-    async fn elect(&mut self, wake: &mut Wake, wall: k8s_openapi::jiff::Timestamp) -> Option<Stack> {
+    async fn elect(&mut self, wall: k8s_openapi::jiff::Timestamp) -> Option<Stack> {
         let stacks: Vec<_> = self.cache.all(Watched::Stacks).cloned().collect();
         let mut active = None;
         for (role, object) in elect(&stacks, &self.context.namespace).into_iter().zip(&stacks) {
@@ -225,7 +226,7 @@ impl Controller {
                     let now = Now { instant: Instant::now().into_std(), wall };
                     let stack = Stack::read(object);
                     let cause = Cause::new(reason, message);
-                    wake.at(self.reporter.inactive_stack(&mut self.cache, &stack, cause, now).await.0);
+                    self.reporter.inactive_stack(&mut self.cache, &stack, cause, now).await;
                 }
             }
         }

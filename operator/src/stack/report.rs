@@ -42,7 +42,7 @@ use operator_core::stack::status::report::{self, Now, Report};
 use operator_core::stack::status::sessions::Sessions;
 use operator_core::stack::status::source::flux_owner;
 use operator_core::stack::status::update::ConditionUpdate;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,6 +90,8 @@ pub(crate) struct Reporter {
     obstacles: Obstacles,
     progress_since: Option<Instant>,
     active: ActiveStack,
+    /// When a status needs another reconcile. The controller takes it after each one.
+    pub(crate) wake: Wake,
 }
 
 /// The state that starts over when another stack becomes active.
@@ -130,14 +132,15 @@ impl Reporter {
             obstacles: Obstacles::default(),
             progress_since: None,
             active: ActiveStack::default(),
+            wake: Wake::default(),
         }
     }
 
     /// Reports on a stack that is not active, because another one is or because it is in the wrong namespace.
-    pub(crate) async fn inactive_stack(&mut self, cache: &mut Cache, stack: &Stack, cause: Cause, now: Now) -> Wake {
+    pub(crate) async fn inactive_stack(&mut self, cache: &mut Cache, stack: &Stack, cause: Cause, now: Now) {
         let report = blank(stack, StackState::NotActive(cause));
         let (wanted, _) = report::status(&stack.status, &report, &mut Debouncer::default(), now);
-        self.write(cache, stack, &wanted).await
+        self.write(cache, stack, &wanted).await;
     }
 
     /// Reports that the speakers of a deleted stack keep running. The event is on their DaemonSet, as the stack is gone.
@@ -150,29 +153,27 @@ impl Reporter {
     }
 
     /// Reports on the active stack.
-    pub(crate) async fn stack(&mut self, cache: &mut Cache, stack: &Stack, outcome: &Outcome<'_>, now: Now) -> Wake {
+    pub(crate) async fn stack(&mut self, cache: &mut Cache, stack: &Stack, outcome: &Outcome<'_>, now: Now) {
         self.begin(stack, outcome);
         let is_working = matches!(self.active.phase, Phase::Installing | Phase::Changing);
-        let mut wake = Wake::default();
         // A restart on an unchanged cluster must not write a status from incomplete data.
         if !is_working && !outcome.has_seen_all && self.sync_deadline > Instant::now() {
-            wake.at(self.sync_deadline);
-            return wake;
+            return self.wake.at(self.sync_deadline);
         }
         let daemonset = cache.get(Watched::Objects(Kind::DaemonSet), &self.context.namespace, SPEAKER);
         let nodes = observe::nodes(cache, outcome.holdings.as_deref());
         let mut fleet = fleet(cache, &nodes, daemonset, stack, now);
         fleet.awaits_operator = outcome.is_superseded;
         match daemonset.filter(|_| !fleet.missing.is_empty() || !fleet.is_rolled_out) {
-            Some(set) => fleet.obstacles = self.obstacles.poll(&self.context, set, &fleet.wanted, &mut wake).await,
+            Some(set) => fleet.obstacles = self.obstacles.poll(&self.context, set, &fleet.wanted, &mut self.wake).await,
             None => self.obstacles = Obstacles::default(),
         }
         let sessions = outcome.active.map_or_else(Sessions::default, |configuration| {
             Sessions::count(&configuration.content, &nodes, &fleet, &observe::sessions(cache))
                 .with_rollout(&observe::participants(cache, &nodes))
         });
-        wake.at(fleet.look_again.map(|left| Instant::now() + left.unsigned_abs()));
-        let source = self.source(stack, &mut wake).await;
+        self.wake.at(fleet.look_again.map(|left| Instant::now() + left.unsigned_abs()));
+        let source = self.source(stack).await;
         let (acting, partly_connected) = (observe::acting(cache), observe::partly_connected(cache));
         let observed_state = ObservedState {
             stack: &stack.object,
@@ -197,14 +198,12 @@ impl Reporter {
         let (wanted, look_again) = report::status(&stack.status, &report, &mut self.active.debounce, now);
         self.context.metrics.stack.set_conditions(&wanted.conditions);
         self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
-        wake.at(look_again.map(Instant::from_std));
+        self.wake.at(look_again.map(Instant::from_std));
         if let Some(until) = self.hold_back(&report) {
-            wake.at(until);
-            return wake;
+            return self.wake.at(until);
         }
-        wake.at(self.progress_since.map(|since| since + ANNOUNCE_GRACE).filter(|until| *until > Instant::now()));
-        wake.at(self.write(cache, stack, &wanted).await.0);
-        wake
+        self.wake.at(self.progress_since.map(|since| since + ANNOUNCE_GRACE).filter(|until| *until > Instant::now()));
+        self.write(cache, stack, &wanted).await;
     }
 
     /// Determines whether a change is in progress, including one that the previous leader started.
@@ -248,7 +247,7 @@ impl Reporter {
         None
     }
 
-    async fn source(&mut self, stack: &Stack, wake: &mut Wake) -> Option<Source> {
+    async fn source(&mut self, stack: &Stack) -> Option<Source> {
         let of = flux_owner(&stack.object)?;
         let is_new = stack.status.observed_generation != Some(stack.generation);
         let before = self.active.source.as_ref().or(stack.status.source.as_ref());
@@ -259,49 +258,40 @@ impl Reporter {
                 Some(operator_core::stack::status::source::source(&of, kustomization.as_ref(), before, is_new));
             self.active.source_due = Some(now + SOURCE_PERIOD);
         }
-        wake.at(self.active.source_due);
+        self.wake.at(self.active.source_due);
         self.active.source.clone()
     }
 
     /// Writes a stack's status if it differs and [`SPACING`] has passed.
-    async fn write(&mut self, cache: &mut Cache, stack: &Stack, wanted: &LoadBalancerStackStatus) -> Wake {
+    async fn write(&mut self, cache: &mut Cache, stack: &Stack, wanted: &LoadBalancerStackStatus) {
         if *wanted == stack.status {
             if let Some(before) = self.unanswered.remove(&stack.uid) {
                 self.emit_events(stack, &before, wanted);
             }
-            return Wake::default();
+            return;
         }
         if let Some(until) = self.too_early(&stack.uid) {
-            return Wake(Some(until));
+            return self.wake.at(until);
         }
-        // Serializing cannot fail, because the type has only string keys.
-        let value = serde_json::to_value(wanted).unwrap_or_default();
-        match self.writer.status(&stacks(), &stack.object, &value).await {
+        match self.writer.status(&stacks(), &stack.object, &json!(wanted)).await {
             Ok(written) => {
                 self.written.insert(stack.uid.clone(), Instant::now());
                 let is_edited = cache.wrote(Watched::Stacks, written);
                 let before = self.unanswered.remove(&stack.uid);
                 self.emit_events(stack, before.as_ref().unwrap_or(&stack.status), wanted);
-                Wake(is_edited.then(Instant::now))
+                self.wake.at(is_edited.then(Instant::now));
             }
-            Err(error) if error.is_not_found() => Wake::default(),
+            Err(error) if error.is_not_found() => {}
             Err(error) => {
                 tracing::info!(%error, "cannot write the stack's status; retrying");
                 self.unanswered.entry(stack.uid.clone()).or_insert_with(|| stack.status.clone());
-                Wake(Some(Instant::now() + RETRY))
+                self.wake.at(Instant::now() + RETRY);
             }
         }
     }
 
     /// Reports on each configuration object whether it is active. `is_proved` says that the configuration has been Ready.
-    pub(crate) async fn objects(
-        &mut self,
-        cache: &mut Cache,
-        outcome: &Outcome<'_>,
-        is_proved: bool,
-        now: Now,
-    ) -> Wake {
-        let mut wake = Wake::default();
+    pub(crate) async fn objects(&mut self, cache: &mut Cache, outcome: &Outcome<'_>, is_proved: bool, now: Now) {
         let results = outcome.evaluation.as_ref().map(|evaluation| evaluation.direct.as_slice());
         self.track_errors(results.unwrap_or_default(), now.instant);
         // An object is not reported as active before its configuration is. Errors are reported regardless, and an
@@ -329,27 +319,24 @@ impl Reporter {
                 holdings: outcome.holdings.as_deref(),
                 content: outcome.active.map(|configuration| &configuration.content),
             };
-            wake.at(debounce_until.map(Instant::from_std));
+            self.wake.at(debounce_until.map(Instant::from_std));
             if let Some(wanted) = object_status::status(known, now.wall) {
-                wake.at(self.write_object(cache, &id, &object, &wanted).await.0);
+                self.write_object(cache, &id, &object, &wanted).await;
             }
         }
-        wake.at(self.objects_elsewhere(cache, now).await.0);
-        wake
+        self.objects_elsewhere(cache, now).await;
     }
 
     /// Reports on the objects in other namespaces that they have no effect there.
-    async fn objects_elsewhere(&mut self, cache: &mut Cache, now: Now) -> Wake {
-        let mut wake = Wake::default();
+    async fn objects_elsewhere(&mut self, cache: &mut Cache, now: Now) {
         for (id, object) in configuration_objects(cache, Watched::Elsewhere) {
             if id.namespace == self.context.namespace || is_leaving(&object) {
                 continue;
             }
             if let Some(wanted) = object_status::wrong_namespace(&id, &object, &self.context.namespace, now.wall) {
-                wake.at(self.write_object(cache, &id, &object, &wanted).await.0);
+                self.write_object(cache, &id, &object, &wanted).await;
             }
         }
-        wake
     }
 
     fn track_errors(&mut self, results: &[DirectResult], now: std::time::Instant) {
@@ -361,22 +348,22 @@ impl Reporter {
         }
     }
 
-    async fn write_object(&mut self, cache: &mut Cache, id: &ObjectId, object: &Value, wanted: &Value) -> Wake {
+    async fn write_object(&mut self, cache: &mut Cache, id: &ObjectId, object: &Value, wanted: &Value) {
         let uid = object["metadata"]["uid"].as_str().unwrap_or_default();
         if let Some(until) = self.too_early(uid) {
-            return Wake(Some(until));
+            return self.wake.at(until);
         }
         match self.writer.status(&resource_of(id.kind), object, wanted).await {
             Ok(written) => {
                 self.written.insert(uid.to_owned(), Instant::now());
                 let is_own = id.namespace == self.context.namespace;
                 let watched = if is_own { Watched::Objects(id.kind) } else { Watched::Elsewhere(id.kind) };
-                Wake(cache.wrote(watched, written).then(Instant::now))
+                self.wake.at(cache.wrote(watched, written).then(Instant::now));
             }
-            Err(error) if error.is_not_found() => Wake::default(),
+            Err(error) if error.is_not_found() => {}
             Err(error) => {
                 tracing::info!(%error, "cannot write the status of a configuration object; retrying");
-                Wake(Some(Instant::now() + RETRY))
+                self.wake.at(Instant::now() + RETRY);
             }
         }
     }

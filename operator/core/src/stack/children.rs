@@ -16,18 +16,18 @@ use crds::names::{label, object};
 use crds::stack::SpeakersSpec;
 use crds::{CommunitySpec, Configuration, LoadBalancerStackSpec};
 use passwords::redacted;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// The Secret for the membership key, without the key. The IO layer generates that once, so it never appears in a plan,
 /// a log or a diff.
 pub(super) fn membership_secret(ownership: &Ownership) -> Child {
-    ownership.child(Kind::Secret, object::MEMBERSHIP_SECRET, Map::new())
+    ownership.child(Kind::Secret, object::MEMBERSHIP_SECRET, json!({}))
 }
 
 /// One object per inline entry, in the order in which they are applied, so that `kubectl get ipaddresspools` shows it.
 /// These objects are only a view: the allocator and the speakers read the accepted configuration.
 pub(super) fn materialised(ownership: &Ownership, spec: &LoadBalancerStackSpec) -> Vec<Child> {
-    let make = |kind, name: &str, spec: Value| ownership.child(kind, name, Map::from_iter([("spec".to_owned(), spec)]));
+    let make = |kind, name: &str, spec: Value| ownership.child(kind, name, json!({"spec": spec}));
     let mut children = Vec::new();
     children.extend(spec.bfd_profiles.iter().map(|one| make(Kind::BFDProfile, &one.name, json!(one.spec))));
     if !spec.communities.is_empty() {
@@ -50,7 +50,7 @@ pub(super) fn config_map(ownership: &Ownership, configuration: &Configuration, t
     if !turns.nodes.is_empty() {
         data[object::TURNS_KEY] = json!(turns).to_string().into();
     }
-    ownership.child(Kind::ConfigMap, object::CONFIGURATION, Map::from_iter([("data".to_owned(), data)]))
+    ownership.child(Kind::ConfigMap, object::CONFIGURATION, json!({"data": data}))
 }
 
 /// The speakers' headless Service. Its EndpointSlices show which are Ready, and where Prometheus can scrape them.
@@ -64,5 +64,5 @@ pub(super) fn headless_service(ownership: &Ownership, speakers: &SpeakersSpec) -
     if let port @ 1.. = daemonset::metrics_port(speakers) {
         spec["ports"] = json!([{"name": "metrics", "port": port}]);
     }
-    ownership.child(Kind::Service, object::SPEAKERS_SERVICE, Map::from_iter([("spec".to_owned(), spec)]))
+    ownership.child(Kind::Service, object::SPEAKERS_SERVICE, json!({"spec": spec}))
 }

@@ -108,10 +108,7 @@ pub fn evaluate(
         namespace: namespace(presence, present),
         direct: &direct,
         present,
-        holders: &holdings.by_address,
-        forgotten: &holdings.forgotten,
-        node_addresses: &holdings.node_addresses,
-        hosts: &holdings.hosts,
+        holdings,
     });
     errors.extend(accepted.errors);
     let spec = merged.filter(|_| errors.is_empty());

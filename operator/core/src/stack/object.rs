@@ -5,7 +5,7 @@
 
 use crate::digest::digest_of;
 use crds::names::{GROUP, VERSION, annotation, label};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::fmt;
 
 crds::string_enum! {
@@ -181,7 +181,7 @@ pub struct Owner {
 impl Ownership {
     /// Builds a child with these top-level fields, such as `spec` or `data`.
     #[must_use]
-    pub fn child(&self, kind: Kind, name: &str, fields: Map<String, Value>) -> Child {
+    pub fn child(&self, kind: Kind, name: &str, mut object: Value) -> Child {
         let mut metadata = json!({
             "name": name,
             "labels": {label::MANAGED_BY: label::MANAGED_BY_OPERATOR},
@@ -198,11 +198,10 @@ impl Ownership {
                 metadata["labels"][label::STACK] = json!(stack);
             }
         }
-        let mut object = fields;
-        object.insert("apiVersion".to_owned(), json!(kind.api_version()));
-        object.insert("kind".to_owned(), json!(kind.as_str()));
-        object.insert("metadata".to_owned(), metadata);
-        Child { id: ObjectId::new(kind, &self.namespace, name), object: Value::Object(object) }.with_digest()
+        object["apiVersion"] = json!(kind.api_version());
+        object["kind"] = json!(kind.as_str());
+        object["metadata"] = metadata;
+        Child { id: ObjectId::new(kind, &self.namespace, name), object }.with_digest()
     }
 }
 

@@ -25,7 +25,7 @@ use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::input::password;
 use operator_core::stack::object::{Kind, ObjectId, Ownership};
 use operator_core::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
-use operator_core::stack::status::observed::{ApplyResults, Run};
+use operator_core::stack::status::observed::ApplyResults;
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
@@ -153,8 +153,7 @@ impl Controller {
             return undone(evaluation);
         }
         if let Err(error) = self.refresh(ownership).await {
-            let run = Run { failure: Some(error), ..Run::default() };
-            applied.runs.insert(StepName::Membership, run);
+            applied.fail(StepName::Membership, error);
             return undone(evaluation);
         }
         let last_good = self.last_good.clone().filter(|(uid, _)| stack.is_some_and(|stack| stack.uid == *uid));
@@ -180,7 +179,7 @@ impl Controller {
                 Ok(true) => plan = plan.with_node_rules(servers.as_ref()),
                 Ok(false) => {}
                 Err(error) => {
-                    applied.runs.insert(StepName::Speakers, Run { failure: Some(error), ..Run::default() });
+                    applied.fail(StepName::Speakers, error);
                     return undone(evaluation);
                 }
             }
@@ -266,10 +265,7 @@ impl Controller {
                 Ok(false) => return false,
                 Err(error) => {
                     match todo.iter().find(|step| !step.children.is_empty()) {
-                        Some(step) => {
-                            let run = Run { objects: step.objects, is_done: false, failure: Some(error) };
-                            _ = applied.runs.insert(step.step, run);
-                        }
+                        Some(step) => applied.fail(step.step, error),
                         None => applied.prune_failure = Some(error),
                     }
                     return false;

@@ -172,7 +172,7 @@ impl Decider<'_> {
         self.accept_ports(key);
         // Clients may still reach the Service through the Nodes' addresses, so they stay until there is a replacement.
         if has_leftover_status && let Allocation::Waiting(waiting) = &mut allocation {
-            (waiting.kept, waiting.terms) = (Kept::Untouched, None);
+            (waiting.kept, waiting.notes.terms) = (Kept::Untouched, None);
         }
         allocation
     }
@@ -284,8 +284,8 @@ impl Decider<'_> {
     fn wait(&mut self, key: &ServiceKey, kept: Vec<Held>, refusal: Refusal) -> Allocation {
         let yielded = self.change(key, &kept, Timestamp::MIN).yielded;
         let kept = if kept.is_empty() { Kept::Nothing } else { Kept::Old(kept) };
-        let Grant { retiring, disagreements, ignored, risks, terms, .. } = self.grant(key, Vec::new());
-        Allocation::Waiting(Waiting { refusal, kept, retiring, disagreements, ignored, risks, yielded, terms })
+        let Grant { retiring, notes, .. } = self.grant(key, Vec::new());
+        Allocation::Waiting(Waiting { refusal, kept, retiring, yielded, notes })
     }
 
     /// Makes `wanted` the current addresses of a Service.
@@ -335,7 +335,9 @@ impl Decider<'_> {
             true => record.facts.status.allocated_message.as_deref().and_then(granted_terms).map(str::to_owned),
             false => self.registry.sharing.digest(key),
         };
-        Grant { terms, ..remarks::grant(self.registry, self.settings, record, held) }
+        let mut grant = remarks::grant(self.registry, self.settings, record, held);
+        grant.notes.terms = terms;
+        grant
     }
 }
 

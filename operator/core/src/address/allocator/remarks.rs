@@ -5,25 +5,25 @@ use super::settings::Settings;
 use crate::address::input::request;
 use crate::address::registry::records::Record;
 use crate::address::registry::{NAMED_PARTNERS, Registry};
-use crate::address::status::allocation::{Grant, Risk};
+use crate::address::status::allocation::{Grant, Notes, Risk};
 use crate::address::{Held, ServiceKey};
 use crds::announcement::AnnouncementReason;
 use std::net::IpAddr;
 
 /// The grant of `held` to a Service, with all remarks but without the sharing terms.
 pub(super) fn grant(registry: &Registry, settings: &Settings, record: &Record, held: Vec<Held>) -> Grant {
-    let mut grant = Grant {
-        retiring: record.retiring.clone(),
+    let notes = Notes {
         disagreements: request::disagreements(&record.facts.annotations),
         ignored: ignored(registry, record),
         risks: record.assigned().flat_map(|address| registry.risks(record, address)).collect(),
-        ..Grant::default()
+        terms: None,
     };
+    let mut grant = Grant { retiring: record.retiring.clone(), notes, ..Grant::default() };
     for held in &held {
         grant.draining |= remark_place(registry, settings, record, held.address, &mut grant.remarks);
         let is_missing = |risk: &Risk| risk.reason == AnnouncementReason::NodeAddressMissing;
         let found = registry.addresses.node_address(held.address);
-        let found = found.filter(|found| found.is_bound || !grant.risks.iter().any(is_missing));
+        let found = found.filter(|found| found.is_bound || !grant.notes.risks.iter().any(is_missing));
         grant.remarks.extend(found.map(|found| found.remark()));
         grant.remarks.extend(partners(registry, &record.facts.key, held.address));
     }

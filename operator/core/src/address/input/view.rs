@@ -172,12 +172,8 @@ impl ServiceView {
     }
 
     fn families(&self) -> Vec<Family> {
-        let named = self.spec.ip_families.iter().filter_map(|name| match name.as_str() {
-            "IPv4" => Some(Family::V4),
-            "IPv6" => Some(Family::V6),
-            _ => None,
-        });
-        let mut families: Vec<Family> = named.collect();
+        let parse = |name: &String| Family::ALL.into_iter().find(|family| family.as_str() == name);
+        let mut families: Vec<Family> = self.spec.ip_families.iter().filter_map(parse).collect();
         if families.is_empty() {
             families = addresses(&self.spec.cluster_ips).into_iter().map(Family::of).collect();
         }
@@ -204,12 +200,8 @@ fn writer(managed: &[ManagedFieldsEntry]) -> Option<String> {
 }
 
 fn port(view: &PortView) -> ServicePort {
-    let protocol = match view.protocol.as_deref() {
-        Some("UDP") => Protocol::Udp,
-        Some("SCTP") => Protocol::Sctp,
-        Some(_) | None => Protocol::Tcp,
-    };
-    ServicePort { protocol, number: view.port }
+    let protocol = Protocol::ALL.iter().copied().find(|it| view.protocol.as_deref() == Some(it.as_str()));
+    ServicePort { protocol: protocol.unwrap_or_default(), number: view.port }
 }
 
 fn address(entry: &LoadBalancerIngress) -> Option<IpAddr> {

@@ -12,7 +12,6 @@ use crate::address::input::facts::{ServiceFacts, ServicePort};
 use crate::address::input::request;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::net::IpAddr;
 
 /// The maximum number of indexed ports per address and per group. A Service can have any number of ports, so the
@@ -43,29 +42,20 @@ struct GroupAddresses {
 }
 
 /// Why two Services may not share an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Clash {
     /// One of them has no sharing key.
+    #[error("both need the annotation allow-shared-ip to share it")]
     NoKey,
     /// Their sharing keys differ.
+    #[error("their allow-shared-ip keys differ")]
     OtherKey,
     /// Their `externalTrafficPolicy` differs, or both are `Local` and their selectors differ.
+    #[error("to share it both must be externalTrafficPolicy Cluster, or Local with the same selector")]
     Backends,
     /// Both have this port.
+    #[error("both have port {0}")]
     Port(ServicePort),
-}
-
-impl fmt::Display for Clash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoKey => f.write_str("both need the annotation allow-shared-ip to share it"),
-            Self::OtherKey => f.write_str("their allow-shared-ip keys differ"),
-            Self::Backends => {
-                f.write_str("to share it both must be externalTrafficPolicy Cluster, or Local with the same selector")
-            }
-            Self::Port(port) => write!(f, "both have port {port}"),
-        }
-    }
 }
 
 /// The sharing terms of all Services, and the addresses that can be joined.

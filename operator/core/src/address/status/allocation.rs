@@ -86,6 +86,13 @@ pub struct Grant {
     pub incomplete: bool,
     /// Further information for the condition's message.
     pub remarks: Vec<String>,
+    /// The end of the condition's message.
+    pub notes: Notes,
+}
+
+/// The findings about a Service, whether it has what it requests or waits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Notes {
     /// One sentence for each pair of conflicting annotations.
     pub disagreements: Vec<String>,
     /// One sentence for each annotation or field that has no effect.
@@ -135,16 +142,10 @@ pub struct Waiting {
     pub kept: Kept,
     /// The old addresses after renumbering.
     pub retiring: Vec<Retiring>,
-    /// One sentence for each pair of conflicting annotations.
-    pub disagreements: Vec<String>,
-    /// One sentence for each annotation or field that has no effect.
-    pub ignored: Vec<String>,
-    /// What is wrong with the addresses that it keeps.
-    pub risks: Vec<Risk>,
     /// An address that it gave up to another Service.
     pub yielded: Option<Yielded>,
-    /// The digest of the Service's sharing terms, or `None` if it does not allow sharing.
-    pub terms: Option<String>,
+    /// The end of the condition's message.
+    pub notes: Notes,
 }
 
 /// The addresses in the status of a waiting Service.
@@ -195,33 +196,14 @@ impl Allocation {
         }
     }
 
-    /// One sentence for each pair of conflicting annotations.
+    /// The findings about the Service. They are empty unless it gets a condition.
     #[must_use]
-    pub fn disagreements(&self) -> &[String] {
+    pub fn notes(&self) -> &Notes {
+        static NONE: Notes = Notes { disagreements: Vec::new(), ignored: Vec::new(), risks: Vec::new(), terms: None };
         match self {
-            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.disagreements,
-            Self::Waiting(waiting) => &waiting.disagreements,
-            Self::LeaveAlone | Self::Disown | Self::Release(_) => &[],
-        }
-    }
-
-    /// One sentence for each annotation or field that has no effect.
-    #[must_use]
-    pub fn ignored(&self) -> &[String] {
-        match self {
-            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.ignored,
-            Self::Waiting(waiting) => &waiting.ignored,
-            Self::LeaveAlone | Self::Disown | Self::Release(_) => &[],
-        }
-    }
-
-    /// What is wrong with the addresses that the Service keeps.
-    #[must_use]
-    pub fn risks(&self) -> &[Risk] {
-        match self {
-            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.risks,
-            Self::Waiting(waiting) => &waiting.risks,
-            Self::LeaveAlone | Self::Disown | Self::Release(_) => &[],
+            Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.notes,
+            Self::Waiting(waiting) => &waiting.notes,
+            Self::LeaveAlone | Self::Disown | Self::Release(_) => &NONE,
         }
     }
 
@@ -243,9 +225,7 @@ impl Grant {
             (true, true) => AllocatedReason::Draining,
             (true, false) => AllocatedReason::Allocated,
         };
-        let message =
-            with(with(show(&self.held, &self.retiring), &self.remarks), self.risks.iter().map(Risk::sentence));
-        let message = with_terms(with(message, self.disagreements.iter().chain(&self.ignored)), self.terms.as_deref());
+        let message = with_notes(with(show(&self.held, &self.retiring), &self.remarks), &self.notes);
         AllocatedCondition { allocated: true, reason: reason.as_str(), message }
     }
 }
@@ -254,8 +234,7 @@ impl Waiting {
     /// A Service that waits for `refusal`, with nothing else to report.
     #[must_use]
     pub fn new(refusal: Refusal, kept: Kept) -> Self {
-        let (retiring, disagreements, ignored) = (Vec::new(), Vec::new(), Vec::new());
-        Self { refusal, kept, retiring, disagreements, ignored, risks: Vec::new(), yielded: None, terms: None }
+        Self { refusal, kept, retiring: Vec::new(), yielded: None, notes: Notes::default() }
     }
 
     fn condition(&self) -> AllocatedCondition {
@@ -264,13 +243,12 @@ impl Waiting {
             Kept::Nothing | Kept::Untouched => &[],
         };
         if held.is_empty() && self.retiring.is_empty() {
-            let message = with(self.refusal.message.clone(), self.disagreements.iter().chain(&self.ignored));
+            let message =
+                with(self.refusal.message.clone(), self.notes.disagreements.iter().chain(&self.notes.ignored));
             return AllocatedCondition { allocated: false, reason: self.refusal.reason.as_str(), message };
         }
         let shown = show(held, &self.retiring);
-        let message = format!("{shown}; {}: {}", self.refusal.reason, self.refusal.message);
-        let message = with(message, self.risks.iter().map(Risk::sentence));
-        let message = with_terms(with(message, self.disagreements.iter().chain(&self.ignored)), self.terms.as_deref());
+        let message = with_notes(format!("{shown}; {}: {}", self.refusal.reason, self.refusal.message), &self.notes);
         AllocatedCondition { allocated: true, reason: AllocatedReason::KeptOldAddress.as_str(), message }
     }
 }
@@ -286,7 +264,8 @@ fn with(mut message: String, remarks: impl IntoIterator<Item = impl AsRef<str>>)
 /// Precedes the digest of the sharing terms, at the end of a message. Stored format.
 const TERMS: &str = "; sharing terms ";
 
-fn with_terms(message: String, terms: Option<&str>) -> String {
+fn with_notes(message: String, Notes { disagreements, ignored, risks, terms }: &Notes) -> String {
+    let message = with(with(message, risks.iter().map(Risk::sentence)), disagreements.iter().chain(ignored));
     match terms {
         Some(terms) => message + TERMS + terms,
         None => message,

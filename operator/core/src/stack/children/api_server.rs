@@ -12,7 +12,7 @@ use crds::announcement::AnnouncementReason;
 use crds::configuration::ApiServerSettings;
 use crds::names::object::{API_SERVER, API_SERVER_PORT, API_SERVER_SLICES};
 use crds::names::{GROUP, LOAD_BALANCER_CLASS, annotation, label};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -89,11 +89,8 @@ impl ApiServers {
         // The speakers check readiness themselves, because a condition cannot be written when it matters most.
         let endpoint =
             |(node, address)| json!({"addresses": [address], "nodeName": node, "conditions": {"ready": true}});
-        let fields = Map::from_iter([
-            ("addressType".to_owned(), json!(Family::of(like).as_str())),
-            ("endpoints".to_owned(), self.endpoints(like).map(endpoint).collect()),
-            ("ports".to_owned(), json!(ports)),
-        ]);
+        let endpoints: Value = self.endpoints(like).map(endpoint).collect();
+        let fields = json!({"addressType": Family::of(like).as_str(), "endpoints": endpoints, "ports": ports});
         let mut child = ownership.child(Kind::EndpointSlice, API_SERVER_SLICES[usize::from(like.is_ipv6())], fields);
         child.object["metadata"]["labels"][label::SERVICE_NAME] = json!(API_SERVER);
         child.object["metadata"]["labels"][SLICE_MANAGED_BY] = json!(GROUP);
@@ -158,7 +155,7 @@ fn service(ownership: &Ownership, settings: &ApiServerSettings, ports: &[Value])
         "ipFamilyPolicy": if facts.policy == FamilyPolicy::SingleStack { "SingleStack" } else { "RequireDualStack" },
         "ports": ports,
     });
-    let mut child = ownership.child(Kind::Service, API_SERVER, Map::from_iter([("spec".to_owned(), spec)]));
+    let mut child = ownership.child(Kind::Service, API_SERVER, json!({"spec": spec}));
     child.object["metadata"]["annotations"] = json!(facts.annotations);
     child.with_digest()
 }

@@ -9,7 +9,7 @@ use crate::json::{condition, items};
 use crate::stack::object::{Child, Kind, Ownership, flux_owner, is_leaving, is_ours};
 use crds::names::{annotation, field_manager, label};
 use crds::schema;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::sync::LazyLock;
 
 /// The name and spec of each CRD except the stack's.
@@ -27,8 +27,7 @@ pub fn wanted(ownership: &Ownership) -> Vec<Child> {
 }
 
 fn child(ownership: &Ownership, name: &str, spec: &Value) -> Child {
-    let fields = Map::from_iter([("spec".to_owned(), spec.clone())]);
-    let mut child = ownership.child(Kind::CustomResourceDefinition, name, fields);
+    let mut child = ownership.child(Kind::CustomResourceDefinition, name, json!({"spec": spec}));
     child.object["metadata"]["annotations"][annotation::CRD_NUMBER] = json!(schema::CRD_NUMBER.to_string());
     child.with_digest()
 }

@@ -12,7 +12,7 @@ use crds::LoadBalancerStackSpec;
 use crds::names::{annotation, label, object};
 use crds::stack::SpeakersSpec;
 use k8s_openapi::api::core::v1::Toleration;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// The speaker's flag for the gossip port.
 const GOSSIP_FLAG: &str = "--gossip-port=";
@@ -93,7 +93,7 @@ pub fn speakers(ownership: &Ownership, spec: &SpeakersSpec, own: &OwnPod) -> Chi
         "updateStrategy": rollout,
         "template": {"metadata": metadata, "spec": pod(spec, own)},
     });
-    ownership.child(Kind::DaemonSet, object::SPEAKER, Map::from_iter([("spec".to_owned(), daemonset)]))
+    ownership.child(Kind::DaemonSet, object::SPEAKER, json!({"spec": daemonset}))
 }
 
 /// Reads the gossip port from the arguments in a DaemonSet.

@@ -24,7 +24,7 @@ pub fn secret(ownership: &Ownership, content: &Content, passwords: &Passwords) -
     // The digest annotation covers only the keys, because a hash of a short password can be brute-forced. A changed
     // value is found by comparing the fields.
     let keys = data.keys().map(|peer| (peer.clone(), Value::Null)).collect();
-    let fields = Map::from_iter([("type".to_owned(), json!("Opaque")), ("data".to_owned(), Value::Object(keys))]);
+    let fields = json!({"type": "Opaque", "data": Value::Object(keys)});
     let mut child = Ownership { stack: None, ..ownership.clone() }.child(Kind::Secret, BGP_PASSWORDS, fields);
     child.object["data"] = Value::Object(data);
     Some(child)

@@ -7,8 +7,7 @@
 //!
 //! The result does not depend on the order of the input.
 
-use crate::address::{Blocker, ServiceKey};
-use crate::digest::digest_of;
+use crate::address::{Holdings, ServiceKey};
 use crate::stack::error::{ErrorCollector, ValidationError};
 use crate::stack::input::manifests::DirectObjects;
 use crate::stack::input::password::Passwords;
@@ -16,7 +15,7 @@ use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
 use crds::configuration::{AcceptedPool, Content, Origin};
 use crds::stack::OnRemoval;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 mod advertisements;
@@ -57,14 +56,8 @@ pub struct AcceptInput<'a> {
     pub direct: &'a DirectObjects,
     /// The active configuration.
     pub present: &'a Content,
-    /// The current holders of each address.
-    pub holders: &'a BTreeMap<IpAddr, Vec<ServiceKey>>,
-    /// The held addresses that are in no active pool, with the pool that each was allocated from.
-    pub forgotten: &'a BTreeMap<IpAddr, String>,
-    /// The held addresses that a node has, by `allowNodeAddresses`.
-    pub node_addresses: &'a BTreeSet<IpAddr>,
-    /// The addresses that nodes and their gateways use.
-    pub hosts: &'a BTreeMap<IpAddr, Blocker>,
+    /// The addresses that Services hold, and those of hosts.
+    pub holdings: &'a Holdings,
 }
 
 /// The result of [`accept`].
@@ -108,7 +101,7 @@ pub fn accept(input: &AcceptInput<'_>) -> Accepted {
     api_server::choose_advertisements(&mut content);
     advertisements::add_implicit(&mut content);
     draining::keep(input, &mut content);
-    draining::keep_node_addresses(input.node_addresses, &mut content);
+    draining::keep_node_addresses(&input.holdings.node_addresses, &mut content);
     direct::validate_references(input.direct, &content, &mut results);
     direct::warn_if_unadvertised(&content, &mut results);
     sort(&mut content);
@@ -163,8 +156,7 @@ pub fn takes_from_holders(present: &Content, wanted: &Content, holders: &BTreeMa
 /// and without the speakers' placement, which 0.3.0 does not record.
 #[must_use]
 pub fn digest_of_offered(content: &Content) -> String {
-    let offered = Content { speaker_placement: None, ..without_draining(content) };
-    digest_of(&serde_json::to_value(offered).unwrap_or_default())
+    super::active::digest(&Content { speaker_placement: None, ..without_draining(content) })
 }
 
 fn without_draining(content: &Content) -> Content {

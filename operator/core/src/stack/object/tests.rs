@@ -11,7 +11,7 @@ fn ownership() -> Ownership {
 
 fn pool(addresses: &[&str]) -> Child {
     let spec = json!({"addresses": addresses});
-    ownership().child(Kind::IPAddressPool, "a", Map::from_iter([("spec".to_owned(), spec)]))
+    ownership().child(Kind::IPAddressPool, "a", json!({"spec": spec}))
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn the_digest_follows_the_content_and_nothing_else() {
 
 #[test]
 fn an_object_without_namespace_names_neither_namespace_nor_stack() {
-    let child = ownership().child(Kind::CustomResourceDefinition, "x", Map::new());
+    let child = ownership().child(Kind::CustomResourceDefinition, "x", json!({}));
     assert_eq!(child.id.namespace, "");
     assert!(child.object["metadata"]["namespace"].is_null());
     assert!(child.object["metadata"]["labels"][label::STACK].is_null());

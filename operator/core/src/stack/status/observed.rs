@@ -39,6 +39,13 @@ pub struct ApplyResults {
     pub prune_failure: Option<String>,
 }
 
+impl ApplyResults {
+    /// Records that a step failed before its first write.
+    pub fn fail(&mut self, step: StepName, failure: String) {
+        self.runs.insert(step, Run { failure: Some(failure), ..Run::default() });
+    }
+}
+
 /// The observed state of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedState<'a> {

@@ -61,10 +61,10 @@ fn only_conflicting_annotations_are_reported_in_the_condition() {
         "192.0.2.1 from pool a; lbstack.dev/address-pool: \"a\" counts and metallb.io/address-pool: \"b\" does not; \
          remove one of them"
     );
-    let reported = world.allocations[&key("disagrees")].disagreements();
+    let reported = &world.allocations[&key("disagrees")].notes().disagreements;
     assert_eq!(reported.len(), 1, "the decision carries it, for the event");
     assert_eq!(world.message("agrees"), "192.0.2.0 from pool a");
-    assert_eq!(world.allocations[&key("agrees")].disagreements(), [""; 0]);
+    assert_eq!(world.allocations[&key("agrees")].notes().disagreements, [""; 0]);
     world.edit("disagrees", |facts| _ = facts.annotations.remove("metallb.io/address-pool"));
     world.run();
     assert_eq!(world.message("disagrees"), "192.0.2.1 from pool a", "reported until it is fixed");
@@ -76,7 +76,7 @@ fn a_waiting_service_reports_conflicting_annotations_too() {
     world.put(asks("web", &[("metallb.io/address-pool", "c"), ("metallb.universe.tf/address-pool", "a")]));
     world.run();
     assert_eq!(world.waits("web"), Some(WaitingReason::PoolNotFound));
-    assert_eq!(world.allocations[&key("web")].disagreements().len(), 1);
+    assert_eq!(world.allocations[&key("web")].notes().disagreements.len(), 1);
     assert_eq!(
         world.message("web"),
         "there is no pool c; metallb.io/address-pool: \"c\" counts and metallb.universe.tf/address-pool: \"a\" does \

@@ -17,7 +17,7 @@ fn external(facts: ServiceFacts, addresses: &[&str]) -> ServiceFacts {
 }
 
 fn ignored(world: &World) -> String {
-    world.allocations[&key("web")].ignored().join("; ")
+    world.allocations[&key("web")].notes().ignored.join("; ")
 }
 
 #[test]

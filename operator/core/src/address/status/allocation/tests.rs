@@ -73,11 +73,8 @@ fn a_renumbering_message_lists_new_addresses_first_and_the_expiry_of_old_ones() 
         refusal,
         kept: Kept::Old(new),
         retiring,
-        disagreements: vec![],
-        ignored: vec![],
-        risks: vec![],
         yielded: None,
-        terms: None,
+        notes: Notes::default(),
     });
     for allocation in [allocation, waiting] {
         let message = allocation.condition().unwrap().message;
@@ -95,16 +92,7 @@ fn an_old_address_alone_is_still_an_address() {
     let refusal = Refusal::new(WaitingReason::PoolNotFound, "there is no pool b");
     let until = "2023-11-14T22:14:20Z".parse().unwrap();
     let retiring = vec![Retiring { held: held("192.0.2.1", Some("a")), until }];
-    let waiting = Waiting {
-        refusal,
-        kept: Kept::Nothing,
-        retiring,
-        disagreements: vec![],
-        ignored: vec![],
-        risks: vec![],
-        yielded: None,
-        terms: None,
-    };
+    let waiting = Waiting { refusal, kept: Kept::Nothing, retiring, yielded: None, notes: Notes::default() };
     let allocation = Allocation::Waiting(waiting);
     let reported = allocation.condition().unwrap();
     assert!(reported.allocated);
@@ -125,18 +113,20 @@ fn the_sharing_digest_ends_the_message_and_can_be_read_back() {
     let terms = Some("0a1b2c3d".to_owned());
     let remarks = vec!["192.0.2.1 is shared with web/shop".to_owned()];
     let disagreements = vec!["a disagreement".to_owned()];
-    let keep = Grant { held: grants.clone(), remarks, disagreements, terms: terms.clone(), ..Grant::default() };
+    let keep = Grant {
+        held: grants.clone(),
+        remarks,
+        notes: Notes { disagreements, terms: terms.clone(), ..Notes::default() },
+        ..Grant::default()
+    };
     let refusal = Refusal::new(WaitingReason::AddressHeld, "x; sharing terms of x");
     let (retiring, disagreements) = (vec![], vec![]);
     let waiting = Waiting {
         refusal,
         kept: Kept::Old(grants),
         retiring,
-        disagreements,
-        ignored: vec![],
-        risks: vec![],
         yielded: None,
-        terms,
+        notes: Notes { disagreements, terms, ..Notes::default() },
     };
     for allocation in [Allocation::Keep(keep), Allocation::Waiting(waiting)] {
         let message = allocation.condition().unwrap().message;

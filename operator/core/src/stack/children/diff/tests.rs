@@ -2,7 +2,7 @@ use super::*;
 use crate::stack::object::{Owner, Ownership};
 use crds::names::label;
 use proptest::prelude::*;
-use serde_json::{Map, json};
+use serde_json::json;
 
 fn ownership() -> Ownership {
     Ownership {
@@ -14,7 +14,7 @@ fn ownership() -> Ownership {
 
 fn pool(name: &str, addresses: &[&str]) -> Child {
     let spec = json!({"addresses": addresses});
-    ownership().child(Kind::IPAddressPool, name, Map::from_iter([("spec".to_owned(), spec)]))
+    ownership().child(Kind::IPAddressPool, name, json!({"spec": spec}))
 }
 
 /// As the API server would hold it: with its own fields and defaults.
@@ -112,8 +112,8 @@ fn an_object_that_is_being_deleted_is_waited_for() {
 #[test]
 fn only_what_is_ours_and_unwanted_is_pruned_last_applied_first() {
     let (kept, dropped) = (pool("kept", &["192.0.2.0/28"]), pool("dropped", &["198.51.100.0/28"]));
-    let service = ownership().child(Kind::Service, "old", Map::new());
-    let definition = ownership().child(Kind::CustomResourceDefinition, "x.example", Map::new());
+    let service = ownership().child(Kind::Service, "old", json!({}));
+    let definition = ownership().child(Kind::CustomResourceDefinition, "x.example", json!({}));
     let foreign = pool("foreign", &["203.0.113.0/28"]);
     let observed = seen(&[
         (&kept, stored(&kept)),

@@ -4,7 +4,6 @@
 //! if none selects it. A direct pool is not announced in that case, as in MetalLB; `draining.rs` makes an exception for
 //! a pool that used to be in the stack.
 
-use crds::BGPAdvertisementSpec;
 use crds::configuration::{AcceptedBGPAdvertisement, AcceptedL2Advertisement, AcceptedPool, Content, Origin};
 use crds::ip_address_pool::Advertise;
 use crds::selector;
@@ -83,13 +82,8 @@ pub(super) fn is_covered(content: &Content, pool: &str) -> bool {
 /// announces nothing.
 pub(super) fn covering<'a>(content: &'a Content, pool: &'a str) -> impl Iterator<Item = &'a Option<String>> {
     let covers = move |pools: &[String]| pools.iter().any(|name| name == pool);
-    let has_peer = move |spec: &BGPAdvertisementSpec| content.bgp_peers.iter().any(|peer| reaches(spec, &peer.name));
+    let has_peer = move |peers: &[String]| content.bgp_peers.iter().any(|peer| resolved::reaches(peers, &peer.name));
     let layer2 = content.l2_advertisements.iter().filter(move |adv| covers(&adv.pools));
-    let bgp = content.bgp_advertisements.iter().filter(move |adv| covers(&adv.pools) && has_peer(&adv.spec));
+    let bgp = content.bgp_advertisements.iter().filter(move |adv| covers(&adv.pools) && has_peer(&adv.spec.peers));
     layer2.map(|adv| &adv.implicit).chain(bgp.map(|adv| &adv.implicit))
-}
-
-/// Whether the advertisement is sent to the peer.
-pub(super) fn reaches(spec: &BGPAdvertisementSpec, peer: &str) -> bool {
-    resolved::reaches(&spec.peers, peer)
 }

@@ -67,18 +67,17 @@ fn held_by_another(address: IpAddr, input: &AcceptInput<'_>) -> Option<String> {
         return None;
     }
     let own = ServiceKey::of_api_server(input.namespace);
-    let holder = input.holders.get(&address)?.iter().find(|holder| **holder != own)?;
+    let holder = input.holdings.by_address.get(&address)?.iter().find(|holder| **holder != own)?;
     Some(format!("Service {holder} holds it; choose a free address, or give that Service another one first"))
 }
 
 /// The allocator never gives the Service an address of a Node or a gateway. An address that is only on an interface is
 /// accepted, because kube-vip binds it there until it is removed.
 fn used_by_host(address: IpAddr, input: &AcceptInput<'_>) -> Option<String> {
-    let is_held = input
-        .holders
-        .get(&address)
-        .is_some_and(|holders| holders.contains(&ServiceKey::of_api_server(input.namespace)));
-    let host = input.hosts.get(&address).filter(|host| !is_held && !matches!(host, Blocker::Interface { .. }))?;
+    let own = ServiceKey::of_api_server(input.namespace);
+    let is_held = input.holdings.by_address.get(&address).is_some_and(|holders| holders.contains(&own));
+    let host =
+        input.holdings.hosts.get(&address).filter(|host| !is_held && !matches!(host, Blocker::Interface { .. }))?;
     Some(format!("{host}; choose an address that no host has, so that it can move between the nodes"))
 }
 

@@ -28,10 +28,10 @@ pub(super) fn keep(input: &AcceptInput<'_>, content: &mut Content) {
     let mut left: BTreeMap<&str, BTreeSet<IpAddr>> = BTreeMap::new();
     for former in &input.present.pools {
         let ranges = Ranges::of(former);
-        let held = ranges.held(input.holders).filter(|address| !is_offered(address));
+        let held = ranges.held(&input.holdings.by_address).filter(|address| !is_offered(address));
         left.entry(&former.name).or_default().extend(held);
     }
-    for (address, pool) in input.forgotten.iter().filter(|(address, _)| !is_offered(address)) {
+    for (address, pool) in input.holdings.forgotten.iter().filter(|(address, _)| !is_offered(address)) {
         left.entry(pool).or_default().insert(*address);
     }
     for (name, left) in left.into_iter().filter(|(_, left)| !left.is_empty()) {
@@ -69,7 +69,7 @@ fn keep_announcing(input: &AcceptInput<'_>, content: &mut Content) {
         pool.origin == Origin::Direct
             && pool.spec.advertise != Some(Advertise::None)
             && !is_covered(content, &pool.name)
-            && has_holders(pool, input.holders)
+            && has_holders(pool, &input.holdings.by_address)
             && was_announced(&pool.name)
     });
     for name in taken.map(|pool| pool.name.clone()).collect::<Vec<_>>() {

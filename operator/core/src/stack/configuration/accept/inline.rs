@@ -77,7 +77,7 @@ fn active_direct_claims(input: &AcceptInput<'_>) -> Vec<Claim> {
 fn known_pools<'a>(spec: &'a LoadBalancerStackSpec, input: &'a AcceptInput<'_>) -> BTreeSet<&'a str> {
     let inline = spec.pools.iter().map(|pool| pool.name.as_str());
     let direct = input.direct.pools.iter().map(|pool| pool.name.as_str());
-    let held = input.present.pools.iter().filter(|pool| super::draining::has_holders(pool, input.holders));
+    let held = input.present.pools.iter().filter(|pool| super::draining::has_holders(pool, &input.holdings.by_address));
     let api_server = spec.api_server.as_ref().map(|_| ApiServerSettings::POOL);
     inline.chain(api_server).chain(direct).chain(held.map(|pool| pool.name.as_str())).collect()
 }

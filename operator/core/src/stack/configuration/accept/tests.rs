@@ -72,10 +72,7 @@ impl World {
             namespace: "lb",
             direct,
             present,
-            holders,
-            forgotten,
-            node_addresses: &BTreeSet::new(),
-            hosts: &BTreeMap::new(),
+            holdings: &Holdings { by_address: holders.clone(), forgotten: forgotten.clone(), ..Holdings::default() },
         })
     }
 }

@@ -13,8 +13,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
-pub use crate::reach::compare::includes;
-
 /// One thing that a change can take away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Loss {

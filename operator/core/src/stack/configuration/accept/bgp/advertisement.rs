@@ -4,7 +4,7 @@ use super::community;
 use super::scope::Scope;
 use crate::address::AddressRange;
 use crate::address::input::notation;
-use crate::stack::configuration::accept::advertisements::{reaches, selected};
+use crate::stack::configuration::accept::advertisements::selected;
 use crate::stack::error::one_of;
 use crds::BGPAdvertisementSpec;
 use crds::community::CommunityAlias;
@@ -13,7 +13,7 @@ use crds::configuration::{AcceptedBGPAdvertisement, AcceptedPool, Content};
 use crds::resolve::{aggregation_length, local_pref};
 use crds::selector::certainly_overlap;
 use ipnet::{Ipv4Subnets, Ipv6Subnets};
-use resolved::Family;
+use resolved::{Family, reaches};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -113,7 +113,7 @@ fn check_attributes(
                 .any(|range| aggregation_length(spec, range.family()) == aggregation_length(theirs, range.family()))
     };
     let pool = pools.iter().find(|pool| has_same_prefixes(pool));
-    let peer = known.peers.iter().find(|peer| reaches(spec, peer) && reaches(theirs, peer));
+    let peer = known.peers.iter().find(|peer| reaches(&spec.peers, peer) && reaches(&theirs.peers, peer));
     if let Some((pool, peer)) = pool.zip(peer) {
         let why = format!(
             "advertisement {} sends the same routes of pool {} to peer {peer} with {field} {their_value}; use the same \
