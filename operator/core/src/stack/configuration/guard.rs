@@ -77,7 +77,8 @@ pub fn check(evaluation: &Evaluation, active: &Content, cluster: Surroundings<'_
     let change = Change { old: Reach::new(active), new: Reach::new(wanted), cluster };
     // A node that is down will return, so its addresses count. Until then it cannot take those of other nodes.
     let mut reasons = change.withdrawals(|_| true, "");
-    if reasons.is_empty() {
+    let mut nodes = cluster.nodes.into_iter().flatten().flatten();
+    if reasons.is_empty() && nodes.any(|node| node.state == NodeState::Down) {
         reasons = change.withdrawals(|node| node.state != NodeState::Down, " while some nodes are down");
     }
     if reasons.is_empty() {

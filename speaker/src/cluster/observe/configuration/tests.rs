@@ -4,6 +4,7 @@ use speaker_core::view::{Labels, any_matches};
 use super::*;
 use crate::testing::document_with;
 
+mod mistakes;
 mod reach;
 
 #[test]
