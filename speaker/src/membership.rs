@@ -381,6 +381,8 @@ impl Running<'_> {
             self.driver.metrics.count_stall();
             self.port.discard();
             self.membership.handle_wake(gap, now());
+            // This moves the deadline. The next datagram would otherwise find the same stall again.
+            self.membership.handle_timeout(now());
         }
     }
 

@@ -72,6 +72,15 @@ fn input(subnet: Subnet, number: u8) -> MembershipInput {
 
 /// A driver that listens on its own address only, for all are on one host.
 fn start(subnet: Subnet, number: u8, keys: &std::path::Path) -> Node {
+    start_with(subnet, number, keys, |driver, _| driver.run())
+}
+
+fn start_with<F: Future<Output = ()> + Send + 'static>(
+    subnet: Subnet,
+    number: u8,
+    keys: &std::path::Path,
+    run: impl FnOnce(Driver, Registry) -> F,
+) -> Node {
     let (input_in, input_out) = watch::channel(Some(Arc::new(input(subnet, number))));
     // Nothing hangs in an hour of a slow machine, either.
     let (beats, beats_out) = watch::channel(Instant::now() + Duration::from_secs(3_600));
@@ -98,7 +107,7 @@ fn start(subnet: Subnet, number: u8, keys: &std::path::Path) -> Node {
             superseded: CancellationToken::new(),
         },
     };
-    Node { input: input_in, beats, state, med_counter, stop, task: tokio::spawn(driver.run()) }
+    Node { input: input_in, beats, state, med_counter, stop, task: tokio::spawn(run(driver, registry)) }
 }
 
 async fn lo_is_up() {
@@ -259,6 +268,27 @@ fn speaker_is_dead_to_the_others_while_its_announcer_is_stalled() {
             }
         }
         nodes.iter().for_each(|node| node.task.abort());
+        std::fs::remove_dir_all(&directory).unwrap();
+    });
+}
+
+#[test]
+fn stall_is_handled_once_although_several_datagrams_precede_the_alarm() {
+    in_own_network(|| async {
+        lo_is_up().await;
+        let directory = keys("one-stall", &[1; 32]);
+        let node = start_with(Subnet::V4, 1, &directory, |mut driver, registry| async move {
+            let mut running = driver.begin().await;
+            time::pause();
+            time::advance(Duration::from_secs(10)).await;
+            for _ in 0..5 {
+                running.check_own_stall(running.membership.poll_timeout());
+            }
+            let mut metrics = String::new();
+            prometheus_client::encoding::text::encode(&mut metrics, &registry).unwrap();
+            assert!(metrics.contains("sleeps_total 1\n"), "{metrics}");
+        });
+        node.task.await.unwrap();
         std::fs::remove_dir_all(&directory).unwrap();
     });
 }
