@@ -31,7 +31,7 @@ mod plan;
 mod takeover_cause;
 
 pub use links::Link;
-use links::LinkUps;
+use links::{LinkUps, LostInterface};
 pub use plan::{InterfacePlan, Plan, Takeover};
 pub use takeover_cause::TakeoverCause;
 
@@ -122,6 +122,7 @@ pub struct Announcer {
     availability: AvailabilityTracker,
     ownership: Ownership,
     link_ups: LinkUps,
+    lost_interface: LostInterface,
     phase: Phase,
     emitted: Emitted,
     /// When the responder events since the last election are to be evaluated.
@@ -143,7 +144,6 @@ struct Emitted {
     membership: Option<Arc<MembershipInput>>,
     plan: Option<Plan>,
     announcements: Option<Arc<Announcements>>,
-    lost_interface_for: Option<IpAddr>,
 }
 
 impl Announcer {
@@ -155,6 +155,7 @@ impl Announcer {
             availability: AvailabilityTracker::default(),
             ownership: Ownership::default(),
             link_ups: LinkUps::default(),
+            lost_interface: LostInterface::default(),
             phase: Phase::Serving,
             emitted: Emitted::default(),
             batch_ends: None,
@@ -186,10 +187,10 @@ impl Announcer {
         self.update_plan(&observation, &elected, &silent_on, now);
 
         let announcements = self.ownership.report(view, &elected, reported);
-        self.emitted.lost_interface_for = links::lost_for(self.emitted.lost_interface_for, reported, &announcements);
         self.emitted.announcements = Some(Arc::clone(&announcements));
         self.outputs.push_back(Output::Report(Box::new(Report {
             explanations: explain(view, &announcements),
+            lost_interface_for: self.lost_interface.handle_report(view, reported, &announcements),
             unserved: unserved(view, &elected),
             without_carrier: member_table::without_carrier_on(&record, &segments),
             foreign_hosts: self.ownership.foreign_hosts(),
@@ -201,7 +202,6 @@ impl Announcer {
             announcements,
             record,
             members: observation.view.members,
-            lost_interface_for: self.emitted.lost_interface_for,
         })));
     }
 

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use ipnet::IpNet;
+
 use crate::eligibility::Withheld;
 use crate::layer2::election::Announcements;
 use crate::membership::segments::segment;
-use crate::view::{Configuration, Interface, SegmentId};
+use crate::view::{Configuration, Interface, InterfaceName, SegmentId, View};
 
 /// For this long after link-up, a speaker probes before taking an address: the others may have declared it dead. The
 /// kernel forgot all neighbors with the carrier and resolves each once a second (`retrans_time_ms`). Until then the
@@ -64,12 +66,28 @@ impl LinkUps {
     }
 }
 
-/// See [`super::Report::lost_interface_for`]. `known` is the previous result.
-pub(super) fn lost_for(known: Option<IpAddr>, before: &Announcements, now: &Announcements) -> Option<IpAddr> {
-    let had_interface = |address| {
-        let reason = before.addresses.get(address).map(|decision| decision.outcome.withheld());
-        matches!(reason, Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)))
-    };
-    let lacking = now.addresses.iter().filter(|(_, it)| it.outcome.withheld() == Some(Withheld::NoInterface));
-    lacking.map(|(address, _)| address).find(|address| known == Some(**address) || had_interface(*address)).copied()
+/// Finds [`super::Report::lost_interface_for`]. Only a change of this node or of the configuration counts as a loss:
+/// while the nodes on an address's subnet are down, the default route of every other node stands in for them.
+#[derive(Debug, Default)]
+pub(super) struct LostInterface {
+    /// The configuration's number, and each interface's name, subnets and default route.
+    setup: (u64, Vec<(InterfaceName, Vec<IpNet>, bool)>),
+    address: Option<IpAddr>,
+}
+
+impl LostInterface {
+    pub(super) fn handle_report(&mut self, view: &View, before: &Announcements, now: &Announcements) -> Option<IpAddr> {
+        let reason = |of: &Announcements, address: &IpAddr| of.addresses.get(address).map(|it| it.outcome.withheld());
+        let had =
+            |it: &IpAddr| matches!(reason(before, it), Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)));
+        let lacks = |it: &IpAddr| reason(now, it) == Some(Some(Withheld::NoInterface));
+        let own = view.members.get(&view.node)?.record.as_ref()?.interfaces.iter();
+        let own = own.map(|it| (it.name.clone(), it.subnets.clone(), it.default_route));
+        let setup = (view.configuration.number, own.collect());
+        if setup != self.setup {
+            self.address = now.addresses.keys().copied().filter(lacks).find(|it| self.address == Some(*it) || had(it));
+            self.setup = setup;
+        }
+        self.address.filter(lacks)
+    }
 }

@@ -52,3 +52,37 @@ async fn address_moves_within_a_segment_without_a_probe() {
 async fn address_that_moves_to_another_segment_is_probed_again() {
     assert_eq!(taken_on("198.51.100.9/24").await, Some(Take::IfSilent));
 }
+
+/// Shows node `a` a cluster in which `b` is on the address's subnet. Returns whether `a` reports a lost interface.
+async fn reports_loss(world: &mut World, is_on_subnet: bool, is_b_alive: bool) -> bool {
+    let elsewhere = Link {
+        addresses: vec!["198.51.100.9/24".parse().unwrap()],
+        subnets: vec!["198.51.100.0/24".parse().unwrap()],
+        ..link(1)
+    };
+    let own = if is_on_subnet { link(1) } else { elsewhere };
+    let mut seen =
+        Snapshot { endpoints: [endpoint("a", "a-1", true), endpoint("b", "b-1", is_b_alive)].into(), ..two_nodes() };
+    Arc::make_mut(&mut seen.speakers).insert("a".into(), Arc::new(crate::testing::published(record_of(&own))));
+    world.links.send_replace([own].into());
+    world.see(seen);
+    time::sleep(Duration::from_secs(5)).await;
+    world.decision().lost_interface_for.is_some()
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_stood_in_during_an_outage_has_lost_no_interface() {
+    let mut world = World::start();
+    for is_b_alive in [true, false, true] {
+        assert!(!reports_loss(&mut world, false, is_b_alive).await);
+        assert_eq!(world.decision().announcements.announced().count(), if is_b_alive { 0 } else { 10 });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_interface_is_reported_again_after_an_outage_and_until_it_is_back() {
+    let mut world = World::start();
+    for (is_on_subnet, is_b_alive) in [(true, true), (false, true), (false, false), (false, true), (true, true)] {
+        assert_eq!(reports_loss(&mut world, is_on_subnet, is_b_alive).await, !is_on_subnet && is_b_alive);
+    }
+}
