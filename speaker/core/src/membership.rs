@@ -261,6 +261,7 @@ impl Membership {
             holding: self.own.holding(),
             unconfirmed_on: self.own.unconfirmed_on(),
             missed_death: self.records.has_missed_death(),
+            incarnation: Some(self.detector.incarnation()),
             own: self.own.published_facts(),
         }
     }

@@ -329,6 +329,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             node_addresses: speaker.node_addresses,
             established: speaker.established,
             without_password: Vec::new(),
+            has_other_responder: false,
         };
         (NodeName::from(name), Arc::new(published))
     });

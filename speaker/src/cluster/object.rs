@@ -203,6 +203,9 @@ pub(crate) struct SpeakerStatus {
     pub(crate) node_addresses: Vec<crds::speaker::NodeAddress>,
     #[serde(default, deserialize_with = "or_empty")]
     pub(crate) bgp: crds::speaker::BGPStatus,
+    /// Only `AnotherResponder` is read.
+    #[serde(default, deserialize_with = "or_empty")]
+    pub(crate) warnings: Vec<crds::speaker::Warning>,
 }
 
 /// Decodes a part of an object; `null` and what cannot be decoded count as empty.

@@ -19,7 +19,8 @@ mod record;
 pub(crate) use configuration::configuration;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
-    ServiceFacts, established, network_grace, node, ready_on, service, slice, speaker, speaker_endpoints,
+    ServiceFacts, established, has_other_responder, network_grace, node, ready_on, service, slice, speaker,
+    speaker_endpoints,
 };
 pub(crate) use record::{interface, own_record, record};
 
@@ -40,7 +41,9 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
 
 /// The speakers' pods and published records.
 pub(crate) fn speakers(snapshot: &Snapshot) -> Speakers {
+    let shared = snapshot.speakers.iter().filter(|(_, speaker)| speaker.has_other_responder);
     Speakers {
+        other_responders: shared.map(|(node, _)| node.clone()).collect(),
         endpoints: Arc::clone(&snapshot.endpoints),
         published: snapshot.speakers.iter().map(|(node, speaker)| (node.clone(), speaker.record.clone())).collect(),
         failures: snapshot.failures,

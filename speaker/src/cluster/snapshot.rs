@@ -102,6 +102,8 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) written: Option<crds::speaker::MemberRecord>,
     /// The addresses of its node and of that node's gateways.
     pub(crate) node_addresses: Vec<NodeAddress>,
+    /// Whether another process on its node listens for ARP.
+    pub(crate) has_other_responder: bool,
     /// Its established BGP sessions.
     pub(crate) established: Established,
     /// The peers that it does not connect to, because it lacks their passwords.

@@ -80,6 +80,7 @@ pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerSt
     stored.member != wanted.member
         || stored.node_addresses != wanted.node_addresses
         || established(stored) != established(wanted)
+        || observe::has_other_responder(&stored.warnings) != observe::has_other_responder(&wanted.warnings)
 }
 
 /// The status without the counts that change with other nodes' Services. A reason that describes this node, such as

@@ -171,16 +171,20 @@ impl Announcer {
         let interfaces: &Vec<_> = &links.iter().filter(|it| it.can_answer).map(|it| it.interface.clone()).collect();
         let members = member_table::Observation { speakers, membership, interfaces, is_ready };
         self.complete_view(&mut observation.view, &members, now);
-        let view = &observation.view;
-        let elected = Arc::new(elect(view).with_cause(observation.fitness.cause));
-        let (record, segments) = self.update_record(&observation, now);
-        let silent_on = membership.silent_on(&segments);
-
+        let view = &mut observation.view;
         self.link_ups.handle_links(links::usable(links, &view.configuration), now);
         // The endpoints in a view that was restored from disk may predate this node's reboot.
         let owners_unverified = speakers.restored
             || self.link_ups.is_recent()
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
+        self.ownership.handle_members(view, membership.snapshot(), !owners_unverified, now);
+        view.answering = self.ownership.current_owners(view);
+
+        let view = &observation.view;
+        let elected = Arc::new(elect(view).with_cause(observation.fitness.cause));
+        let (record, segments) = self.update_record(&observation, now);
+        let silent_on = membership.silent_on(&segments);
+
         let previous = self.emitted.announcements.take();
         let reported = &previous.clone().unwrap_or_default();
         self.ownership.handle_election(&Election { view, elected: &elected, reported, owners_unverified }, now);
@@ -284,8 +288,8 @@ impl Announcer {
         let membership = members.membership.snapshot();
         view.members = self.members.handle_observation(members, now);
         self.availability.apply_hold_downs(view, membership, now);
+        self.ownership.handle_other_responders(&members.speakers.other_responders);
         self.ownership.handle_view(view, membership, now);
-        view.answering = self.ownership.current_owners(view);
     }
 
     /// Builds this node's record and passes it to membership. Also returns the segments that carry heartbeats.

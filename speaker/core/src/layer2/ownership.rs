@@ -31,9 +31,11 @@ use crate::membership::MembershipSnapshot;
 use crate::membership::message::Incarnation;
 use crate::view::{NodeName, View};
 
+mod cold_start;
 mod new_addresses;
 mod state;
 
+use cold_start::ColdStart;
 use new_addresses::NewAddresses;
 use state::{Facts, Owner, State};
 pub use state::{OWNER_TIMEOUT, RESTART_GRACE};
@@ -47,6 +49,9 @@ pub struct Ownership {
     /// An address without an entry is in the default state.
     states: BTreeMap<IpAddr, State>,
     new_addresses: NewAddresses,
+    cold_start: ColdStart,
+    /// Whether the cold start makes this node ignore other owners.
+    preempts: bool,
     /// The live members of the last view, each with its incarnation if membership knows it.
     incarnations: BTreeMap<NodeName, Option<Incarnation>>,
     /// The addresses of the previous speaker on this node, until a view has preemption off.
@@ -86,7 +91,25 @@ pub enum Change {
 impl Ownership {
     /// Takes the addresses that the previous speaker on this node owned.
     pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>) {
-        self.inherited = Some(addresses);
+        (self.inherited, self.cold_start) = (Some(addresses), ColdStart::Over);
+    }
+
+    /// Looks for a cold start before an election. `is_verified` negates [`Election::owners_unverified`].
+    pub fn handle_members(
+        &mut self,
+        view: &View,
+        membership: Option<&MembershipSnapshot>,
+        is_verified: bool,
+        now: Instant,
+    ) {
+        self.preempts =
+            self.cold_start.preempts(view, membership, is_verified, now) && view.configuration.settings.addresses_stay;
+    }
+
+    /// Takes the nodes on which another load balancer may answer, before each view. It can stop without notice, so
+    /// their addresses are probed like those of a restarted member.
+    pub fn handle_other_responders(&mut self, nodes: &[NodeName]) {
+        self.incarnations.retain(|node, _| !nodes.contains(node));
     }
 
     /// Takes the view before an election, and expires owners. `membership` is `None` when gossip is not running.
@@ -116,7 +139,7 @@ impl Ownership {
         let nodes = view.nodes_by_mac();
         let node = |state: &State| match state.owner {
             Owner::Local(_) | Owner::LocalPaused { .. } => Some(&view.node),
-            Owner::Member { mac, .. } => nodes.get(&mac).copied(),
+            Owner::Member { mac, .. } => nodes.get(&mac).copied().filter(|_| !self.preempts),
             Owner::Unknown | Owner::Disputed => None,
         };
         self.states.iter().filter_map(|(address, state)| Some((*address, node(state)?.clone()))).collect()
@@ -131,6 +154,7 @@ impl Ownership {
         for address in elected.announced().filter(|address| owners_unverified || !reported.announces(*address)) {
             self.states.entry(address).or_default();
         }
+        let preempts = self.preempts;
         self.update(|address, state| {
             if !elected.announces(address) {
                 return state.handle_not_elected();
@@ -139,8 +163,8 @@ impl Ownership {
             let facts = Facts {
                 was_announced: reported.announces(address),
                 may_be_in_use: may_be_in_use.contains(&address),
-                owner_unknown: view.configuration.settings.addresses_stay && owner.is_none(),
-                owned_by_member: owner.is_some_and(|owner| *owner != view.node),
+                owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !preempts,
+                owned_by_member: preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified,
             };
             state.handle_elected(facts, now);

@@ -38,6 +38,8 @@ pub struct MembershipSnapshot {
     pub unconfirmed_on: BTreeSet<SegmentId>,
     /// A member is returning from a death that this node missed. Other nodes may have taken over its addresses.
     pub missed_death: bool,
+    /// This node's incarnation. Like those of the members, it counts up from the Unix time of the speaker's start.
+    pub incarnation: Option<Incarnation>,
 }
 
 impl MembershipSnapshot {

@@ -183,9 +183,14 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
         record: status.member.as_ref().map(|written| Arc::new(record::record(written, status.configuration))),
         written: status.member,
         node_addresses: status.node_addresses,
+        has_other_responder: has_other_responder(&status.warnings),
         established: established(&status.bgp),
         without_password: status.bgp.sessions.into_iter().filter(lacks_password).map(|session| session.peer).collect(),
     }
+}
+
+pub(crate) fn has_other_responder(warnings: &[crds::speaker::Warning]) -> bool {
+    warnings.iter().any(|warning| warning.reason == AnnouncementReason::AnotherResponder.as_str())
 }
 
 fn lacks_password(session: &SessionStatus) -> bool {

@@ -51,6 +51,50 @@ async fn address_that_a_leaving_member_still_answers_is_taken_at_once() {
     assert_eq!(answer(&world.plans.borrow()).get(&address), Some(&Take::AtOnce));
 }
 
+#[tokio::test(start_paused = true)]
+async fn address_that_another_load_balancer_may_answer_is_probed_after_each_reply() {
+    let (mut world, address) = owned_by_member().await;
+    let mut snapshot = without_preemption();
+    Arc::make_mut(Arc::make_mut(&mut snapshot.speakers).get_mut("b").unwrap()).has_other_responder = true;
+    world.see(snapshot);
+    for _ in 0..3 {
+        assert_eq!(answer(&*world.plan().await).get(&address), Some(&Take::IfSilent));
+        world.event(Output::Heard { address, from: MEMBER }).await;
+        assert_eq!(answer(&*world.plan().await).get(&address), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_preempts_only_if_it_started_with_the_others_and_is_soon_fit() {
+    for (started, unfit_for, expected) in
+        [(0, 1, Some(Take::AtOnce)), (31, 100, Some(Take::AtOnce)), (32, 1, None), (1, 121, None)]
+    {
+        let (world, address) = owned_by_member().await;
+        assert_eq!(world.take_as(started, false, address).await, None);
+        time::sleep(Duration::from_secs(unfit_for)).await;
+        assert_eq!(world.take_as(started, true, address).await, expected, "started at {started}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_preempts_only_once_after_a_cold_start() {
+    let (world, address) = owned_by_member().await;
+    assert_eq!(world.take_as(1, true, address).await, Some(Take::AtOnce));
+    time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(world.take_as(1, false, address).await, None);
+    world.event(Output::HandedOver { address, to: Some(MEMBER) }).await;
+    time::sleep(A_MOMENT).await;
+    assert_eq!(world.take_as(1, true, address).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rollout_just_after_a_return_is_no_cold_start() {
+    let (world, address) = owned_by_member().await;
+    assert_eq!(world.take_as(100, true, address).await, None);
+    world.hear_member_in(Incarnation(105));
+    assert_eq!(world.take_as(100, true, address).await, None);
+}
+
 fn without_preemption() -> Snapshot {
     let mut snapshot = two_nodes();
     let accepted = Arc::get_mut(snapshot.configuration.as_mut().unwrap()).unwrap();
@@ -81,6 +125,16 @@ fn answer(plan: &Plan) -> &BTreeMap<IpAddr, Take> {
 }
 
 impl World {
+    /// How this node takes the address if its speaker started at this Unix time. The member's started at 1.
+    async fn take_as(&self, started: u64, is_fit: bool, address: IpAddr) -> Option<Take> {
+        let mut gossip = self.membership.borrow().snapshot().unwrap().clone();
+        gossip.incarnation = Some(Incarnation(started));
+        Arc::make_mut(&mut gossip.own).draining = !is_fit;
+        self.membership.send_replace(MembershipState::Running(Arc::new(gossip)));
+        time::sleep(A_MOMENT).await;
+        answer(&self.plans.borrow()).get(&address).copied()
+    }
+
     fn hear_member_in(&self, life: Incarnation) {
         self.set_member(Liveness::Alive { cut: BTreeSet::new() }, life);
     }

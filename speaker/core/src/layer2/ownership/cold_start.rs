@@ -1,0 +1,59 @@
+//! When all speakers start together, each preempts as it becomes fit. The first one would otherwise keep every address.
+//!
+//! Only the node that takes an address decides, and the owner yields as it does to any announcement. Nodes that disagree
+//! about a cold start therefore leave no address unanswered.
+
+use std::time::{Duration, Instant};
+
+use crate::fitness::is_fit;
+use crate::membership::MembershipSnapshot;
+use crate::view::{KubeProxy, View};
+
+/// The most seconds by which another speaker may be older. A rolling reboot takes longer from one node to the next.
+const SAME_START: u64 = 30;
+/// A node that needs longer to become fit counts as returning.
+const FIT_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a node preempts. It outlasts the previous owner's burst of announcements.
+const PREEMPTION: Duration = Duration::from_secs(4);
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum ColdStart {
+    #[default]
+    New,
+    Possible {
+        until: Instant,
+        fit_since: Option<Instant>,
+    },
+    Over,
+}
+
+impl ColdStart {
+    /// Returns whether this node preempts now. Until owners are verified, it may not know all members.
+    pub(super) fn preempts(
+        &mut self,
+        view: &View,
+        membership: Option<&MembershipSnapshot>,
+        is_verified: bool,
+        now: Instant,
+    ) -> bool {
+        let lead = membership.and_then(|it| {
+            let oldest = it.members.values().map(|member| member.incarnation.0).min()?;
+            Some(it.incarnation?.0.saturating_sub(oldest))
+        });
+        match (&mut *self, membership) {
+            // This is final, because a rollout makes all speakers young again.
+            (_, Some(it)) if it.holding.is_some() || lead > Some(SAME_START) => *self = Self::Over,
+            (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
+            (Self::Possible { until, fit_since }, Some(it)) if is_verified => {
+                let is_due = now < *until
+                    && lead.is_some()
+                    && view.nodes.get(&view.node).is_some_and(|node| is_fit(node, &it.own));
+                // A node without a service proxy counts as fit until that of another node has started.
+                *fit_since = fit_since.filter(|_| it.own.kube_proxy != KubeProxy::Unhealthy).or(is_due.then_some(now));
+                return fit_since.is_some_and(|since| now < since + PREEMPTION);
+            }
+            (Self::Possible { .. } | Self::Over, _) => {}
+        }
+        false
+    }
+}
