@@ -53,7 +53,7 @@ CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_rem
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-all e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
@@ -194,6 +194,9 @@ e2e-busy: image debug-image ## Run the lab test that saturates every CPU, alone
 e2e-all: image debug-image ## Run all other lab tests on the release image
 	@tests/e2e/tools/setup chromium:chromium
 	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy:: --skip conformance::
+
+e2e-no-preemption: image debug-image ## Run the layer-2 tests with `speakers.preempt: false`
+	@$(RELEASE_IMAGE) LBSTACK_PREEMPT=false $(LAB_TESTS) layer2:: --skip api_server::
 
 e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.3 and BIRD 3.1
 	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS) $(CURRENT_ROUTER_TESTS)

@@ -9,6 +9,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   pools:
     - name: production
       addresses: [192.168.33.200-192.168.33.239]

@@ -9,6 +9,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   pools:
     - name: production
       addresses: [192.0.2.240/28]

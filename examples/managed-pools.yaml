@@ -8,6 +8,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   # When a pool shrinks or is removed, each affected Service gets a new address and keeps the old one for an hour. A
   # Service that requests its address by name keeps it.
   onRemoval: Renumber

@@ -9,6 +9,7 @@ metadata:
 spec:
   # Keep one field: if the stack had pools before, Flux's server-side apply turns `spec: {}` into null.
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
 ---
 apiVersion: lbstack.dev/v1alpha1
 kind: IPAddressPool

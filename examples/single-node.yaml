@@ -14,6 +14,7 @@ spec:
       addresses: [203.0.113.10]
       allowNodeAddresses: true
   speakers:
+    preempt: false # A node that returns takes no address back.
     # kubeadm excludes control-plane nodes from load balancing, even if there is no other node.
     ignoreExcludeLabel: true
 ---

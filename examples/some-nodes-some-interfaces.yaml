@@ -22,6 +22,7 @@ spec:
       nodeSelectors:
         - matchLabels: {example.com/leg: dmz}
   speakers:
+    preempt: false # A node that returns takes no address back.
     controlPlane: false
     # Interfaces that never answer, besides those of containers and virtual machines.
     excludeInterfaces: ["^wg"]

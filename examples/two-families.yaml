@@ -7,6 +7,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   pools:
     - name: ipv4
       addresses: [192.0.2.240/28]

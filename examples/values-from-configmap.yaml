@@ -8,6 +8,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   pools:
     - name: production
       autoAssign: true

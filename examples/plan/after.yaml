@@ -6,6 +6,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   # With Renumber or Release, the Service that holds 192.0.2.240 moves, and the plan is disruptive.
   onRemoval: Drain
   pools:

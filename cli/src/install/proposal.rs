@@ -68,8 +68,10 @@ pub(crate) fn propose(survey: &Survey, options: &Options, namespace: Option<&str
     proposal.line("  rollout: Guarded");
     add_class(survey, &mut proposal);
     add_pools(survey, options, &mut proposal)?;
+    proposal.line("  speakers:");
+    proposal.line("    # A node that returns or joins takes no address over, so it resets no connection.");
+    proposal.line("    preempt: false");
     if survey.excludes_all_nodes() {
-        proposal.line("  speakers:");
         proposal.line(&format!("    # Every node has the label {}.", label::EXCLUDE_FROM_LOAD_BALANCERS));
         proposal.line("    # Without this setting, none of them would announce an address.");
         proposal.line("    ignoreExcludeLabel: true");

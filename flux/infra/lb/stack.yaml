@@ -5,6 +5,7 @@ metadata:
   namespace: lbstack-system
 spec:
   rollout: Guarded
+  speakers: {preempt: false} # A node that returns takes no address back.
   pools:
     - name: production
       # Addresses of your nodes' segment that nothing else uses and that DHCP does not hand out.

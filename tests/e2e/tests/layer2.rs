@@ -14,6 +14,7 @@ mod neighbors;
 mod outages;
 mod policy;
 mod preflight;
+mod returns;
 mod speakers;
 mod status;
 mod telemetry;
@@ -26,6 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("families", families::TESTS),
         ("membership", membership::TESTS),
         ("speakers", speakers::TESTS),
+        ("returns", returns::TESTS),
         ("status", status::TESTS),
         ("conflicts", conflicts::TESTS),
         ("neighbors", neighbors::TESTS),

@@ -74,8 +74,7 @@ fn assert_contains(text: &str, parts: &[&str]) {
 #[test]
 fn kind_cluster_gets_one_pool_and_a_dhcp_reminder() {
     let output = init(&cluster(&["172.18.0.2", "172.18.0.3"]), "").unwrap();
-    let expected =
-        json!({"rollout": "Guarded", "pools": [{"name": "default", "addresses": ["172.18.0.240-172.18.0.249"]}]});
+    let expected = json!({"rollout": "Guarded", "speakers": {"preempt": false}, "pools": [{"name": "default", "addresses": ["172.18.0.240-172.18.0.249"]}]});
     assert_eq!(output.stack["spec"], expected);
     assert_contains(&output.text, &["172.18.0.0/24, with 2 nodes", "assumed", "--offset 1", "lbstack manifests"]);
     assert_contains(&output.warnings, &["DHCP", "172.18.0.240-172.18.0.249"]);
@@ -112,7 +111,10 @@ fn only_node_without_a_usable_subnet_gets_a_pool_of_its_own_addresses() {
     for (survey, addresses) in [(public(), json!(["203.0.113.9", "2001:db8::9"])), (host_route, json!(["10.0.0.5"]))] {
         let output = init(&survey, "").unwrap();
         let pool = json!({"name": "default", "allowNodeAddresses": true, "addresses": addresses});
-        assert_eq!(output.stack["spec"], json!({"rollout": "Guarded", "pools": [pool]}));
+        assert_eq!(
+            output.stack["spec"],
+            json!({"rollout": "Guarded", "speakers": {"preempt": false}, "pools": [pool]})
+        );
         assert_contains(&output.warnings, &["the node's own", "--subnet"]);
     }
     assert_eq!(init(&public(), "--subnet 203.0.113.0/24").unwrap().pools(), json!([["203.0.113.240-203.0.113.249"]]));
@@ -188,9 +190,12 @@ fn exclude_label_is_ignored_only_if_every_node_has_it() {
     survey.nodes[0]["metadata"]["labels"] = json!({label::EXCLUDE_FROM_LOAD_BALANCERS: ""});
     let output = init(&survey, "").unwrap();
     assert_eq!(output.pools(), json!([["10.0.2.240-10.0.2.249"]]));
-    assert_eq!(output.stack["spec"]["speakers"], Value::Null);
+    assert_eq!(output.stack["spec"]["speakers"], json!({"preempt": false}));
     survey.nodes.truncate(1);
-    assert_eq!(init(&survey, "").unwrap().stack["spec"]["speakers"], json!({"ignoreExcludeLabel": true}));
+    assert_eq!(
+        init(&survey, "").unwrap().stack["spec"]["speakers"],
+        json!({"preempt": false, "ignoreExcludeLabel": true})
+    );
 }
 
 #[test]

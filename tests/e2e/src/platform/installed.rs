@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{Platform, STACK};
+use super::{Platform, STACK, spec};
 use crate::lab::Lab;
 
 /// Installs the usual stack unless the lab has a stack, and waits until the lab has settled.
@@ -12,7 +12,8 @@ use crate::lab::Lab;
 pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
     let platform = Platform::new(lab)?;
     if platform.stack().is_err() {
-        platform.install(STACK)?;
+        let speakers = if spec::preempts() { "" } else { "  speakers: {preempt: false}\n" };
+        platform.install(&format!("{STACK}{speakers}"))?;
     }
     lab.settle()?;
     lab.log("lbstack is installed");

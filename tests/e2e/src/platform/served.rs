@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::{Value, json};
 
-use super::{DEFAULT_TIMEOUT, Platform, workload};
+use super::{DEFAULT_TIMEOUT, Platform, spec, workload};
 use crate::wait::until;
 use probes::{Probes, url};
 
@@ -166,6 +166,18 @@ impl<'p> Served<'p> {
         })
     }
 
+    /// Waits for the return of `node`, and returns the owner: that node, or its successor without [`spec::preempts`].
+    ///
+    /// # Errors
+    /// The node does not return, or the wrong node answers.
+    pub fn wait_return<'n>(&self, node: &'n str, successor: &'n str) -> Result<&'n str> {
+        if spec::preempts() {
+            return self.wait_owner_is(node, DEFAULT_TIMEOUT).map(|()| node);
+        }
+        self.platform.wait_standby(node, self.addresses.len())?;
+        self.wait_owner_is(successor, DEFAULT_TIMEOUT).map(|()| successor)
+    }
+
     /// Waits until exactly one node other than `than` answers, and returns its name.
     ///
     /// # Errors
@@ -176,6 +188,19 @@ impl<'p> Served<'p> {
             ensure!(owner != than, "{owner} still does");
             Ok(owner)
         })
+    }
+
+    /// Waits for the owner after the speaker pod of `node` was replaced. Without [`spec::preempts`] that may be any node,
+    /// because the new pod races with the old one's leave.
+    ///
+    /// # Errors
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_owner_after_replacing(&self, node: &str) -> Result<String> {
+        if spec::preempts() {
+            self.wait_owner_is(node, DEFAULT_TIMEOUT).map(|()| node.to_owned())
+        } else {
+            self.wait_owner()
+        }
     }
 
     /// Checks that the Service still has its original addresses.
@@ -261,6 +286,19 @@ impl Platform<'_> {
                 ensure!(waiting.is_none_or(|count| count <= 0.0), "it still withholds {waiting:?} addresses");
                 Ok(())
             })
+        })
+    }
+
+    /// Waits until a node could take this many addresses, and leaves them to their owners.
+    ///
+    /// # Errors
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_standby(&self, node: &str, addresses: usize) -> Result<()> {
+        let wanted = f64::from(u32::try_from(addresses)?);
+        until(&format!("{node} to stand by for {addresses} addresses"), DEFAULT_TIMEOUT, || {
+            let count = self.speaker_metric(node, "lbstack_speaker_withheld{reason=\"NotOwner\"}")?;
+            ensure!(count >= Some(wanted), "it does for {count:?}");
+            Ok(())
         })
     }
 

@@ -34,12 +34,32 @@ pub fn usual_pool() -> Value {
     json!({"name": "production", "addresses": ["192.168.33.200-192.168.33.239"]})
 }
 
+/// Whether a stack that does not set `speakers.preempt` preempts. `LBSTACK_PREEMPT=false` turns that off.
+#[must_use]
+pub fn preempts() -> bool {
+    !std::env::var("LBSTACK_PREEMPT").is_ok_and(|value| value == "false")
+}
+
 impl Platform<'_> {
+    /// Waits until a speaker that starts no longer counts as part of the cluster's cold start.
+    ///
+    /// # Errors
+    /// The speakers do not become ready.
+    pub fn outlast_cold_start(&self) -> Result<()> {
+        self.wait_speakers()?;
+        std::thread::sleep(Duration::from_secs(31));
+        Ok(())
+    }
+
     /// Replaces the stack's whole spec, like a manual edit.
     ///
     /// # Errors
     /// The API server refuses it.
     pub fn replace_spec(&self, spec: &Value) -> Result<()> {
+        let mut spec = spec.clone();
+        if !preempts() && spec["speakers"]["preempt"].is_null() {
+            spec["speakers"]["preempt"] = json!(false);
+        }
         let patch = json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string();
         self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=json", "--patch", &patch]).map(drop)
     }

@@ -22,8 +22,10 @@ use crate::install::cluster::{self, APPS};
 use crate::install::helm;
 use old_speaker::OldSpeaker;
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::speakers_are_replaced_node_by_node_and_back_without_an_outage", move_in)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::speakers_are_replaced_node_by_node_and_back_without_an_outage", |lab| move_in(lab, true)),
+    ("long::speakers_are_replaced_without_preemption", |lab| move_in(lab, false)),
+];
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 const ON_LINK: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 205);
@@ -31,7 +33,7 @@ const ROUTED: Ipv4Addr = Ipv4Addr::new(192, 168, 32, 5);
 
 type OldSpeakers = BTreeMap<&'static str, OldSpeaker>;
 
-fn move_in(lab: &Lab) -> Result<()> {
+fn move_in(lab: &Lab, preempt: bool) -> Result<()> {
     let platform = cluster::empty(lab)?;
     let mut router = Router::<Frr>::start(lab, 2, &router::example("routers/frr.conf")?)?;
     let behind = router.add_client()?;
@@ -45,14 +47,24 @@ fn move_in(lab: &Lab) -> Result<()> {
     }
     let began = Timestamp::now();
 
-    helm::upgrade(lab, &json!({"stack": stack()}), &[])?;
-    wait_until_the_stack_names_the_old_speakers(&platform)?;
+    helm::upgrade(lab, &json!({"stack": stack(preempt)}), &[])?;
+    if preempt {
+        wait_until_the_stack_names_the_old_speakers(&platform)?;
+    } else {
+        for node in NODES {
+            until(&format!("{node} to report the old speaker"), DEFAULT_TIMEOUT * 2, || {
+                let warnings = lab.get_json(&["speaker", "-n", NAMESPACE, node])?["status"]["warnings"].to_string();
+                ensure!(warnings.contains("AnotherResponder"), "{warnings}");
+                Ok(())
+            })?;
+        }
+    }
     remove_old_speakers(&platform, &router, &mut old)?;
     // Both products answered until now.
     lab.observers().declare(|declared| declared.partitions.push(Span { from: began, to: Timestamp::now() }));
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     platform.wait_owner(&ON_LINK.to_string(), DEFAULT_TIMEOUT)?;
-    give_node_a_back(&platform, &router)?;
+    give_node_a_back(&platform, &router, stack(preempt))?;
 
     let changes = router.route_changes(&ROUTED.to_string(), began)?;
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the router lost the route: {changes:?}");
@@ -65,8 +77,9 @@ fn move_in(lab: &Lab) -> Result<()> {
     cluster::remove(lab, || helm::uninstall(lab))
 }
 
-fn stack() -> Value {
+fn stack(preempt: bool) -> Value {
     json!({
+        "speakers": {"preempt": preempt},
         "pools": [spec::usual_pool(), {"name": "routed", "addresses": ["192.168.32.0/24"]}],
         "l2Advertisements": [{"name": "lan", "ipAddressPools": ["production"]}],
         "bgpAdvertisements": [{"name": "routed", "ipAddressPools": ["routed"]}],
@@ -128,10 +141,9 @@ fn remove_old_speakers(platform: &Platform<'_>, router: &Router<'_, Frr>, old: &
 }
 
 /// The way back: the old speaker returns, and then an affinity keeps lbstack's off the node.
-fn give_node_a_back(platform: &Platform<'_>, router: &Router<'_, Frr>) -> Result<()> {
+fn give_node_a_back(platform: &Platform<'_>, router: &Router<'_, Frr>, mut stack: Value) -> Result<()> {
     let returned = OldSpeaker::start(platform.lab, "a", ROUTED)?;
     let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": ["a"]}]});
-    let mut stack = stack();
     stack["speakers"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] =
         json!({"nodeSelectorTerms": [term]});
     helm::upgrade(platform.lab, &json!({"stack": stack}), helm::WAIT)?;

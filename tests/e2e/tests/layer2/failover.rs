@@ -108,12 +108,12 @@ fn no_failover_without_speaker(
     served.answers()
 }
 
-/// The returning nodes hold down, then the first one takes its addresses back with less than a second of outage.
+/// The returning nodes hold down. With preemption, the first one then takes its addresses back within a second.
 fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
     delete_pods_on(platform.lab, dead[1])?;
-    let probe = served.probe()?;
+    let (probe, survivor) = (served.probe()?, served.wait_owner()?);
     power_on(platform.lab, dead)?;
-    served.wait_owner_is(dead[0], DEFAULT_TIMEOUT)?;
+    served.wait_return(dead[0], &survivor)?;
     platform.wait_speakers()?;
     let report = probe.stop()?;
     platform.lab.log(format_args!("return of {dead:?}: {report}"));

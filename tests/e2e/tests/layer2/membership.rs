@@ -183,7 +183,7 @@ fn blocked_gossip_port(lab: &Lab) -> Result<()> {
 
     let speakers = nodes.iter().map(|node| platform.speaker_pod(node.name())).collect::<Result<Vec<_>>>()?;
     platform.delete_speakers(&speakers)?;
-    served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+    let owner = served.wait_owner_after_replacing(&owner)?;
     let since = served.mark()?;
     preflight::bound_address_is_reported(&platform, (served.address(), &owner))?;
     let message = platform.wait_condition(("MembershipPartial", "True", "SpeakersUnheard"), DEFAULT_TIMEOUT)?;

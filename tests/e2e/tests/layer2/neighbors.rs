@@ -133,12 +133,13 @@ fn ride_out(platform: &Platform<'_>, owner: &str) -> Result<()> {
     let successor = platform.wait_other_owner(ADDRESS, owner)?;
     // The successor fails last, so that the address moves once. The lab cannot tell several moves within a second from
     // two owners.
-    for node in other_nodes(lab, &successor).into_iter().chain([successor]) {
+    for node in other_nodes(lab, &successor).into_iter().chain([successor.clone()]) {
         set_network_unavailable(lab, &node, "True", 600)?;
     }
-    // With all nodes alike, the election gives its first result again.
-    until("the first owner to answer again", DEFAULT_TIMEOUT, || {
-        ensure!(platform.owner(ADDRESS)? == owner, "another node answers");
+    // With all nodes alike, the election gives its first result again, unless preemption is off.
+    let last = if spec::preempts() { owner } else { &successor };
+    until(&format!("{last} to answer"), DEFAULT_TIMEOUT, || {
+        ensure!(platform.owner(ADDRESS)? == last, "another node answers");
         Ok(())
     })
 }

@@ -53,12 +53,9 @@ fn without_api(lab: &Lab) -> Result<()> {
         .with_context(|| format!("while {LOSS_PERCENT} % of all datagrams got lost"))?;
     ensure_no_reply_gap(lab, &served, since)?;
     drop(losses);
-    served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+    let owner = served.wait_return(&owner, &successor)?.to_owned();
     let returned = Timestamp::now();
-    lab.log(format_args!(
-        "a speaker that was killed and started without API answers again after {}",
-        returned - killed
-    ));
+    lab.log(format_args!("a speaker that was killed and started without API is back after {}", returned - killed));
     lab.control_plane().api_server().start_again(lab.site())?;
     drop(unknown);
     let (back, recovery, losses) = (Timestamp::now(), Instant::now(), lossy(lab)?);

@@ -44,7 +44,7 @@ fn pod_deleted(lab: &Lab) -> Result<()> {
     let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
     lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=60s"])?;
     platform.wait_speakers()?;
-    served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+    served.wait_owner_after_replacing(&owner)?;
     let report = probe.stop()?;
     lab.log(format_args!("speaker's pod on {owner} deleted, claimed by {:?}: {report}", served.claimants(since)?));
     ensure_no_reply_gap(lab, &served, since)?;
@@ -69,17 +69,22 @@ pub(crate) fn ensure_no_reply_gap(lab: &Lab, served: &Served<'_>, since: Timesta
 
 fn sigterm(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
+    if !spec::preempts() {
+        platform.outlast_cold_start()?;
+    }
     let served = Served::dual_stack(&platform)?;
     let owner = served.wait_owner()?;
     let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
     let pod = signal_speaker(&platform, &owner, Signal::SIGTERM)?;
-    let claimants = until("the address to move to a successor and back", DEFAULT_TIMEOUT, || {
+    let claimants = until("the address to move to a successor, and back with preemption", DEFAULT_TIMEOUT, || {
         let claimants = served.claimants(since)?;
-        let returned = |nodes: &Vec<String>| nodes.len() > 1 && nodes.last() == Some(&owner);
+        let returned = |nodes: &Vec<String>| {
+            nodes.iter().any(|node| *node != owner) && (nodes.last() == Some(&owner)) == spec::preempts()
+        };
         ensure!(claimants.iter().all(returned), "claimed by {claimants:?}");
         Ok(claimants)
     })?;
-    served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+    served.wait_return(&owner, claimants[0].last().context("no claim")?)?;
     let report = probe.stop()?;
     lab.log(format_args!("SIGTERM of the speaker on {owner}, claimed by {claimants:?}: {report}"));
     ensure_no_reply_gap(lab, &served, since)?;
@@ -116,6 +121,7 @@ fn no_preemption(lab: &Lab) -> Result<()> {
     let served = Served::dual_stack(&platform)?;
     let elected = served.wait_owner()?;
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
+    platform.outlast_cold_start()?;
     signal_speaker(&platform, &elected, Signal::SIGTERM)?;
     let successor = served.wait_other_owner(&elected)?;
     platform.wait_speakers()?;
@@ -131,7 +137,7 @@ fn no_preemption(lab: &Lab) -> Result<()> {
     wait_takeover(&platform, &served, &[&successor], since)?;
     signal(Signal::SIGKILL)?;
     platform.wait_speakers()?;
-    platform.restore()?;
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": true}}))?;
     served.wait_owner_is(&elected, DEFAULT_TIMEOUT)?;
     served.ensure_addresses_unchanged()
 }
@@ -184,24 +190,23 @@ pub(crate) fn hold_metallbs_ports(node: &Node) -> Result<(Vec<TcpListener>, UdpS
 fn drain_on(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::dual_stack(&platform)?;
-    let owner = served.wait_owner()?;
+    let mut owner = served.wait_owner()?;
     let triggers = json!({"taints": ["example.com/leaves"], "cordon": true});
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"drainOn": triggers}}))?;
-    let triggers: [[&[&str]; 2]; 2] = [
-        [
-            &["taint", "node", &owner, "example.com/leaves=soon:PreferNoSchedule"],
-            &["taint", "node", &owner, "example.com/leaves-"],
-        ],
-        [&["cordon", &owner], &["uncordon", &owner]],
+    let triggers = [
+        ["taint node NODE example.com/leaves=soon:PreferNoSchedule", "taint node NODE example.com/leaves-"],
+        ["cordon NODE", "uncordon NODE"],
     ];
     for [make, undo] in triggers {
         let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
-        lab.kubectl(make)?;
+        let on_owner = |command: &str| lab.kubectl(&Vec::from_iter(command.replace("NODE", &owner).split(' ')));
+        on_owner(make)?;
         let moved = served.wait_other_owner(&owner)?;
-        lab.kubectl(undo)?;
-        served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
+        on_owner(undo)?;
+        let last = served.wait_return(&owner, &moved)?.to_owned();
         let report = probe.stop()?;
-        lab.log(format_args!("{make:?} moved the address from {owner} to {moved} and back: {report}"));
+        lab.log(format_args!("{make:?} moved the address from {owner} to {moved}, and {last} has it now: {report}"));
+        owner = last;
         ensure_no_reply_gap(lab, &served, since)?;
         served.ensure_only_open_connections_failed(&report)?;
     }

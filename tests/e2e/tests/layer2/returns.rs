@@ -1,0 +1,155 @@
+//! The stack that `lbstack init` prints: a node that returns or joins moves no address, but a cold start spreads them.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{IpAddr, TcpStream};
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use crds::names::annotation::DRAIN;
+use e2e::cluster::node::NodeOptions;
+use e2e::harness::Test;
+use e2e::lab::Lab;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE, workload};
+use e2e::system::command;
+use e2e::wait::until;
+use nix::sys::signal::Signal;
+use serde_json::json;
+
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::end_of_a_drain_and_a_new_node_reset_no_connection", drain_and_join),
+    ("long::return_from_a_clean_reboot_resets_no_connection", |lab| reboot(lab, true)),
+    ("long::return_from_a_power_cut_resets_no_connection", |lab| reboot(lab, false)),
+    ("long::cold_start_spreads_the_addresses", cold_start),
+];
+
+const SHOP: &str = "returns";
+/// All IPv4 addresses of the proposed pool.
+const SERVICES: usize = 10;
+
+/// Services whose addresses are on all three nodes, and whose only pod is on node `a`.
+struct Shop<'lab> {
+    platform: Platform<'lab>,
+    addresses: Vec<String>,
+}
+
+impl<'lab> Shop<'lab> {
+    fn start(lab: &'lab Lab) -> Result<Self> {
+        let platform = Platform::new(lab)?;
+        platform.install(&command::output(lab.command("lbstack").arg("init"))?)?;
+        lab.settle()?;
+        let mut pods = workload::deployment(SHOP, "web", 1);
+        pods["spec"]["template"]["spec"]["nodeName"] = json!("a");
+        let names: Vec<_> = (0..SERVICES).map(|number| format!("web-{number}")).collect();
+        let mut objects = vec![workload::namespace(SHOP), pods];
+        for name in &names {
+            let mut service = workload::service(SHOP, "web");
+            service["metadata"]["name"] = json!(name);
+            objects.push(service);
+        }
+        lab.apply(&workload::manifest(&objects))?;
+        let addresses = names.iter().map(|name| platform.wait_address(SHOP, name, DEFAULT_TIMEOUT));
+        let shop = Self { addresses: addresses.collect::<Result<_>>()?, platform };
+        shop.wait_owners(&["a", "b", "c"])?;
+        Ok(shop)
+    }
+
+    fn owners(&self) -> Result<Vec<String>> {
+        self.addresses.iter().map(|address| self.platform.owner(address)).collect()
+    }
+
+    /// Waits until exactly these nodes have addresses, and returns the owner of each.
+    fn wait_owners(&self, nodes: &[&str]) -> Result<Vec<String>> {
+        until(&format!("the addresses to be on {nodes:?}"), DEFAULT_TIMEOUT, || {
+            let owners = self.owners()?;
+            ensure!(BTreeSet::from_iter(&owners).into_iter().eq(nodes), "they are on {owners:?}");
+            Ok(owners)
+        })
+    }
+
+    /// Uses one connection to each address, from before `arrive` until `node` could take them all.
+    fn stays_connected(&self, node: &str, arrive: impl FnOnce() -> Result<()>) -> Result<()> {
+        let before = self.wait_owners(&["a", "b"])?;
+        let connect = |address: &String| {
+            let target = (address.parse::<IpAddr>()?, 80).into();
+            self.platform
+                .lab
+                .client()
+                .netns()
+                .within(move || Ok(TcpStream::connect_timeout(&target, TOLERATED_OUTAGE)?))
+        };
+        let streams = self.addresses.iter().map(connect).collect::<Result<Vec<_>>>()?;
+        let (running, stopped) = std::sync::mpsc::channel::<()>();
+        let client = thread::spawn(move || {
+            while stopped.try_recv() == Err(std::sync::mpsc::TryRecvError::Empty) {
+                sleep(Duration::from_millis(200));
+                streams.iter().try_for_each(|stream| request(stream).with_context(|| format!("{stream:?}")))?;
+            }
+            anyhow::Ok(())
+        });
+        arrive()?;
+        self.platform.wait_standby(node, SERVICES)?;
+        self.platform.wait_speakers()?;
+        let after = self.owners()?;
+        drop(running);
+        ensure!(after == before, "the addresses moved from {before:?} to {after:?}");
+        client.join().map_err(|_| anyhow!("the client panicked"))?
+    }
+}
+
+/// Sends a request whose response has no body, and keeps the connection open.
+fn request(mut stream: &TcpStream) -> Result<()> {
+    stream.set_read_timeout(Some(DEFAULT_TIMEOUT))?;
+    stream.write_all(b"HEAD / HTTP/1.1\r\nHost: web\r\n\r\n")?;
+    let mut lines = BufReader::new(stream).lines();
+    while !lines.next().context("the connection was closed")??.is_empty() {}
+    Ok(())
+}
+
+fn drain_and_join(lab: &Lab) -> Result<()> {
+    let shop = Shop::start(lab)?;
+    shop.platform.outlast_cold_start()?;
+    lab.kubectl(&["annotate", "node", "c", &format!("{DRAIN}=true")])?;
+    shop.stays_connected("c", || lab.kubectl(&["annotate", "node", "c", &format!("{DRAIN}-")]).map(drop))?;
+    shop.stays_connected("d", || lab.add_node(&NodeOptions::worker("d")).map(drop))?;
+    // The control: both nodes win the election for some address.
+    let patch = r#"{"spec":{"speakers":{"preempt":true}}}"#;
+    lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", patch])?;
+    until("preemption to move addresses to both nodes", DEFAULT_TIMEOUT, || {
+        let owners = shop.owners()?;
+        ensure!(["c", "d"].iter().all(|node| owners.iter().any(|owner| owner == node)), "they are on {owners:?}");
+        Ok(())
+    })
+}
+
+fn reboot(lab: &Lab, is_clean: bool) -> Result<()> {
+    let (shop, node) = (Shop::start(lab)?, lab.node("c")?);
+    shop.platform.outlast_cold_start()?;
+    if is_clean {
+        for speaker in lab.pod_processes(NAMESPACE, &shop.platform.speaker_pod("c")?, "lbstack")? {
+            speaker.signal(Signal::SIGTERM)?;
+            until("the speaker to exit", DEFAULT_TIMEOUT, || (!speaker.is_alive()).then_some(()).context("it runs"))?;
+        }
+    }
+    node.power_off()?;
+    shop.stays_connected("c", || node.power_on())
+}
+
+/// The service proxies of two nodes start only once the first node has every address.
+fn cold_start(lab: &Lab) -> Result<()> {
+    let shop = Shop::start(lab)?;
+    let (before, nodes) = (shop.owners()?, lab.all_nodes());
+    let _unknown = e2e::faults::status::unknown("no node runs");
+    nodes.iter().try_for_each(|node| node.power_off())?;
+    let late = [lab.node("b")?.delay_kube_proxy()?, lab.node("c")?.delay_kube_proxy()?];
+    nodes.iter().try_for_each(|node| node.power_on())?;
+    shop.wait_owners(&["a"])?;
+    drop(late);
+    until("each address to be back on its node", DEFAULT_TIMEOUT, || {
+        let owners = shop.owners()?;
+        ensure!(owners == before, "they are on {owners:?}, and were on {before:?}");
+        Ok(())
+    })?;
+    lab.settle()
+}
