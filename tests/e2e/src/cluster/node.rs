@@ -53,7 +53,7 @@ struct Running {
     since: Timestamp,
 }
 
-/// Keeps a booting node's kube-proxy from starting until it is dropped.
+/// Keeps a node's kube-proxy from starting until it is dropped.
 #[derive(Debug)]
 pub struct KubeProxyDelay(PathBuf);
 
@@ -160,13 +160,21 @@ impl Node {
         self.join().inspect(|()| status::repaired(format!("the power cut of {}", self.name())))
     }
 
-    /// Makes the next boot start kube-proxy late.
+    /// Delays kube-proxy's next start, at a boot or after it has exited.
     ///
     /// # Errors
     /// A file cannot be written.
     pub fn delay_kube_proxy(&self) -> Result<KubeProxyDelay> {
         let file = self.directory.join(boot::DELAY_KUBE_PROXY);
         write(&file, "").map(|()| KubeProxyDelay(file))
+    }
+
+    /// Sets the address of kube-proxy's health port, from its next start.
+    ///
+    /// # Errors
+    /// The node has no kube-proxy.
+    pub fn set_kube_proxy_health_address(&self, address: &str) -> Result<()> {
+        pod_network::set_health_address(&self.directory, address)
     }
 
     /// Cuts the power: takes the link down, kills all processes at once, and deletes the network namespace.

@@ -10,6 +10,7 @@ use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, workload};
 use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 /// The lab's nodes, and their addresses on the segment.
@@ -85,6 +86,13 @@ impl<'lab> Cluster<'lab> {
     pub(crate) fn speaker_process(&self, node: &str) -> Result<PodProcess> {
         let pod = self.platform.speaker_pod(node)?;
         self.lab.pod_processes(NAMESPACE, &pod, "lbstack")?.pop().context("the speaker has no process")
+    }
+
+    /// Sends the signal of a system shutdown, which deletes no pod, and waits until the speaker has exited.
+    pub(crate) fn stop_speaker(&self, node: &str) -> Result<()> {
+        let speaker = self.speaker_process(node)?;
+        speaker.signal(Signal::SIGTERM)?;
+        until("the speaker to exit", DEFAULT_TIMEOUT, || (!speaker.is_alive()).then_some(()).context("it runs"))
     }
 
     /// Waits until the speaker of each of these nodes reports BFD to the peer as up.

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::faults::firewall::Firewall;
 use e2e::harness::Test;
 use e2e::lab::Lab;
@@ -13,7 +13,6 @@ use e2e::platform::served::{HUNDRED_A_SECOND, NAMESPACE as SERVED};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
-use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, only_rehashed_failed, peer};
@@ -27,13 +26,6 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 const KUBE_PROXY_HEALTH_PORT: u16 = 10256;
 /// Longer than a speaker needs to give up on kube-proxy, which takes five checks.
 const KUBE_PROXY_DELAY: Duration = Duration::from_secs(8);
-
-/// Sends the signal of a system shutdown, which deletes no pod, and waits until the speaker has exited.
-fn stop_speaker(cluster: &Cluster<'_>, node: &str) -> Result<()> {
-    let speaker = cluster.speaker_process(node)?;
-    speaker.signal(Signal::SIGTERM)?;
-    until("the speaker to exit", DEFAULT_TIMEOUT, || (!speaker.is_alive()).then_some(()).context("it runs"))
-}
 
 /// How often FRR has received Cease/Administrative Shutdown from a neighbor. Only its log keeps that.
 fn ceases(frr: &Frr, neighbor: &str) -> Result<usize> {
@@ -49,7 +41,7 @@ fn stopped_speaker(lab: &Lab) -> Result<()> {
     router.wait_route(&address, NODES)?;
 
     let before = ceases(&router.daemon, NODE_ADDRESSES[1])?;
-    stop_speaker(&cluster, "b")?;
+    cluster.stop_speaker("b")?;
     until("a Cease, then a new session", TIMEOUT, || {
         ensure!(ceases(&router.daemon, NODE_ADDRESSES[1])? > before, "FRR has logged no Cease");
         expect(&router.daemon.neighbor(NODE_ADDRESSES[1])?, &[("/connectionsEstablished", json!(2))])
@@ -97,7 +89,7 @@ fn reboot(lab: &Lab) -> Result<()> {
         ["frr-bfd", "bird-bfd"].iter().try_for_each(|peer| cluster.wait_bfd(NODES, peer))?;
         let (probe, since) = (client.probe(&url, HUNDRED_A_SECOND * 5)?, Timestamp::now());
         let before = ceases(&frrs[0].daemon, NODE_ADDRESSES[2])?;
-        stop_speaker(&cluster, "c")?;
+        cluster.stop_speaker("c")?;
         node.power_off()?;
         routed_over(&["a", "b"])?;
         ensure!(ceases(&frrs[0].daemon, NODE_ADDRESSES[2])? > before, "FRR has logged no Cease");
@@ -137,7 +129,7 @@ fn without_kube_proxy(lab: &Lab) -> Result<()> {
     let closed = NODES.iter().map(close).collect::<Result<Vec<_>>>()?;
     wait_health("Unknown")?;
 
-    stop_speaker(&cluster, "a")?;
+    cluster.stop_speaker("a")?;
     let address = cluster.expose("web")?;
     router.wait_route(&address, NODES)?;
     let paths = router.daemon.paths(&address)?;

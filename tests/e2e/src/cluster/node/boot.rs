@@ -23,6 +23,8 @@ use crate::system::sandbox::mount_fresh;
 pub(super) const GO: &str = "go";
 /// The file that keeps kube-proxy from starting.
 pub(super) const DELAY_KUBE_PROXY: &str = "delay-kube-proxy";
+/// The programs that [`DELAY_KUBE_PROXY`] applies to.
+const SERVICE_PROXIES: [&str; 2] = ["kube-proxy", "cilium-agent"];
 
 /// The delay before a component is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
@@ -76,11 +78,7 @@ fn boot(node: &Specification) -> Result<std::convert::Infallible> {
     }
     start(node, "kubelet", &mut programs)?;
     ELECTED.iter().chain(&["flanneld"]).try_for_each(|name| start_if_configured(node, name, &mut programs))?;
-    while node.directory.join(DELAY_KUBE_PROXY).exists() {
-        supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
-        sleep(Duration::from_millis(10));
-    }
-    ["kube-proxy", "cilium-agent"].iter().try_for_each(|name| start_if_configured(node, name, &mut programs))?;
+    SERVICE_PROXIES.iter().try_for_each(|name| start_if_configured(node, name, &mut programs))?;
     loop {
         supervise(node, &mut programs, None)?;
     }
@@ -103,6 +101,10 @@ fn start_if_configured(node: &Specification, name: &str, programs: &mut HashMap<
 
 /// Starts the program whose command line is in `NAME.args`, with one argument per line.
 fn start(node: &Specification, name: &str, programs: &mut HashMap<Pid, String>) -> Result<()> {
+    while SERVICE_PROXIES.contains(&name) && node.directory.join(DELAY_KUBE_PROXY).exists() {
+        supervise(node, programs, Some(WaitPidFlag::WNOHANG))?;
+        sleep(Duration::from_millis(10));
+    }
     let arguments = node.directory.join(format!("{name}.args"));
     let arguments = std::fs::read_to_string(&arguments).with_context(|| format!("read {}", arguments.display()))?;
     let path = log(node, name);

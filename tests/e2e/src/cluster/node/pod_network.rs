@@ -11,6 +11,8 @@ use crate::cluster::cilium;
 use crate::network::{Host, POD_RANGES, PodNetwork};
 use crate::system::site::{self, Site};
 
+const KUBE_PROXY_FILE: &str = "kube-proxy.yaml";
+
 /// The MTU of the segment, less VXLAN's headers.
 const VXLAN_MTU: u16 = 1_450;
 
@@ -139,8 +141,16 @@ fn kube_proxy(site: &Site, host: &Host, directory: &Path, mode: &str) -> Result<
         "healthzBindAddress": "0.0.0.0:10256",
         "metricsBindAddress": "127.0.0.1:10249",
     });
-    let file = directory.join("kube-proxy.yaml");
+    let file = directory.join(KUBE_PROXY_FILE);
     write_json(&file, &configuration)?;
     let command = [site.tools.path("kube-proxy").display().to_string(), format!("--config={}", file.display())];
     write_command(directory, "kube-proxy", &command)
+}
+
+pub(super) fn set_health_address(directory: &Path, address: &str) -> Result<()> {
+    let file = directory.join(KUBE_PROXY_FILE);
+    let text = std::fs::read(&file).with_context(|| format!("read {}", file.display()))?;
+    let mut configuration: Value = serde_json::from_slice(&text)?;
+    configuration["healthzBindAddress"] = json!(address);
+    write_json(&file, &configuration)
 }
