@@ -8,6 +8,7 @@ mod api_server;
 mod bgp;
 mod cilium;
 mod conformance;
+mod fitness;
 mod install;
 mod lab;
 mod large;
@@ -25,6 +26,7 @@ fn main() {
         api_server::SUITE,
         bgp::SUITE,
         conformance::SUITE,
+        fitness::SUITE,
         install::SUITE,
         lab::SUITE,
         large::SUITE,
@@ -34,8 +36,8 @@ fn main() {
         reconfiguration::SUITE,
         single_node::SUITE,
         stack::SUITE,
-        upgrade::SUITE,
     ];
+    suites.extend(upgrade::SUITES);
     if PodNetwork::selected().is_ok_and(PodNetwork::is_cilium) {
         suites.push(cilium::SUITE);
     }

@@ -1,6 +1,6 @@
 //! An install of an earlier release upgrades to this version by one commit, while clients probe. From 0.3.0 on, it also rolls back.
 //!
-//! Only `make test-all` builds the earlier releases. `LBSTACK_WRITE_FIXTURES=1`
+//! A release is built only if its test is selected, which `make ci` never does. `LBSTACK_WRITE_FIXTURES=1`
 //! also makes each test rewrite its directory in `tests/fixtures/releases`, which unit tests read.
 
 mod fixtures;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use e2e::gitops::flux::Delivery;
-use e2e::harness::{self, Suite};
+use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::network::router::{Frr, Router};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
@@ -27,11 +27,15 @@ const SERVICES: [(&str, u16); 4] = [("web", 80), ("shared-a", 81), ("shared-b", 
 #[derive(Clone, Copy, PartialEq)]
 struct Release {
     version: &'static str,
-    /// As `tools/sets/released.sh` names it.
     commit: &'static str,
 }
 
 impl Release {
+    fn lab(self) -> LabOptions {
+        let tool_sets = vec!["routers", format!("released={}", self.commit).leak()].leak();
+        LabOptions { tool_sets, ..LabOptions::default() }
+    }
+
     fn mirror(self) -> String {
         format!("mirrors/{}", self.commit)
     }
@@ -46,6 +50,7 @@ const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
 const RELEASE_0_2: Release = Release { version: "0.2.0", commit: "e183123" };
 const RELEASE_0_3: Release = Release { version: "0.3.0", commit: "41575260" };
 const RELEASE_0_4: Release = Release { version: "0.4.0", commit: "3fcdbaaf" };
+const RELEASE_0_5: Release = Release { version: "0.5.0", commit: "6e569861" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -61,18 +66,23 @@ const ROUTER: &str = "router bgp 64501
     neighbor 192.168.33.23 peer-group nodes
 ";
 
-const TESTS: &[(&str, harness::Test)] = &[
-    ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1),
-    ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2),
-    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_3)),
-    ("long::from_0_4_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_4)),
-];
+const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
+const FROM_0_2: (&str, Test) = ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2);
+const FROM_0_3: (&str, Test) =
+    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_3));
+const FROM_0_4: (&str, Test) =
+    ("long::from_0_4_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_4));
+const FROM_0_5: (&str, Test) =
+    ("long::from_0_5_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_5));
 
-pub(crate) const SUITE: Suite = Suite {
-    name: "upgrade",
-    areas: &[("releases", TESTS)],
-    lab: || LabOptions { tool_sets: &["released", "routers"], ..LabOptions::default() },
-};
+/// Each release takes minutes to build, so each test has a kind of lab with only its own release.
+pub(crate) const SUITES: [Suite; 5] = [
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_2])], lab: || RELEASE_0_2.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_3])], lab: || RELEASE_0_3.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_4])], lab: || RELEASE_0_4.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_5])], lab: || RELEASE_0_5.lab() },
+];
 
 fn from_0_1(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;

@@ -18,6 +18,7 @@ pub struct LabOptions {
     /// Services a shorter period starves the other processes.
     pub proxy_sync_period: Duration,
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
+    /// A set's argument follows an equals sign.
     pub tool_sets: &'static [&'static str],
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # tools/build sets `tools` and `cache`
-# The earlier releases, for the upgrade tests: their manifests, and their images as docker.io/library/lbstack:COMMIT.
+# released=COMMIT: one earlier release, for its upgrade test: its manifests, and its image as docker.io/library/lbstack:COMMIT.
 
 repository=$tools/../../..
 
@@ -25,4 +25,4 @@ from_commit() {
   echo "$out"
 }
 
-for commit in 0086110 e183123 41575260 3fcdbaaf; do provide "$(from_commit "$commit")" "release-$commit"; done
+provide "$(from_commit "$1")" "release-$1"
