@@ -56,7 +56,7 @@ STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test c
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
-.PHONY: bench bench-all bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
+.PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -252,6 +252,13 @@ bench-all: bench-programs ## Measure every row of docs/performance.md; takes hou
 	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
 	@$(MAKE) bench-page
 
+bench-compare: bench-programs ## Measure an area of the lab on an earlier commit and on this one: WITH=COMMIT AREA=large
+	@[ -n "$(WITH)" ] && [ -n "$(AREA)" ] || { echo "make bench-compare: name a commit and an area, such as WITH=HEAD~1 AREA=large" >&2; exit 1; }
+	@$(MAKE) compare-$(AREA)
+
+compare-%:
+	@tests/benches/compare $(WITH) $* $(PART)
+
 bench-page: ## Update the rows of docs/performance.md that have samples in target/bench
 	@$(BENCH) page
 
@@ -268,7 +275,7 @@ measure-plan:
 	@$(BENCH) show plan
 
 # From 1.33 on, the API server counts all cluster IPs for each new Service, and 10,000 take a quarter of an hour to create.
-measure-many measure-backlog: export LBSTACK_KUBERNETES ?= 1.32.3
+measure-many measure-backlog compare-many compare-backlog: export LBSTACK_KUBERNETES ?= 1.32.3
 measure-cilium: export LBSTACK_NETWORK = cilium
 measure-%:
 	@$(BENCH) $* $(PART)
