@@ -10,6 +10,8 @@ use e2e::wait::until;
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::same_commit_without_the_crd_does_not_become_ready", without_the_crd_nothing_becomes_ready),
     ("long::one_commit_is_ready_in_one_reconcile_without_a_warning", one_commit_is_ready_in_one_reconcile),
+    // The bounds are those of the release image.
+    ("long::speaker_and_operator_stay_small", speaker_and_operator_stay_small),
 ];
 
 /// Control experiment with the layout familiar from MetalLB, in which the CRD arrives later than its object.
@@ -51,5 +53,18 @@ fn one_commit_is_ready_in_one_reconcile(lab: &Lab) -> Result<()> {
     }
     ensure!(shown["status"]["summary"]["speakers"] == "3/3", "{}", shown["status"]["summary"]);
     ensure!(platform.addresses("early", "web")? == [address], "its address has moved");
+    Ok(())
+}
+
+fn speaker_and_operator_stay_small(lab: &Lab) -> Result<()> {
+    crate::installed(lab)?;
+    for (component, bound) in [("speaker", 26_u64), ("operator", 40)] {
+        let sizes = e2e::platform::resident_mebibytes(component)?;
+        lab.log(format_args!("{component}: {sizes:?} MiB resident"));
+        ensure!(
+            !sizes.is_empty() && sizes.iter().all(|size| *size <= bound),
+            "{component}: {sizes:?} MiB, not {bound}"
+        );
+    }
     Ok(())
 }
