@@ -88,11 +88,13 @@ impl Outcome {
 }
 
 impl Announcements {
-    /// Names this node's fault. The election reads only its record, which has one value for all faults.
+    /// Names this node's fault, also during a hold-down. The election reads only its record, which carries no cause.
     pub(super) fn with_cause(mut self, cause: Option<fitness::Cause>) -> Self {
         if let Some(fault) = cause.filter(|cause| *cause != fitness::Cause::Draining) {
-            let unfit =
-                self.addresses.values_mut().filter(|it| it.outcome.withheld() == Some(Withheld::KubeProxyUnhealthy));
+            let unfit = self
+                .addresses
+                .values_mut()
+                .filter(|it| matches!(it.outcome.withheld(), Some(Withheld::KubeProxyUnhealthy | Withheld::Draining)));
             unfit.for_each(|decision| decision.outcome = Outcome::Withheld(fault.reason()));
         }
         self
