@@ -229,7 +229,8 @@ fn holder(name: &str, address: &str, edit: impl FnOnce(&mut Value)) -> String {
 fn output_is_a_short_manifest_with_names_first() {
     let run = convert(POOL);
     let expected = "apiVersion: lbstack.dev/v1alpha1\nkind: LoadBalancerStack\nmetadata:\n  name: lbstack\n  \
-                    namespace: lbstack-system\nspec:\n  rollout: Guarded\n  pools:\n    - name: lan\n      addresses:\n        \
+                    namespace: lbstack-system\nspec:\n  rollout: Guarded\n  fastFailover:\n    paths: true\n  \
+                    pools:\n    - name: lan\n      addresses:\n        \
                     - 192.0.2.16/28\n  l2Advertisements:\n    - name: lan\n  speakers:\n    preempt: false\n";
     assert_eq!((run.code, run.stdout.as_str(), run.stderr.as_str()), (0, expected, ""));
 }

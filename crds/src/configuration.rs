@@ -73,7 +73,7 @@ pub struct Content {
     /// The settings of the speakers.
     #[serde(default)]
     pub speakers: SpeakerSettings,
-    /// The switches of `fastFailover`. The field is omitted while both are off, so the digest of an older configuration
+    /// The switches of `fastFailover`. The field is omitted while all are off, so the digest of an older configuration
     /// stays the same.
     #[serde(default, skip_serializing_if = "FastFailoverSettings::is_off")]
     pub fast_failover: FastFailoverSettings,
@@ -128,6 +128,26 @@ impl Turns {
     #[must_use]
     pub fn allows(&self, configuration: u64, peer: &str, node: &str) -> bool {
         self.configuration == configuration && self.nodes.get(peer).is_some_and(|nodes| nodes.contains(node))
+    }
+}
+
+/// The state of `fastFailover.paths`. Unless it is empty, the ConfigMap has it as JSON under
+/// [`crate::names::object::TAKEN_OUT_KEY`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TakenOut {
+    /// The nodes that must leave their addresses to others.
+    pub nodes: BTreeSet<String>,
+    /// The pause before the return of each of those nodes, and the last pause of each node that has recently returned.
+    pub pause_seconds: BTreeMap<String, u64>,
+}
+
+impl TakenOut {
+    /// Reads the ConfigMap's value. A missing or malformed one takes no node out.
+    #[must_use]
+    pub fn read(text: Option<&str>) -> Self {
+        text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }
 }
 
@@ -324,19 +344,26 @@ pub struct FastFailoverSettings {
     /// The surviving speakers lower their MED after a death.
     #[serde(default)]
     pub routes: bool,
+    /// The operator takes out a node that does not forward. Omitted while off, so that older digests stay the same.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paths: bool,
 }
 
 impl FastFailoverSettings {
-    /// Whether both switches are off.
+    /// Whether all switches are off.
     #[must_use]
     pub const fn is_off(&self) -> bool {
-        !self.pods && !self.routes
+        !self.pods && !self.routes && !self.paths
     }
 }
 
 impl From<FastFailover> for FastFailoverSettings {
     fn from(spec: FastFailover) -> Self {
-        Self { pods: spec.pods.unwrap_or_default(), routes: spec.routes.unwrap_or_default() }
+        Self {
+            pods: spec.pods.unwrap_or_default(),
+            routes: spec.routes.unwrap_or_default(),
+            paths: spec.paths.unwrap_or_default(),
+        }
     }
 }
 

@@ -17,6 +17,8 @@ pub mod object {
     pub const CONFIGURATION_KEY: &str = "configuration.json";
     /// The key of that ConfigMap that holds the turns of a staged rollout.
     pub const TURNS_KEY: &str = "turns.json";
+    /// The key of that ConfigMap that lists the nodes that `fastFailover.paths` has taken out.
+    pub const TAKEN_OUT_KEY: &str = "taken-out.json";
     /// The key of [`BGP_PASSWORDS`] that holds the revision of the passwords. No peer can have this name.
     pub const PASSWORD_REVISION_KEY: &str = "_revision";
     /// The ConfigMap that records the last holder of each released address.
@@ -96,7 +98,7 @@ pub mod annotation {
     pub const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
     /// On a Service: `true` lets `fastFailover.pods` mark all its pods, and `false` exempts them.
     pub const FAST_FAILOVER: &str = "lbstack.dev/fast-failover";
-    /// On a Service: `false` turns its reachability probes off.
+    /// On a Service: `false` turns its reachability probes off, and a list of ports limits them to those.
     pub const REACHABILITY_PROBES: &str = "lbstack.dev/reachability-probes";
     /// MetalLB's current and former prefixes, in order of precedence. Both rank below [`PREFIX`].
     pub const METALLB_PREFIXES: [&str; 2] = ["metallb.io/", "metallb.universe.tf/"];

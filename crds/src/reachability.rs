@@ -35,12 +35,13 @@ macro_rules! reasons {
     };
 }
 
-// The worst comes first. Each row has the variant, its public string, its status, its meaning and its fix.
+// The failures come first, the worst at the top. Each row has the variant, its public string, its status, its meaning and its fix.
 reasons! {
     NoReadyEndpoints = "NoReadyEndpoints", False, "the Service has no ready pod", "make a pod pass its readiness probe";
     Refused = "Refused", False, "the connection was refused",
-        "check that the pods listen on the Service's targetPort, and not only on localhost";
-    NoAnswer = "NoAnswer", False, "no TCP answer came back, which a network policy that blocks the prober would also cause",
+        "check that the pods listen on the Service's targetPort, and not only on localhost; if the port is unused, list \
+         the others in the annotation lbstack.dev/reachability-probes";
+    NoAnswer = "NoAnswer", False, "no TCP answer came back, although the port has answered before or elsewhere",
         "check the pods and their network policies; if a policy is meant to block the nodes, annotate the Service with \
          lbstack.dev/reachability-probes: \"false\"";
     Intermittent = "Intermittent", False, "some probes fail and others are answered",
@@ -55,6 +56,11 @@ reasons! {
         "add the nodes' subnet to them, or run `lbstack why --connect` on a client";
     NotTcp = "NotTCP", Unknown, "only TCP ports can be probed";
     Answered = "Answered", True, "a SYN-ACK came back";
+    NeverAnswered = "NeverAnswered", Unknown,
+        "no probe has been answered yet, so a network policy or a tunnel may block the probes and still admit clients",
+        "run `lbstack why --connect` on a client, or let the Service's network policy admit the nodes (on Cilium, remote-node)";
+    Rerouted = "Rerouted", Unknown, "the prober's own node would reroute a probe, as Calico's eBPF mode does",
+        "run `lbstack why --connect` on a client";
 }
 
 impl ReachableReason {
@@ -71,13 +77,33 @@ impl ReachableReason {
     }
 }
 
-/// Whether a Service with these annotations is probed. A value other than `true` counts as `false`, which its author
-/// most likely meant.
+/// Whether these annotations leave all ports of a Service to the probes. See [`is_port_probed`] for a list of ports.
 #[must_use]
 pub fn is_probed(annotations: Option<&BTreeMap<String, String>>) -> bool {
     annotations
         .and_then(|all| all.get(REACHABILITY_PROBES))
         .is_none_or(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// The entries of the annotation, if it lists ports. `true` and `false` have none.
+pub fn listed_ports(annotations: Option<&BTreeMap<String, String>>) -> impl Iterator<Item = &str> {
+    let value = annotations.and_then(|all| all.get(REACHABILITY_PROBES)).map(|value| value.trim());
+    let list = value.filter(|value| !["true", "false"].iter().any(|word| value.eq_ignore_ascii_case(word)));
+    list.unwrap_or_default().split(',').flat_map(str::split_whitespace)
+}
+
+/// Whether one of the [`listed_ports`] means this port: `https`, `443`, or `443/TCP` as in the condition's message.
+#[must_use]
+pub fn names_port(entry: &str, number: u16, name: &str) -> bool {
+    let entry = entry.to_ascii_lowercase();
+    entry == name || entry.trim_end_matches("/tcp").parse() == Ok(number)
+}
+
+/// Whether the annotations of a Service let this port be probed. A value that names no port, such as `off`, counts as
+/// `false`, which its author most likely meant.
+#[must_use]
+pub fn is_port_probed(annotations: Option<&BTreeMap<String, String>>, number: u16, name: &str) -> bool {
+    is_probed(annotations) || listed_ports(annotations).any(|entry| names_port(entry, number, name))
 }
 
 /// What a speaker has found for one port of some addresses, through one node.
@@ -93,9 +119,12 @@ pub struct ProbeResult {
     pub reason: String,
     /// The addresses, in the format of `addressGroups[].addresses`.
     pub addresses: String,
-    /// Whether a pod is the likelier cause of a failure: its Service is `Local`, and others answer through the node.
+    /// Whether a pod is the likelier cause of a failure: the speaker has not shown that nothing answers through the node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspects_pod: bool,
+    /// Whether the node's proxy sends all probes to the same pods, by session affinity or by topology.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pinned: bool,
 }
 
 impl ProbeResult {
@@ -109,7 +138,19 @@ impl ProbeResult {
             reason: reason.to_string(),
             addresses,
             suspects_pod: false,
+            pinned: false,
         }
+    }
+
+    /// Whether packets were sent and failed, and the speaker holds that against the node.
+    #[must_use]
+    pub fn accuses_node(&self) -> bool {
+        use ReachableReason::{AnsweredElsewhere, NeverAnswered, NoAnswer, Refused};
+        !self.suspects_pod
+            && matches!(
+                ReachableReason::parse(&self.reason),
+                Some(Refused | NoAnswer | NeverAnswered | AnsweredElsewhere)
+            )
     }
 
     /// The ranges in the field `addresses`. Malformed entries are skipped.

@@ -86,7 +86,7 @@ pub struct SpeakerStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_addresses: Vec<NodeAddress>,
     /// The first 200 nodes whose speakers this one considers dead, sorted by name. With BGP alone, speakers
-    /// watch each other only for `fastFailover` or `apiServer`.
+    /// watch each other only for `fastFailover.pods`, `fastFailover.routes` or `apiServer`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_nodes: Vec<String>,
     /// What may stop or weaken traffic although this node announces. The stack's condition `Degraded` collects them.
@@ -360,7 +360,7 @@ pub struct MemberRecord {
     pub draining: bool,
     /// The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200.
     /// `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is
-    /// healthy.
+    /// healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
     /// Whether the API server on this node fails its readiness check. It is set only with `spec.apiServer`.

@@ -88,8 +88,8 @@ pub struct LoadBalancerStackSpec {
     /// replaced. A key without a value is unset, and an unknown key stalls the stack.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values_from: Vec<ValuesReference>,
-    /// Shortens the outage after a node dies. Either switch makes the speakers run the membership protocol, also in a
-    /// stack with BGP alone.
+    /// Shortens the outage after a node dies or stops forwarding. `pods` and `routes` make the speakers run the
+    /// membership protocol, also in a stack with BGP alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fast_failover: Option<FastFailover>,
     /// Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this
@@ -148,7 +148,7 @@ pub struct ApiServer {
     pub extra_ports: Vec<u16>,
 }
 
-/// What lbstack does when the speakers detect the death of a node, in addition to moving its layer-2 addresses.
+/// What lbstack does when a node fails, in addition to moving the layer-2 addresses of a dead one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -161,6 +161,10 @@ pub struct FastFailover {
     /// Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routes: Option<bool>,
+    /// Moves addresses and routes away from a node through which no Service answers the probes. It has no effect with
+    /// `reachabilityProbes: false`. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paths: Option<bool>,
 }
 
 macro_rules! named {

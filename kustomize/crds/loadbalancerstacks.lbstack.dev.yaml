@@ -717,9 +717,12 @@ spec:
                   rule: "!self.matches('^(0|([0-9]{1,9}([.][0-9]{1,9})?(ms|s|m|h))+)$') || (duration(self) > duration('0s') && duration(self) <= duration('24h'))"
               fastFailover:
                 description: >-
-                  Shortens the outage after a node dies. Either switch makes the speakers run the
-                  membership protocol, also in a stack with BGP alone.
+                  Shortens the outage after a node dies or stops forwarding. `pods` and `routes`
+                  make the speakers run the membership protocol, also in a stack with BGP alone.
                 properties:
+                  paths:
+                    description: "Moves addresses and routes away from a node through which no Service answers the probes. It has no effect with `reachabilityProbes: false`. Default: false."
+                    type: boolean
                   pods:
                     description: "Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the permission to patch `pods/status`. Default: false."
                     type: boolean

@@ -12,6 +12,7 @@ mod events;
 mod leader;
 mod log_limit;
 pub mod metrics;
+mod paths;
 mod preconditions;
 mod replica;
 mod service;

@@ -7,7 +7,7 @@ use crate::context::{Context, FastFailover, Links};
 use crate::events::Recorder;
 use crate::leader::{Fence, Leader};
 use crate::watch::Stores;
-use crate::{connect, dead_pods, preconditions, service, shutdown, speakers, stack};
+use crate::{connect, dead_pods, paths, preconditions, service, shutdown, speakers, stack};
 use anyhow::anyhow;
 use runtime::health::Part;
 use std::sync::Arc;
@@ -105,6 +105,7 @@ impl Replica {
         let links = Arc::new(Links { fast_failover: self.fast_failover.clone(), ..Links::default() });
         let mut controllers = JoinSet::new();
         controllers.spawn(stack::run(context.clone(), links.clone(), self.stores.clone()));
+        controllers.spawn(paths::run(context.clone(), links.clone(), self.stores.clone()));
         controllers.spawn(service::run(context.clone(), links, self.stores.clone()));
         controllers.spawn(speakers::run(context.clone(), self.stores.clone()));
         controllers.spawn(speakers::not_ready::run(context.clone(), self.stores.clone()));

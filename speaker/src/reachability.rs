@@ -94,7 +94,9 @@ impl Task {
             view: &View { members: decision.members.clone(), ..observe::view(&snapshot, &decision.node, &links) },
             layer2: &decision.announcements,
             sessions: &snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
-            has_bfd: snapshot.configuration.iter().flat_map(|it| &it.peers).any(|peer| peer.config.bfd.is_some()),
+            peers: snapshot.configuration.as_ref().map_or(&[], |it| &it.peers),
+            taken_out: &snapshot.taken_out,
+            reroutes: links.iter().any(|link| link.name == "bpfin.cali"),
             has_cilium: has_cilium(&links),
             pods: &snapshot.endpoints,
             interfaces: &Vec::from_iter(links.iter().filter(|link| link.can_answer).map(observe::interface)),
@@ -140,7 +142,7 @@ async fn receive(socket: Option<&ProbeSocket>) -> io::Result<(Vec<u8>, Mac)> {
 fn results(report: &Report) -> Vec<ProbeResult> {
     let results = report.iter().map(|(finding, addresses)| {
         let mut result = ProbeResult::new(finding.node.as_str(), finding.port, reason(finding.outcome), addresses);
-        result.suspects_pod = finding.suspects_pod;
+        (result.suspects_pod, result.pinned) = (finding.suspects_pod, finding.is_pinned);
         result
     });
     results.collect()
@@ -154,6 +156,8 @@ const fn reason(outcome: Outcome) -> ReachableReason {
         Outcome::AnsweredElsewhere => ReachableReason::AnsweredElsewhere,
         Outcome::Intermittent => ReachableReason::Intermittent,
         Outcome::NoReadyEndpoints => ReachableReason::NoReadyEndpoints,
+        Outcome::NeverAnswered => ReachableReason::NeverAnswered,
+        Outcome::Rerouted => ReachableReason::Rerouted,
         Outcome::NotTcp => ReachableReason::NotTcp,
         Outcome::NoProber => ReachableReason::NoProber,
         Outcome::SourceExcluded => ReachableReason::SourceExcluded,

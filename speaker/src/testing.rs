@@ -134,6 +134,7 @@ pub(crate) fn snapshot(nodes: &[&str]) -> Snapshot {
         configuration: Some(Arc::new(observe::configuration(&document(1)).unwrap())),
         configuration_error: None,
         turns: Arc::default(),
+        taken_out: Arc::default(),
         services: Arc::new([]),
         nodes: Arc::new(nodes.iter().map(|name| (NodeName::from(*name), Arc::new(facts.clone()))).collect()),
         speakers: Arc::new(

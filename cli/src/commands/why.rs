@@ -22,7 +22,7 @@ pub(crate) struct Args {
     /// A Service, as NAME or NAMESPACE/NAME, or an IP address
     #[arg(value_name = "SERVICE|ADDRESS")]
     subject: String,
-    /// Also open one TCP connection from this machine to each port of the Service's addresses
+    /// Also try each port from this machine, with one TCP connection or one empty UDP datagram
     #[arg(long)]
     connect: bool,
     /// The directory that holds the manifests of the cluster

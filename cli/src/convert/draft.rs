@@ -200,6 +200,7 @@ impl Draft {
             self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }
         self.spec["rollout"] = json!(crds::stack::Rollout::Guarded);
+        self.set("fastFailover.paths", true.into());
         // A preferred node gets its addresses back only by preemption.
         if self.list(Protocol::Layer2.list()).iter().all(|it| is_empty(&it["preferredNodeSelectors"])) {
             self.set("speakers.preempt", false.into());

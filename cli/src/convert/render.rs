@@ -5,12 +5,13 @@ use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 
 /// These keys come first in a map, in this order. The others follow alphabetically.
-const KEY_ORDER: [&str; 18] = [
+const KEY_ORDER: [&str; 19] = [
     "apiVersion",
     "kind",
     "metadata",
     "name",
     "rollout",
+    "fastFailover",
     "loadBalancerClass",
     "pools",
     "l2Advertisements",

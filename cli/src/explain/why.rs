@@ -13,6 +13,7 @@ use serde::Deserialize as _;
 
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
+use self::connect::Attempts;
 use crate::cluster::installation::Installation;
 use crate::cluster::leader::Leadership;
 use crate::output::list;
@@ -76,7 +77,9 @@ pub(crate) fn explain(
         (trace::service(&facts, service), vec![service])
     };
     let holders = holders.into_iter().filter(|_| !chain.targets.is_empty());
-    let behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, holder)).collect();
+    let mut behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, holder)).collect();
+    let attempts = connect.then(|| Attempts::make(&facts, &chain.targets));
+    attempts.iter().for_each(|attempts| attempts.overrule_probes(&mut behind_node));
     chain.fails_behind_node = behind_node.iter().any(|link| link.state == State::Broken);
     chain.links.extend(behind_node);
     match live.cluster.leadership(&live.namespace) {
@@ -84,8 +87,8 @@ pub(crate) fn explain(
         Leadership::Vacant(message) => chain.links.insert(0, Link::new("Operator", State::Warning, message)),
         Leadership::Unknown(message) => chain.links.push(Link::new("Operator", State::Info, message)),
     }
-    if connect {
-        connect::check(&facts, &mut chain);
+    if let Some(attempts) = attempts {
+        attempts.add_to(&mut chain);
     }
     if let Some(blamer) = checkout.and_then(|checkout| Blamer::open(&checkout.path, &checkout.vars)) {
         chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));

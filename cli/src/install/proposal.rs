@@ -66,6 +66,8 @@ pub(crate) fn propose(survey: &Survey, options: &Options, namespace: Option<&str
     proposal
         .line("  # The operator holds back a change that would leave an address without a node, interface or peer.");
     proposal.line("  rollout: Guarded");
+    proposal.line("  # Addresses leave a node through which no Service answers.");
+    proposal.line("  fastFailover: {paths: true}");
     add_class(survey, &mut proposal);
     add_pools(survey, options, &mut proposal)?;
     proposal.line("  speakers:");

@@ -6,7 +6,8 @@
 //! 2. [`address`] allocates addresses to Services from a [`crds::Configuration`], and publishes [`address::Holdings`].
 //! 3. [`reach`] predicts which nodes announce an address, and to whom.
 //! 4. [`stack`] turns a stack and the holdings into the next configuration, child objects and a status.
-//! 5. [`dead_pods`] decides which pods of a dead node leave their Services early.
+//! 5. [`dead_pods`] decides which pods of a dead node leave their Services early, and [`paths`] which nodes give up
+//!    their addresses because they do not forward.
 //! 6. [`simulation`] runs [`stack`] and [`address`] without a cluster.
 
 pub mod address;
@@ -14,6 +15,7 @@ pub mod cluster;
 pub mod dead_pods;
 pub mod digest;
 pub mod json;
+pub mod paths;
 pub mod reach;
 pub mod simulation;
 pub mod stack;

@@ -5,8 +5,9 @@ use crate::service::record::{Record, Records};
 use crate::wake::Wake;
 use crds::SpeakerStatus;
 use crds::configuration::AcceptedPool;
-use operator_core::address::status::announced::announced_condition;
-use operator_core::address::status::debounce::{Debounce, Due};
+use crds::reachability::ReachableReason;
+use operator_core::address::status::announced::{AnnouncedCondition, announced_condition};
+use operator_core::address::status::debounce::{Debounce, Due, first_probe_deadline};
 use operator_core::address::status::reachable::DesiredReachability;
 use operator_core::address::{Allocation, Announcements, ServiceKey};
 use operator_core::cluster::ByName;
@@ -56,6 +57,9 @@ impl AnnouncementTracker {
             self.scan_at.at(now + burst::WINDOW);
             return;
         }
+        // Without any result so far, the speakers may be of a release that sends no probes.
+        let has_probers = self.statuses.values().any(|status| !status.probes.is_empty());
+        let latest = records.values().filter_map(|record| record.allocated_at).max().filter(|_| has_probers);
         for (key, record) in records {
             // Without a configuration the allocator leaves a Service alone, but its condition must not outlive the speakers.
             let is_stale = !self.current.has_speakers()
@@ -69,6 +73,10 @@ impl AnnouncementTracker {
                 record.debounce = Debounce::default();
                 continue;
             };
+            if let Some(until) = latest.and_then(|latest| self.awaits_first_probe(record, &desired, latest, now)) {
+                self.scan_at.at(until);
+                continue;
+            }
             match record.debounce.due(record.observed.announced.as_ref(), &desired, now.into_std()) {
                 Due::Unchanged => record.announced = Some(desired),
                 Due::Now => {
@@ -84,16 +92,36 @@ impl AnnouncementTracker {
         }
     }
 
+    fn awaits_first_probe(
+        &self,
+        record: &Record,
+        desired: &AnnouncedCondition,
+        latest: Instant,
+        now: Instant,
+    ) -> Option<Instant> {
+        let (observed, allocated) = (record.observed.announced.as_ref(), record.allocated_at?);
+        let until =
+            Instant::from_std(first_probe_deadline(observed, desired, allocated.into_std(), latest.into_std())?);
+        let not_probed = DesiredReachability::Is(ReachableReason::NotProbed.into());
+        (now < until && self.reachability(record, desired, now) == not_probed).then_some(until)
+    }
+
     fn update_reachability(&mut self, record: &mut Record, now: Instant) {
-        let Record { announced: Some(announced), observed, probed_ports, reachable, .. } = record else { return };
-        *reachable = if self.skips_probes || probed_ports.is_empty() {
+        let Some(announced) = &record.announced else { return };
+        record.reachable = self.reachability(record, announced, now);
+        if let DesiredReachability::KeptUntil(until) = record.reachable {
+            self.scan_at.at(Instant::from_std(until));
+        }
+    }
+
+    fn reachability(&self, record: &Record, announced: &AnnouncedCondition, now: Instant) -> DesiredReachability {
+        let Record { observed, probed_ports, reachable, .. } = record;
+        if self.skips_probes || probed_ports.is_empty() {
             DesiredReachability::Absent
         } else {
-            let measured = self.current.reachability(&observed.addresses, probed_ports);
+            let shown = observed.reachable.as_ref().map_or("", |condition| &condition.message);
+            let measured = self.current.reachability(&observed.addresses, probed_ports, shown);
             reachable.next(observed.reachable.as_ref(), announced.announced, measured, now.into_std())
-        };
-        if let DesiredReachability::KeptUntil(until) = reachable {
-            self.scan_at.at(Instant::from_std(*until));
         }
     }
 }

@@ -344,6 +344,7 @@ impl Driver for Controller {
         if addresses_changed {
             // The conditions described the previous addresses.
             (record.announced, record.reachable) = Default::default();
+            record.allocated_at = Some(Instant::now());
             self.announcements.schedule(self.next_scan);
         }
         self.due.insert(key);

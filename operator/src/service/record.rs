@@ -22,6 +22,8 @@ pub(super) struct Record {
     pub(super) observed: ObservedStatus,
     /// The allocator's latest decision.
     pub(super) allocation: Option<Allocation>,
+    /// When that decision last changed the addresses.
+    pub(super) allocated_at: Option<Instant>,
     /// The desired `Announced` condition. `None` leaves the condition as it is.
     pub(super) announced: Option<AnnouncedCondition>,
     /// Delays a write of that condition.

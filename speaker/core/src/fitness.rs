@@ -46,6 +46,11 @@ pub enum Cause {
     /// Its network plugin has failed, or has not started.
     #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
     Network,
+    /// The operator has taken it out, on the evidence of other nodes' probes.
+    #[error(
+        "no Service answered through it, so it is taken out by fastFailover.paths until it has forwarded for a while"
+    )]
+    NotForwarding,
 }
 
 impl Cause {
@@ -55,7 +60,7 @@ impl Cause {
     pub fn shows(self, node: &Node, record: &MemberRecord) -> bool {
         match self {
             Self::Draining => record.draining,
-            Self::ServiceProxy => record.kube_proxy == KubeProxy::Unhealthy,
+            Self::ServiceProxy | Self::NotForwarding => record.kube_proxy == KubeProxy::Unhealthy,
             Self::Network => node.network_unavailable,
         }
     }
@@ -67,6 +72,7 @@ impl Cause {
             Self::Draining => Withheld::Draining,
             Self::ServiceProxy => Withheld::KubeProxyUnhealthy,
             Self::Network => Withheld::NodeNetworkUnavailable,
+            Self::NotForwarding => Withheld::NodeNotForwarding,
         }
     }
 }
@@ -116,6 +122,8 @@ pub struct AgentPorts {
 pub struct Signals<'a> {
     /// This Node asks to be drained.
     pub is_drained: bool,
+    /// `fastFailover.paths` has taken this node out.
+    pub is_taken_out: bool,
     /// See [`Node::network_unavailable`].
     pub network_unavailable: bool,
     /// The keys of this Node's taints.
@@ -218,10 +226,16 @@ impl Fitness {
             (signals.is_drained, Cause::Draining),
             (proxy == KubeProxy::Unhealthy, Cause::ServiceProxy),
             (signals.network_unavailable || self.awaits_taints, Cause::Network),
+            (signals.is_taken_out, Cause::NotForwarding),
         ];
+        let cause = causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause));
         Verdict {
-            cause: causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause)),
-            kube_proxy: if self.awaits_taints { KubeProxy::Unhealthy } else { proxy },
+            cause,
+            kube_proxy: if self.awaits_taints || cause == Some(Cause::NotForwarding) {
+                KubeProxy::Unhealthy
+            } else {
+                proxy
+            },
         }
     }
 }

@@ -4,9 +4,10 @@
 //! proxy, and takes a client's path from the node's interface on. An RST follows a SYN-ACK, so the application sees no
 //! connection.
 //!
-//! [`plan`] picks this speaker's targets, the [`Prober`] paces the probes, and `evidence` draws conclusions from the
-//! answers. The results are only reported: no announcement depends on them.
+//! [`plan`] picks this speaker's targets, and the [`Prober`] paces the probes. From the answers, `evidence` draws
+//! conclusions about one port, and `blame` about a whole node. The results go to the operator.
 
+mod blame;
 mod evidence;
 mod packet;
 mod plan;

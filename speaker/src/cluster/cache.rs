@@ -344,6 +344,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
         configuration: configuration.map(Arc::new),
         configuration_error: None,
         turns: Arc::default(),
+        taken_out: Arc::default(),
         services: services.collect(),
         nodes: Arc::new(nodes.collect()),
         speakers: Arc::new(speakers.collect()),

@@ -14,6 +14,10 @@ use kube::Resource;
 use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+/// The annotations that turn on topology-aware routing, which predates `spec.trafficDistribution`.
+pub(crate) const TOPOLOGY_ANNOTATIONS: [&str; 2] =
+    ["service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints"];
+
 #[derive(Debug, Clone, Deserialize, Resource)]
 #[resource(inherit = Service)]
 pub(crate) struct ServiceObject {
@@ -35,11 +39,14 @@ pub(crate) struct ServiceSpec {
     pub(crate) load_balancer_class: Option<String>,
     pub(crate) load_balancer_source_ranges: Option<Vec<String>>,
     pub(crate) ports: Option<Vec<ServicePort>>,
+    pub(crate) session_affinity: Option<String>,
+    pub(crate) traffic_distribution: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ServicePort {
+    pub(crate) name: String,
     pub(crate) port: u16,
     pub(crate) protocol: String,
 }
@@ -236,6 +243,7 @@ impl<'de> Visitor<'de> for KnownAnnotations {
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         while let Some(key) = map.next_key::<String>()? {
             if [annotation::ALWAYS_ANNOUNCE, annotation::REACHABILITY_PROBES].contains(&key.as_str())
+                || TOPOLOGY_ANNOTATIONS.contains(&key.as_str())
                 || annotation::METALLB_ALLOCATED.contains(&key.as_str())
             {
                 self.0.insert(key, map.next_value()?);

@@ -71,6 +71,15 @@ pub(crate) fn is_control_plane(snapshot: &Snapshot, node: &NodeName) -> bool {
     snapshot.nodes.get(node).is_some_and(|facts| facts.node.labels.contains(crds::names::label::CONTROL_PLANE))
 }
 
+/// Keeps the nodes whose labels say that they run an API server or etcd.
+pub(crate) fn servers_among(snapshot: &Snapshot, mut nodes: Vec<NodeName>) -> Vec<NodeName> {
+    const ROLES: [&str; 2] = [crds::names::label::CONTROL_PLANE, "node-role.kubernetes.io/etcd"];
+    nodes.retain(|node| {
+        snapshot.nodes.get(node).is_some_and(|it| ROLES.iter().any(|role| it.node.labels.contains(role)))
+    });
+    nodes
+}
+
 fn is_ours(held: &HeldService, class: &str) -> bool {
     match held.class.as_deref() {
         None => class.is_empty(),

@@ -2,7 +2,7 @@
 //!
 //! A snapshot is immutable and shares its unchanged parts with the previous one. `observe` turns it into a `View`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -28,6 +28,8 @@ pub(crate) struct Snapshot {
     pub(crate) configuration_error: Option<Arc<str>>,
     /// The BGP sessions that may reset for new settings.
     pub(crate) turns: Arc<Turns>,
+    /// The nodes that `fastFailover.paths` has taken out.
+    pub(crate) taken_out: Arc<BTreeSet<NodeName>>,
     /// Services of type LoadBalancer that hold addresses, by name.
     pub(crate) services: Arc<[HeldService]>,
     pub(crate) nodes: Arc<BTreeMap<NodeName, Arc<NodeFacts>>>,

@@ -233,6 +233,7 @@ impl Announcer {
             api_server_warnings: self.inputs.api_server.borrow().warnings(is_control_plane),
             unreachable: report.unreachable,
             dead_nodes: membership.dead_nodes(),
+            dead_control_plane: observe::servers_among(snapshot, membership.dead_nodes()),
             lost_nodes: membership.lost_nodes(),
             unserved: report.unserved,
             without_carrier: report.without_carrier,

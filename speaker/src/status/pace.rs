@@ -6,6 +6,7 @@
 //! - After a write that changed at least [`BURST`] addresses, addresses wait for [`BURST_INTERVAL`]. That spares the API
 //!   server while thousands of Services get their addresses.
 //! - A change that every node may have to report waits for this node's [`TURN`], except on the reporters.
+//! - While the cluster gains or loses addresses, answered probes wait up to [`ANSWERS_DELAY`] to share another write.
 //! - A graceful leave never waits.
 //!
 //! Any `n` seconds contain at most `n + AHEAD + 1` writes and one leave, so a flapping interface cannot flood the API
@@ -33,6 +34,9 @@ const DEBOUNCE: Duration = Duration::from_secs(1);
 /// The time between the turns of two nodes, so a cluster of any size writes ten such changes a second.
 const TURN: Duration = Duration::from_millis(100);
 
+/// The longest wait of answered probes. Without it, each Service of a burst would cost a write by its prober too.
+const ANSWERS_DELAY: Duration = Duration::from_secs(10);
+
 /// The state of the rate limit.
 #[derive(Debug, Default)]
 pub(super) struct Pace {
@@ -40,9 +44,16 @@ pub(super) struct Pace {
     used_until: Option<Instant>,
     /// Whether the last write changed many addresses.
     is_burst: bool,
+    /// The number of addresses in the cluster, and since when.
+    addresses: Option<(usize, Instant)>,
 }
 
 impl Pace {
+    /// Takes the number of addresses in the cluster.
+    pub(super) fn handle_addresses(&mut self, count: usize, now: Instant) {
+        self.addresses = self.addresses.filter(|(known, _)| *known == count).or(Some((count, now)));
+    }
+
     /// Records a write that changed the address counts by `addresses`.
     pub(super) fn wrote(&mut self, addresses: u64, now: Instant) {
         self.is_burst = addresses >= BURST;
@@ -54,6 +65,7 @@ impl Pace {
     pub(super) fn due(&self, urgency: Urgency, rank: Rank, since: Instant) -> Instant {
         let wanted = match urgency {
             Urgency::Leave | Urgency::Election | Urgency::Announcement => since,
+            Urgency::Answers => self.addresses.map_or(since, |(_, at)| (at + DEBOUNCE).min(since + ANSWERS_DELAY)),
             Urgency::Configuration => self.turn(rank, since),
             Urgency::Routine => self.turn(rank, since + DEBOUNCE),
         };
@@ -80,7 +92,9 @@ impl Pace {
                 let borrowed = self.used_until.and_then(|until| until.checked_sub(INTERVAL * AHEAD));
                 after(INTERVAL).min(borrowed)
             }
-            Urgency::Announcement | Urgency::Routine => after(if self.is_burst { BURST_INTERVAL } else { INTERVAL }),
+            Urgency::Announcement | Urgency::Answers | Urgency::Routine => {
+                after(if self.is_burst { BURST_INTERVAL } else { INTERVAL })
+            }
         }
     }
 }

@@ -24,6 +24,7 @@ pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
         Withheld::NoLocalEndpoints => AnnouncementReason::NoLocalEndpoints,
         Withheld::NoInterface => AnnouncementReason::NoInterface,
         Withheld::NoCarrier => AnnouncementReason::NoCarrier,
+        Withheld::NodeNotForwarding => AnnouncementReason::NodeNotForwarding,
         Withheld::Draining => AnnouncementReason::Draining,
         Withheld::KubeProxyUnhealthy => AnnouncementReason::KubeProxyUnhealthy,
         Withheld::ApiServerNotReady => AnnouncementReason::ApiServerNotReady,

@@ -224,3 +224,26 @@ fn withheld_for(reason: Withheld, owner: Option<&str>) -> AddressDecision {
 fn entry(owner: Option<&str>, outcome: Outcome) -> AddressDecision {
     AddressDecision { services: [ServiceName::new("default", "x")].into(), owner: owner.map(Into::into), outcome }
 }
+
+#[test]
+fn node_that_is_taken_out_says_so_and_does_not_blame_kube_proxy() {
+    let mut out = decision();
+    out.record.kube_proxy = crds::speaker::KubeProxyHealth::Unhealthy;
+    let warning = warnings::of_fitness(Some(speaker_core::fitness::Cause::NotForwarding), &of(&out)).unwrap();
+    assert_eq!(warning.reason, "NodeNotForwarding");
+    assert!(warning.message.contains("taken out by fastFailover.paths"), "{warning:?}");
+}
+
+#[test]
+fn only_a_new_accusation_makes_probe_results_urgent() {
+    use crds::reachability::{ProbeResult, ReachableReason};
+    let failing = |last, suspects_pod| {
+        let mut result = ProbeResult::new("b", "80/TCP", ReachableReason::NoAnswer, &[addr(last)]);
+        result.suspects_pod = suspects_pod;
+        SpeakerStatus { probes: vec![result], ..SpeakerStatus::default() }
+    };
+    let is_urgent = |(before, after)| {
+        urgency::of(&failing(7, before), &failing(8, after), false).contains(&urgency::Urgency::Election)
+    };
+    assert_eq!([(true, false), (true, true), (false, false)].map(is_urgent), [true, false, false]);
+}

@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crds::SpeakerStatus;
 use crds::announcement::AnnouncementReason;
+use crds::reachability::{ProbeResult, ReachableReason};
 use crds::speaker::WithheldCount;
 use speaker_core::bgp::routes::LEADING_NODES;
 use speaker_core::eligibility::Withheld;
@@ -23,12 +24,14 @@ const _: () = assert!(LEADING_NODES > crds::status::NAMED_NODES);
 pub(super) enum Urgency {
     /// This node leaves. That happens once, and its successors wait for it.
     Leave,
-    /// The member record or the list of dead or lost nodes has changed.
+    /// The member record or the list of dead or lost nodes has changed, or the probes accuse another node.
     Election,
     /// Another configuration is active. The stack is not Ready until every speaker reports it.
     Configuration,
-    /// The [`OwnAddresses`] or the probe results have changed, or a fact that other speakers read.
+    /// The [`OwnAddresses`] or the other probe results have changed, or a fact that other speakers read.
     Announcement,
+    /// Only the addresses that answer probes have changed.
+    Answers,
     /// Any other change, which many nodes may have to report at once.
     Routine,
 }
@@ -56,22 +59,30 @@ impl OwnAddresses {
 
 /// The kinds of change from `stored` to `wanted`; none if they differ only in counts.
 pub(super) fn of(stored: &SpeakerStatus, wanted: &SpeakerStatus, own_addresses_changed: bool) -> Vec<Urgency> {
-    if without_counts(stored) == without_counts(wanted) {
-        return Vec::new();
+    let (old, new) = (without_counts_and_answers(stored), without_counts_and_answers(wanted));
+    let answers = (stored.probes != wanted.probes).then_some(Urgency::Answers);
+    if old == new {
+        return Vec::from_iter(answers);
     }
     let is_draining = |status: &SpeakerStatus| status.member.as_ref().is_some_and(|record| record.draining);
     let has_same_members = stored.dead_nodes == wanted.dead_nodes && stored.lost_nodes == wanted.lost_nodes;
     let kinds = [
         (Urgency::Leave, is_draining(wanted) && !is_draining(stored)),
-        (Urgency::Election, stored.member != wanted.member || !has_same_members),
+        (Urgency::Election, stored.member != wanted.member || !has_same_members || has_new_accusation(stored, wanted)),
         (Urgency::Configuration, stored.configuration != wanted.configuration),
         (
             Urgency::Announcement,
-            own_addresses_changed || stored.probes != wanted.probes || concerns_other_speakers(stored, wanted),
+            own_addresses_changed || old.probes != new.probes || concerns_other_speakers(stored, wanted),
         ),
         (Urgency::Routine, true),
     ];
-    kinds.into_iter().filter_map(|(urgency, applies)| applies.then_some(urgency)).collect()
+    kinds.into_iter().filter_map(|(urgency, applies)| applies.then_some(urgency)).chain(answers).collect()
+}
+
+/// With `fastFailover.paths`, the accused node's clients wait for this report.
+fn has_new_accusation(stored: &SpeakerStatus, wanted: &SpeakerStatus) -> bool {
+    let is_known = |node: &str| stored.probes.iter().any(|it| it.node == node && it.accuses_node());
+    wanted.probes.iter().any(|it| it.accuses_node() && !is_known(&it.node))
 }
 
 /// Whether the statuses differ in a fact that other speakers act on ([`observe::speaker`]).
@@ -85,12 +96,13 @@ pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerSt
 
 /// The status without the counts that change with other nodes' Services. A reason that describes this node, such as
 /// `NodeExcluded`, stays, because only its entry in `withheldReasons` shows it.
-fn without_counts(status: &SpeakerStatus) -> SpeakerStatus {
+fn without_counts_and_answers(status: &SpeakerStatus) -> SpeakerStatus {
     let describes_service = |reason: AnnouncementReason| {
         reason.is_cluster_wide()
             || matches!(reason, AnnouncementReason::NotOwner | AnnouncementReason::NoLocalEndpoints)
     };
     let mut status = SpeakerStatus { withheld_count: None, report_only: false, ..status.clone() };
+    status.probes.retain(|ProbeResult { reason, .. }| reason != ReachableReason::Answered.as_str());
     status.withheld_reasons.retain_mut(|WithheldCount { reason, count }| {
         *count = 0;
         !AnnouncementReason::parse(reason).is_some_and(describes_service)

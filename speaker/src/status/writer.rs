@@ -33,10 +33,11 @@ use crate::{node_rules, reachability};
 
 /// The timeout of each request.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// A report of a death is repeated at this interval until it is answered. The dead node may have run this speaker's API
-/// server or etcd's leader, and its pods stay endpoints until the report arrives.
-const DEATH_INTERVAL: Duration = Duration::from_millis(500);
-const DEATH_REPEATS: u32 = 5;
+/// The interval and the number of repeats of an unanswered report that a node of the control plane has died. That node may
+/// have run this speaker's API server or etcd's leader, and its pods stay endpoints until a majority has reported.
+const REPORTER_REPEATS: (Duration, u32) = (Duration::from_millis(500), 5);
+/// The same on all but the first three speakers, which are a majority of a small cluster. etcd has a new leader by then.
+const OTHER_REPEATS: (Duration, u32) = (Duration::from_secs(2), 1);
 /// Wait after a failure, doubled up to [`LONGEST_WAIT`].
 const SHORTEST_WAIT: Duration = Duration::from_millis(500);
 /// Longest wait after a failure.
@@ -185,15 +186,16 @@ impl Writer {
 
         wanted.probes.clone_from(self.probe_results.borrow_and_update().as_ref().unwrap_or(&known.status.probes));
         let (own_addresses, now) = (OwnAddresses::new(decision, report), Instant::now());
+        self.pace.handle_addresses(decision.announcements.addresses.len(), now);
         let since = *self.waiting_since.get_or_insert(now);
         let changes = urgency::of(&known.status, &wanted, own_addresses != self.reported);
         match changes.into_iter().map(|urgency| self.pace.due(urgency, decision.rank, since)).min() {
             Some(due) if due > now => return Ok(Some(due)),
             Some(_) => {
                 self.pace.wrote(difference(&known.status, &wanted, decision.rank), now);
-                let is_death = wanted.dead_nodes.iter().any(|node| !known.status.dead_nodes.contains(node));
+                let (interval, repeats) = repeats(decision, &known.status);
                 let write = || self.replace(&decision.node, known, wanted.clone());
-                self.known = Some(hedged(DEATH_INTERVAL, if is_death { DEATH_REPEATS } else { 0 }, write).await?);
+                self.known = Some(hedged(interval, repeats, write).await?);
                 self.metrics.writes.inc();
             }
             None => {}
@@ -239,6 +241,16 @@ impl Writer {
                 }
             }
         }
+    }
+}
+
+/// Only a death in the control plane can lose a write. After any other, a late answer means that the server is busy.
+fn repeats(decision: &Decision, stored: &SpeakerStatus) -> (Duration, u32) {
+    let is_reported = |node: &NodeName| stored.dead_nodes.iter().any(|known| known == node.as_str());
+    match (decision.dead_control_plane.iter().all(is_reported), decision.rank.is_reporter()) {
+        (true, _) => (Duration::ZERO, 0),
+        (false, true) => REPORTER_REPEATS,
+        (false, false) => OTHER_REPEATS,
     }
 }
 

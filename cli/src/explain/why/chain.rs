@@ -41,7 +41,7 @@ pub(crate) struct Chain {
     /// Whether every connection of `--connect` succeeded; `None` if none was checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) reachable: Option<bool>,
-    /// Whether the endpoints, the pods or the probes show a fault.
+    /// Whether the endpoints, the pods or the probes show a fault. A probe that `--connect` contradicts does not count.
     #[serde(rename = "failsBehindNode", skip_serializing_if = "std::ops::Not::not")]
     pub(super) fails_behind_node: bool,
     pub(super) links: Vec<Link>,
@@ -60,7 +60,8 @@ impl Chain {
 #[derive(Debug)]
 pub(super) struct Target {
     pub(super) address: IpAddr,
-    pub(super) ports: BTreeSet<ServicePort>,
+    /// Each port with its `targetPort`.
+    pub(super) ports: BTreeMap<ServicePort, serde_json::Value>,
     /// The protocols that announce it.
     pub(super) protocols: BTreeSet<Protocol>,
 }

@@ -1,5 +1,6 @@
 //! The links behind the node: a Service's endpoints, its pods, and the result of the speakers' probes.
 
+use crds::names::annotation::REACHABILITY_PROBES;
 use crds::reachability::ReachableReason;
 use operator_core::address::input::view::ServiceView;
 use operator_core::json::{condition, items, name};
@@ -11,6 +12,7 @@ use crate::output::list;
 
 /// How many pods a link names.
 const NAMED: usize = 3;
+pub(super) const PROBE: &str = "Probe";
 
 /// A part that the account may not read becomes a note.
 pub(super) fn links(cluster: &dyn Source, service: &ServiceView) -> Vec<Link> {
@@ -27,7 +29,7 @@ pub(super) fn links(cluster: &dyn Source, service: &ServiceView) -> Vec<Link> {
     if !selector.is_empty() {
         links.push(read("Pods", ("v1", "pods"), &selector, &|found| pods(service, &selector, found)));
     }
-    links.extend(probe(service));
+    links.extend(probe(service).into_iter().chain(unknown_ports(service)));
     links
 }
 
@@ -64,7 +66,10 @@ fn pods(service: &ServiceView, selector: &str, pods: &[Value]) -> Link {
     let is_refused = reason(service) == Some(ReachableReason::Refused) && !declared.is_empty();
     let is_declared =
         |target: &Value| declared.iter().any(|port| port["name"] == *target || port["containerPort"] == *target);
-    let missing = service.target_ports().find(|target| (target.is_string() || is_refused) && !is_declared(target));
+    let probed = service.probed_ports();
+    let suspects =
+        service.target_ports().filter(|(port, target)| target.is_string() || (is_refused && probed.contains(port)));
+    let missing = suspects.map(|(_, target)| target).find(|target| !is_declared(target));
     let (message, fix) = match (pods.first(), missing) {
         (None, _) => (
             format!("the selector {selector} matches no pod in namespace {namespace}"),
@@ -118,8 +123,34 @@ fn probe(service: &ServiceView) -> Option<Link> {
         service.observed_status().reachable.filter(|_| reason(service) != Some(ReachableReason::NotAnnounced))?;
     let message = format!("{}: {}", shown.reason, shown.message);
     Some(match shown.status.as_str() {
-        "True" => Link::new("Probe", State::Ok, shown.message),
-        "False" => Link::broken("Probe", message, reason(service).and_then(ReachableReason::fix)),
-        _ => Link::new("Probe", State::Info, message),
+        "True" => Link::new(PROBE, State::Ok, shown.message),
+        "False" => Link::broken(PROBE, message, reason(service).and_then(ReachableReason::fix)),
+        _ => Link::new(PROBE, State::Info, message),
     })
+}
+
+fn unknown_ports(service: &ServiceView) -> Option<Link> {
+    let unknown = Some(list(service.unknown_probed_ports())).filter(|entries| !entries.is_empty())?;
+    let message = format!("annotation {REACHABILITY_PROBES} lists {unknown}, but {} has no such port", service.key());
+    let fix = format!("use true, false, or some of {}", list(service.ports().map(|port| port.number)));
+    Some(Link { state: State::Warning, ..Link::broken(PROBE, message, Some(&fix)) })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn listed_port_that_the_service_lacks_is_named() {
+        let warning = |value: &str| {
+            let metadata = json!({"name": "web", "namespace": "shop", "annotations": {REACHABILITY_PROBES: value}});
+            let service =
+                json!({"metadata": metadata, "spec": {"ports": [{"name": "https", "port": 443, "targetPort": 8443}]}});
+            unknown_ports(&serde_json::from_value(service).unwrap()).map(|link| link.message)
+        };
+        assert_eq!(["true", "false", "https", "443"].map(warning), [None, None, None, None]);
+        assert!(warning("https,8443").unwrap().ends_with("lists 8443, but shop/web has no such port"));
+    }
 }

@@ -4,11 +4,11 @@ use super::chain::{Chain, Link, State};
 use crate::output::{Tone, safe};
 
 pub(crate) fn text(chain: &Chain) -> String {
-    let has_warning = chain.links.iter().any(|link| link.state == State::Warning);
+    let has_warning = chain.links.iter().any(|link| link.state == State::Warning) || chain.fails_behind_node;
     let state = match (chain.announced, chain.reachable) {
         (false, _) => Tone::Bad.paint("is not announced"),
         (true, Some(false)) => Tone::Bad.paint("is announced, but this machine cannot connect"),
-        (true, _) if chain.fails_behind_node => Tone::Bad.paint("is announced, but does not answer"),
+        (true, None) if chain.fails_behind_node => Tone::Bad.paint("is announced, but does not answer"),
         (true, _) if has_warning => Tone::Warning.paint("is announced, with warnings"),
         (true, _) => Tone::Good.paint("is announced"),
     };

@@ -39,7 +39,7 @@ pub(super) fn address(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceVie
 }
 
 fn target(facts: &Facts<'_>, address: IpAddr, holders: &[&ServiceView], links: &mut Vec<Link>) -> Target {
-    let ports = holders.iter().flat_map(|holder| holder.ports()).collect();
+    let ports = holders.iter().flat_map(|holder| holder.target_ports()).collect();
     let mut protocols = announcement(facts, address, holders, links);
     if !protocols.is_empty() && !nodes::add_unserved(facts, address, holders, links) {
         protocols.clear();

@@ -74,7 +74,7 @@ fn assert_contains(text: &str, parts: &[&str]) {
 #[test]
 fn kind_cluster_gets_one_pool_and_a_dhcp_reminder() {
     let output = init(&cluster(&["172.18.0.2", "172.18.0.3"]), "").unwrap();
-    let expected = json!({"rollout": "Guarded", "speakers": {"preempt": false}, "pools": [{"name": "default", "addresses": ["172.18.0.240-172.18.0.249"]}]});
+    let expected = json!({"rollout": "Guarded", "fastFailover": {"paths": true}, "speakers": {"preempt": false}, "pools": [{"name": "default", "addresses": ["172.18.0.240-172.18.0.249"]}]});
     assert_eq!(output.stack["spec"], expected);
     assert_contains(&output.text, &["172.18.0.0/24, with 2 nodes", "assumed", "--offset 1", "lbstack manifests"]);
     assert_contains(&output.warnings, &["DHCP", "172.18.0.240-172.18.0.249"]);
@@ -113,7 +113,7 @@ fn only_node_without_a_usable_subnet_gets_a_pool_of_its_own_addresses() {
         let pool = json!({"name": "default", "allowNodeAddresses": true, "addresses": addresses});
         assert_eq!(
             output.stack["spec"],
-            json!({"rollout": "Guarded", "speakers": {"preempt": false}, "pools": [pool]})
+            json!({"rollout": "Guarded", "fastFailover": {"paths": true}, "speakers": {"preempt": false}, "pools": [pool]})
         );
         assert_contains(&output.warnings, &["the node's own", "--subnet"]);
     }

@@ -232,3 +232,35 @@ async fn on_deletion_clear_empties_the_addresses() {
     let condition = world.server().services["a"]["status"]["conditions"][0].clone();
     assert_eq!((condition["status"].as_str(), condition["reason"].as_str()), (Some("False"), Some("NoConfiguration")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn first_announcement_shares_a_write_with_a_probe_that_comes_within_5_s() {
+    let mut world = World::start(Fence::held_for_tests());
+    for (name, probes) in [("a", "http"), ("b", "true"), ("c", "false")] {
+        world.create(name, "");
+        world.server().edit(name, |service| {
+            service["metadata"]["annotations"] = json!({"lbstack.dev/reachability-probes": probes});
+            service["spec"]["ports"] = json!([{"name": "http", "port": 80}]);
+        });
+    }
+    world.sync();
+    world.run().await;
+    world.speak("n", &[]);
+    let status = |probed: &str| {
+        let probe = json!({"node": "n", "port": "80/TCP", "reason": "Answered", "addresses": probed});
+        let announcing = [0, 1, 2].map(|host| json!({"address": format!("192.0.2.{host}")}));
+        json!({"announcingCount": 3, "announcing": announcing, "probes": [probe]})
+    };
+    world.report("n", status("192.0.2.99"));
+    world.run().await;
+    assert_eq!(world.writes()[3..], ["c"]);
+    world.report("n", status("192.0.2.0"));
+    world.run().await;
+    assert_eq!(world.writes()[3..], ["c", "a"]);
+    for _ in 0..3 {
+        world.run().await;
+    }
+    assert_eq!(world.writes()[3..], ["c", "a", "b"]);
+    let reasons = ["a", "b"].map(|name| world.view(name).observed_status().reachable.unwrap().reason);
+    assert_eq!(reasons, ["Answered", "NotProbed"]);
+}

@@ -44,6 +44,8 @@ pub enum Withheld {
     Draining,
     /// This node's kube-proxy is unhealthy, and another node can answer.
     KubeProxyUnhealthy,
+    /// `fastFailover.paths` has taken this node out, and another node can answer.
+    NodeNotForwarding,
     /// The address is the API server's, this node's server fails its readiness check, and another node's passes.
     ApiServerNotReady,
     /// This node could answer, and another was elected.

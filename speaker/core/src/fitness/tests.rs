@@ -133,3 +133,14 @@ fn drain_is_named_first_and_does_not_hide_a_fault_from_other_nodes() {
         Some(Verdict { cause: Some(Cause::Draining), kube_proxy: KubeProxy::Unhealthy })
     );
 }
+
+#[test]
+fn node_that_is_taken_out_publishes_a_fault_until_it_returns() {
+    let out = Some(Verdict { cause: Some(Cause::NotForwarding), kube_proxy: KubeProxy::Unhealthy });
+    let mut speaker = Speaker::working();
+    for (is_taken_out, expected) in [(true, out), (false, FIT), (true, out)] {
+        speaker.signals.is_taken_out = is_taken_out;
+        assert_eq!(speaker.after(&[]), expected);
+    }
+    assert_eq!(speaker.after(&[Bad; 5]), UNHEALTHY, "a failed proxy is the more exact cause");
+}

@@ -3,14 +3,14 @@
 //! The live speakers of a subnet form a ring by name, in which each probes its predecessor. All compute the same rings
 //! and primary nodes, so each address has one reporter without any coordination.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use ipnet::IpNet;
-use resolved::Family;
+use resolved::{ConfiguredPeer, Family, PeerConfig};
 
-use super::target::{Key, Outcome, Path, Role, Target};
+use super::target::{Key, Outcome, Path, Pods, Role, Target};
 use crate::bgp::routes::Established;
 use crate::eligibility::{Holding, Pools, covers, holdings, is_excluded};
 use crate::layer2::election::Announcements;
@@ -20,7 +20,8 @@ use crate::view::{
 };
 use crate::{Mac, fitness, hash};
 
-/// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node.
+/// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node. Beyond
+/// that, each namespace gets one, so that one tenant cannot crowd the others out.
 const MAX_STANDBY_ADDRESSES: usize = 100;
 const KUBELET: Port = Port::Tcp(10_250);
 
@@ -33,8 +34,12 @@ pub struct Input<'a> {
     pub layer2: &'a Announcements,
     /// The established BGP sessions of each node.
     pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
-    /// Whether any peer uses BFD.
-    pub has_bfd: bool,
+    /// The peers of all nodes.
+    pub peers: &'a [ConfiguredPeer],
+    /// The nodes that `fastFailover.paths` has taken out. Unlike other unfit nodes they get probes, which bring them back.
+    pub taken_out: &'a BTreeSet<NodeName>,
+    /// Whether this node translates the destination of every frame that it sends, as Calico's eBPF mode does.
+    pub reroutes: bool,
     /// Whether this node runs Cilium, which can serve kube-proxy's health port in its place.
     pub has_cilium: bool,
     /// The speakers' pods, which have their nodes' addresses.
@@ -69,7 +74,7 @@ pub fn plan(input: &Input<'_>) -> Plan {
         }
     }
     // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
-    if input.has_bfd && !view.configuration.needs_membership() {
+    if input.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
         input.pods.iter().for_each(|pod| _ = planner.add_kubelet(pod));
     }
     let nodes_by_mac = view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect();
@@ -88,7 +93,7 @@ struct Coverage {
 /// A node that may announce an address, if its endpoints allow it.
 struct Candidate<'a> {
     node: &'a NodeName,
-    /// The interfaces that the advertisements name; empty for any.
+    /// The interfaces that the layer-2 advertisements name, or else those of the sessions; empty for any.
     interfaces: Vec<&'a InterfaceName>,
     has_session: bool,
     /// Other checks already report a node that drains or is unhealthy.
@@ -116,21 +121,26 @@ impl Coverage {
 
     fn candidates<'a>(&self, input: &Input<'a>) -> Vec<Candidate<'a>> {
         let View { configuration, nodes, members, .. } = input.view;
-        let candidate = |(name, record): (&'a NodeName, &MemberRecord)| {
+        let candidate = |(name, record): (&'a NodeName, &'a MemberRecord)| {
             let node =
                 nodes.get(name).filter(|node| self.is_api_server || !is_excluded(node, &configuration.settings))?;
             let layer2 = self.layer2.iter().map(|index| &configuration.l2_advertisements[*index]);
             let layer2: Vec<_> = layer2.filter(|it| any_matches(&it.node_selectors, &node.labels)).collect();
             let bgp = self.bgp.iter().map(|index| &configuration.bgp_advertisements[*index]);
-            let has_session = bgp.filter(|it| any_matches(&it.node_selectors, &node.labels)).any(|advertisement| {
-                let mut sessions = input.sessions.get(name).into_iter().copied().flatten();
-                sessions.any(|(peer, families)| advertisement.is_for(peer) && families.contains(&self.family))
-            });
+            let bgp = bgp.filter(|it| any_matches(&it.node_selectors, &node.labels));
+            let sessions = input.sessions.get(name).into_iter().copied().flatten();
+            let sessions = sessions
+                .filter(|(peer, families)| families.contains(&self.family) && bgp.clone().any(|it| it.is_for(peer)));
+            let sessions = Vec::from_iter(sessions.map(|(peer, _)| peer));
+            let has_session = !sessions.is_empty();
             let is_unfit = members.get(name)?.availability == Availability::Draining
                 || !fitness::is_fit(node, record)
                 || (self.is_api_server && record.api_server_not_ready);
             let is_restricted = layer2.iter().all(|it| !it.interfaces.is_empty());
-            let interfaces = layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces).collect();
+            let mut interfaces = Vec::from_iter(layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces));
+            let peers = input.peers.iter().filter(|peer| layer2.is_empty() && sessions.contains(&&peer.config.name));
+            let facing = record.interfaces.iter().filter(|it| peers.clone().any(|peer| faces(it, &peer.config)));
+            interfaces.extend(facing.map(|it| &it.name));
             (has_session || !layer2.is_empty()).then_some(Candidate {
                 node: name,
                 interfaces,
@@ -142,6 +152,25 @@ impl Coverage {
     }
 }
 
+/// Whether a peer's router is on the link of this interface.
+fn faces(interface: &Interface, peer: &PeerConfig) -> bool {
+    match &peer.target {
+        resolved::Target::Address(router) => interface
+            .subnets
+            .iter()
+            .any(|it| it.contains(router) || peer.source_address.is_some_and(|own| it.contains(&own))),
+        resolved::Target::LinkLocal { interface: name, .. } | resolved::Target::Unnumbered { interface: name } => {
+            interface.name.as_str() == name
+        }
+        resolved::Target::DefaultGateway(_) => interface.default_route,
+    }
+}
+
+/// Identifies the namespace of a Service.
+fn tenant(service: &Service) -> u64 {
+    hash::fnv1a(service.name.namespace().as_bytes())
+}
+
 fn live(view: &View) -> impl Iterator<Item = (&NodeName, &MemberRecord)> {
     let alive = view.members.iter().filter(|(_, member)| member.liveness.counts());
     alive.filter_map(|(node, member)| Some((node, member.record.as_deref()?)))
@@ -151,8 +180,8 @@ struct Planner<'a> {
     input: &'a Input<'a>,
     /// The speaker that probes a node in a subnet. A node that is alone there is its own.
     probers: BTreeMap<(&'a NodeName, IpNet), &'a NodeName>,
-    /// The nodes that this speaker probes, each with the number of its standby addresses so far.
-    predecessors: BTreeMap<&'a NodeName, usize>,
+    /// The nodes that this speaker probes, each with the number and the namespaces of its standby addresses so far.
+    predecessors: BTreeMap<&'a NodeName, (usize, BTreeSet<u64>)>,
     paths: BTreeMap<(Mac, IpAddr), Arc<Path>>,
     targets: Vec<(Key, Target)>,
 }
@@ -168,7 +197,7 @@ impl<'a> Planner<'a> {
             ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
         }));
         let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
-        let predecessors = ours.map(|((node, _), _)| (*node, 0)).collect();
+        let predecessors = ours.map(|((node, _), _)| (*node, Default::default())).collect();
         Self { input, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
     }
 
@@ -181,14 +210,20 @@ impl<'a> Planner<'a> {
         let score = |it: &Candidate<'_>| hash::mix(hash::fnv1a(it.node.as_str().as_bytes()) ^ ticket);
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
         let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
-        let steady: Vec<_> = serving.filter(is_steady).collect();
+        let steady: Vec<_> = serving.clone().filter(is_steady).collect();
         self.add(holding, Role::Primary, primary, &steady);
-        for standby in steady.iter().filter(|it| it.node != primary.node) {
-            if self.predecessors.get(standby.node).is_some_and(|count| *count < MAX_STANDBY_ADDRESSES) {
-                let before = self.targets.len();
-                self.add(holding, Role::Standby, standby, &steady);
-                *self.predecessors.entry(standby.node).or_default() += usize::from(self.targets.len() > before);
+        let taken_out = self.input.taken_out;
+        for standby in serving.filter(|it| it.node != primary.node && (is_steady(it) || taken_out.contains(it.node))) {
+            let Some((count, tenants)) = self.predecessors.get(standby.node) else { continue };
+            if *count >= MAX_STANDBY_ADDRESSES && holding.services().all(|it| tenants.contains(&tenant(it))) {
+                continue;
             }
+            let before = self.targets.len();
+            self.add(holding, Role::Standby, standby, &steady);
+            let ((count, tenants), added) =
+                (self.predecessors.entry(standby.node).or_default(), &self.targets[before..]);
+            *count += usize::from(!added.is_empty());
+            tenants.extend(added.iter().map(|(_, target)| target.tenant));
         }
     }
 
@@ -199,22 +234,35 @@ impl<'a> Planner<'a> {
         if services.is_empty() {
             return;
         }
-        let path = self.path(through, address);
+        let path = if self.input.reroutes {
+            Err(Outcome::Rerouted)
+        } else {
+            self.path(through, address).ok_or(Outcome::NoProber)
+        };
         let control = others.iter().filter(|it| it.node != through.node).find_map(|it| self.path(it, address));
         let is_dead =
             |node| view.members.get(node).is_some_and(|it| matches!(it.liveness, Liveness::Dead | Liveness::Lost));
         for service in services {
             let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
+            let pods = match endpoints.on(through.node) {
+                true if is_local || endpoints.nodes().len() == 1 => Pods::OnNode,
+                true => Pods::Spread,
+                false => Pods::Elsewhere,
+            };
             for &port in &service.probing.ports {
-                let Some(path) = usable(path.as_ref(), service, (address, port), role) else { continue };
+                let Some(path) = usable(&path, service, (address, port), role) else { continue };
                 let target = Target {
                     role,
                     path,
                     control: control.clone(),
                     endpoints: endpoints.clone(),
                     has_dead_endpoint: !is_local && endpoints.nodes().iter().any(is_dead),
-                    may_lose_answers: self.may_return_directly(through, service, address) && endpoints.on(&view.node),
-                    is_local,
+                    may_lose_answers: self.may_return_directly(through, service, address)
+                        && (endpoints.on(&view.node) || pods != Pods::Elsewhere),
+                    pods,
+                    is_pinned: service.probing.is_pinned,
+                    is_node_out: self.input.taken_out.contains(through.node),
+                    tenant: tenant(service),
                     is_service_failing: service.probing.is_failing,
                 };
                 self.targets.push((Key { address, port, node: through.node.clone() }, target));
@@ -231,7 +279,10 @@ impl<'a> Planner<'a> {
             endpoints: Endpoints::default(),
             has_dead_endpoint: false,
             may_lose_answers: false,
-            is_local: false,
+            pods: Pods::OnNode,
+            is_pinned: false,
+            is_node_out: false,
+            tenant: 0,
             is_service_failing: false,
         };
         self.targets.push((Key { address, port: KUBELET, node: pod.node.clone() }, target));
@@ -292,7 +343,7 @@ impl<'a> Planner<'a> {
 
 /// The path, or why the port gets no probe; `None` if that is not worth a report.
 fn usable(
-    path: Option<&Arc<Path>>,
+    path: &Result<Arc<Path>, Outcome>,
     service: &Service,
     (address, port): (IpAddr, Port),
     role: Role,
@@ -304,11 +355,11 @@ fn usable(
         _ if !is_served && endpoints.is_empty() => return None,
         _ if !is_served => Outcome::NoReadyEndpoints,
         (_, Port::Udp(_) | Port::Sctp(_)) => Outcome::NotTcp,
-        (None, _) => Outcome::NoProber,
-        (Some(path), _) if ranges.is_empty() || ranges.iter().any(|range| range.contains(&path.source)) => {
+        (Err(outcome), _) => *outcome,
+        (Ok(path), _) if ranges.is_empty() || ranges.iter().any(|range| range.contains(&path.source)) => {
             return Some(Ok(Arc::clone(path)));
         }
-        (Some(_), _) => Outcome::SourceExcluded,
+        (Ok(_), _) => Outcome::SourceExcluded,
     };
     (role == Role::Primary).then_some(Err(outcome))
 }

@@ -5,7 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::evidence::{Evidence, Leg, Queue};
+use super::blame::{Blame, Leg};
+use super::evidence::{Evidence, Queue};
 use super::packet::{Kind, SEQUENCE_TAG, Segment};
 use super::plan::Plan;
 use super::target::{Key, Outcome, Path, Role};
@@ -14,10 +15,11 @@ use crate::view::{NodeName, Port};
 
 /// The shortest time between two probes.
 const SLOT: Duration = Duration::from_millis(100);
-/// The queue that has the first right to each slot. A slot that it does not need goes to the next.
+/// The queue that has the first right to each slot. A slot that it does not need goes to the next. A comparison goes
+/// before all of them, because clients wait for its result.
 const SHARES: [Queue; 7] =
-    [Queue::Confirm, Queue::Routine, Queue::Compare, Queue::Confirm, Queue::Routine, Queue::Standby, Queue::Confirm];
-/// The shortest time between two probes of working standby nodes.
+    [Queue::Confirm, Queue::First, Queue::Routine, Queue::Standby, Queue::Confirm, Queue::First, Queue::Routine];
+/// The shortest time between two routine probes of standby nodes.
 const STANDBY_SLOT: Duration = Duration::from_secs(1);
 /// A client would retransmit its SYN after this time (RFC 6298 §2.1).
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,8 +39,10 @@ pub struct Finding {
     pub port: Port,
     /// The result.
     pub outcome: Outcome,
-    /// The Service is `Local`, and others answer through the node. Its pod there is then the likelier cause of a failure.
+    /// The port fails, and the node is not to blame.
     pub suspects_pod: bool,
+    /// See [`crate::view::Probing::is_pinned`].
+    pub is_pinned: bool,
 }
 
 /// An effect of the prober.
@@ -53,7 +57,8 @@ pub enum Output {
 #[derive(Debug)]
 struct Pending {
     key: Key,
-    leg: Leg,
+    /// `None` unless the probe belongs to a comparison.
+    leg: Option<Leg>,
     path: Arc<Path>,
     syn: Segment,
     expires: Instant,
@@ -62,7 +67,13 @@ struct Pending {
 /// The probes of one speaker. See the crate's documentation for the interface.
 #[derive(Debug)]
 pub struct Prober {
-    targets: BTreeMap<Key, Evidence>,
+    /// Sorted by key.
+    targets: Vec<(Key, Evidence)>,
+    /// The next probe of each target, by its position. No routine work scans the targets.
+    schedule: BTreeSet<(Queue, Option<Instant>, usize)>,
+    /// The positions of the targets with [`Role::Kubelet`].
+    kubelets: Vec<usize>,
+    blames: BTreeMap<Arc<Path>, Blame>,
     nodes_by_mac: BTreeMap<Mac, NodeName>,
     pending: VecDeque<Pending>,
     sent: u16,
@@ -73,6 +84,8 @@ pub struct Prober {
     /// Since when a report has waited for targets without an outcome.
     batch_since: Option<Instant>,
     reported: Option<Arc<Report>>,
+    /// Whether a new report may differ from that one.
+    has_changed: bool,
     outputs: VecDeque<Output>,
 }
 
@@ -81,7 +94,10 @@ impl Prober {
     #[must_use]
     pub fn new(now: Instant) -> Self {
         Self {
-            targets: BTreeMap::new(),
+            targets: Vec::new(),
+            schedule: BTreeSet::new(),
+            kubelets: Vec::new(),
+            blames: BTreeMap::new(),
             nodes_by_mac: BTreeMap::new(),
             pending: VecDeque::new(),
             sent: 0,
@@ -90,17 +106,28 @@ impl Prober {
             next_report: None,
             batch_since: None,
             reported: None,
+            has_changed: false,
             outputs: VecDeque::new(),
         }
     }
 
     /// Replaces the targets.
     pub fn handle_plan(&mut self, plan: Plan, now: Instant) {
-        let targets = plan.targets.into_iter().map(|(key, target)| match self.targets.remove(&key) {
+        let mut known = BTreeMap::from_iter(std::mem::take(&mut self.targets));
+        let targets = plan.targets.into_iter().map(|(key, target)| match known.remove(&key) {
             Some(known) => (key, known.update(target, now)),
             None => (key, Evidence::new(target, now)),
         });
         (self.targets, self.nodes_by_mac) = (targets.collect(), plan.nodes_by_mac);
+        let (targets, positions) = (&self.targets, 0..self.targets.len());
+        self.schedule = positions.clone().filter_map(|position| self.entry(position)).collect();
+        self.kubelets = positions.filter(|it| targets[*it].1.target.role == Role::Kubelet).collect();
+        let paths = BTreeSet::from_iter(targets.iter().filter_map(|(_, it)| it.target.path.as_ref().ok()));
+        self.blames.retain(|path, blame| {
+            blame.retain(|it| position(targets, &it.key).is_some_and(|at| is_on(&targets[at].1, path)), now);
+            paths.contains(path)
+        });
+        self.has_changed = true;
         self.next_report.get_or_insert(now + REPORT_INTERVAL);
     }
 
@@ -122,7 +149,8 @@ impl Prober {
         self.outputs.push_back(Output::Send(Arc::clone(&probe.path), reset));
         // With direct server return, the node of the pod answers.
         let is_direct = |node| {
-            !probe.path.has_kube_proxy && self.targets.get(&probe.key).is_some_and(|it| it.target.endpoints.on(node))
+            !probe.path.has_kube_proxy
+                && position(&self.targets, &probe.key).is_some_and(|it| self.targets[it].1.target.endpoints.on(node))
         };
         let is_detour = self.nodes_by_mac.get(&sender).is_some_and(|node| *node != probe.path.node && !is_direct(node));
         self.record(&probe, if is_detour { Outcome::AnsweredElsewhere } else { Outcome::Answered }, now);
@@ -160,26 +188,65 @@ impl Prober {
     }
 
     fn record(&mut self, probe: &Pending, answer: Outcome, now: Instant) {
-        let is_excused = answer == Outcome::NoAnswer
-            && self
-                .targets
-                .iter()
-                .any(|(key, it)| it.is_node_down() && key.node == probe.path.node && *key != probe.key);
-        if let Some(evidence) = self.targets.get_mut(&probe.key).filter(|_| !is_excused) {
-            evidence.handle_answer(probe.leg, answer, now);
+        let Some(position) = position(&self.targets, &probe.key) else { return };
+        if self.targets[position].1.target.role != Role::Kubelet {
+            let mut kubelets = self.kubelets.iter().map(|position| &self.targets[*position]);
+            let is_node_down = kubelets.any(|(key, it)| key.node == probe.path.node && it.has_just_gone_silent());
+            if answer != Outcome::Answered && (is_node_down || self.targets[position].1.is_excused(now)) {
+                return;
+            }
+            self.weigh(position, probe.leg, answer, now);
+        }
+        if probe.leg.is_none() {
+            self.change(position, |evidence| evidence.handle_answer(answer));
         }
     }
 
-    fn send(&mut self, now: Instant) -> Option<()> {
-        let (queue, key, leg) = self.pick(now)?;
-        let evidence = self.targets.get_mut(&key)?;
-        let path =
-            if leg == Leg::Main { evidence.target.path.clone().ok()? } else { evidence.target.control.clone()? };
-        let Port::Tcp(port) = key.port else { return None };
-        evidence.sent(leg, now);
-        if queue == Queue::Standby {
-            self.next_standby_slot = now + STANDBY_SLOT;
+    /// Passes a result to the blame of the target's path.
+    fn weigh(&mut self, position: usize, leg: Option<Leg>, answer: Outcome, now: Instant) {
+        let (key, evidence) = &self.targets[position];
+        let Ok(path) = &evidence.target.path else { return };
+        let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::Forwarding { pause_ends: now });
+        let was_blamed = blame.example().is_some();
+        match leg {
+            None | Some(Leg::Main) if answer == Outcome::Answered => blame.handle_answer(evidence, now),
+            Some(leg) => blame.handle_result(key, leg, answer, now),
+            None if blame.is_raised_by(evidence, now) => {
+                let others = self.targets.iter().filter(|it| it.0 != *key && is_on(&it.1, path));
+                *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, it)), now);
+            }
+            None => {}
         }
+        self.has_changed |= was_blamed;
+        if !was_blamed && blame.example().is_some() {
+            (self.has_changed, self.next_report) = (true, Some(now));
+        }
+    }
+
+    fn entry(&self, position: usize) -> Option<(Queue, Option<Instant>, usize)> {
+        self.targets[position].1.next().map(|(queue, at)| (queue, Some(at), position))
+    }
+
+    /// Changes a target's evidence, and keeps the schedule in step.
+    fn change(&mut self, position: usize, change: impl FnOnce(&mut Evidence)) {
+        self.entry(position).inspect(|entry| _ = self.schedule.remove(entry));
+        let evidence = &mut self.targets[position].1;
+        let before = (evidence.outcome(), evidence.differs);
+        change(evidence);
+        self.has_changed |= before != (evidence.outcome(), evidence.differs);
+        self.schedule.extend(self.entry(position));
+    }
+
+    /// The position of the target that has waited longest in a queue.
+    fn due(&self, queue: Queue, now: Instant) -> Option<usize> {
+        self.schedule.range((queue, None, 0)..=(queue, Some(now), usize::MAX)).next().map(|(.., position)| *position)
+    }
+
+    fn send(&mut self, now: Instant) -> Option<()> {
+        let (position, leg) = self.pick(now)?;
+        let (key, Evidence { target, .. }) = &self.targets[position];
+        let path = if leg == Some(Leg::Control) { target.control.clone()? } else { target.path.clone().ok()? };
+        let Port::Tcp(port) = key.port else { return None };
         // The number stays below 2^16 - 1, so that the acknowledgement has the tag too.
         self.sent = (self.sent + 1) % u16::MAX;
         let probe = u32::from(SEQUENCE_TAG) << 16 | u32::from(self.sent);
@@ -190,61 +257,89 @@ impl Prober {
             probe,
         };
         self.outputs.push_back(Output::Send(Arc::clone(&path), syn));
-        self.pending.push_back(Pending { key, leg, path, syn, expires: now + TIMEOUT });
+        self.pending.push_back(Pending { key: key.clone(), leg, path, syn, expires: now + TIMEOUT });
         Some(())
     }
 
-    /// Within a queue, new targets go first, and then the longest wait. Comparisons go by key, so that the first finishes
-    /// soon even if all targets fail.
-    fn pick(&self, now: Instant) -> Option<(Queue, Key, Leg)> {
-        let turn =
-            |queue| SHARES.iter().cycle().skip(usize::from(self.sent) % SHARES.len()).position(|it| *it == queue);
-        let probes = self.targets.iter().flat_map(|(key, it)| [Leg::Main, Leg::Control].map(|leg| (key, it, leg)));
-        let due = probes.filter_map(|(key, evidence, leg)| {
-            let (queue, at) = evidence.next(leg).filter(|(_, at)| *at <= now)?;
-            let rank = (turn(queue), evidence.outcome.is_some(), (queue != Queue::Compare).then_some(at));
-            (queue != Queue::Standby || self.next_standby_slot <= now).then_some((rank, queue, key, leg))
-        });
-        due.min_by_key(|(rank, ..)| *rank).map(|(_, queue, key, leg)| (queue, key.clone(), leg))
+    fn pick(&mut self, now: Instant) -> Option<(usize, Option<Leg>)> {
+        // A comparison must not keep the kubelet's probe from showing that the node is down.
+        let is_due = |position: &usize| self.entry(*position).is_some_and(|(_, at, _)| at <= Some(now));
+        let kubelet = self.kubelets.iter().copied().find(is_due);
+        if kubelet.is_none()
+            && let Some((key, leg)) = self.blames.values_mut().find_map(|blame| blame.poll_probe(now))
+        {
+            return Some((position(&self.targets, &key)?, Some(leg)));
+        }
+        let queues = SHARES.iter().cycle().skip(usize::from(self.sent) % SHARES.len()).take(SHARES.len());
+        let mut open = queues.filter(|queue| **queue != Queue::Standby || self.next_standby_slot <= now);
+        let position = kubelet.or_else(|| open.find_map(|queue| self.due(*queue, now)))?;
+        if self.entry(position)?.0 == Queue::Standby {
+            self.next_standby_slot = now + STANDBY_SLOT;
+        }
+        self.change(position, |evidence| evidence.sent_at = now);
+        Some((position, None))
     }
 
     fn publish(&mut self, now: Instant) {
-        self.targets.values_mut().for_each(|evidence| evidence.handle_timeout(now));
-        let report = self.report();
-        let is_open = |it: &Evidence| it.target.role == Role::Primary && it.outcome.is_none();
-        if self.targets.values().any(is_open) {
+        while let Some(position) = self.due(Queue::Unprobed, now) {
+            self.change(position, Evidence::conclude_unprobed);
+        }
+        if !self.has_changed {
+            return;
+        }
+        let has_blame = self.blames.values().any(|blame| blame.example().is_some_and(|it| it.answers_elsewhere(now)));
+        let is_open = |(_, it): &(Key, Evidence)| it.target.role == Role::Primary && it.outcome().is_none();
+        if !has_blame && self.targets.iter().any(is_open) {
             // The status of this node's previous speaker stays until a whole round of probes can replace it.
             let round = SLOT.saturating_mul(u32::try_from(2 * self.targets.len()).unwrap_or(u32::MAX));
-            let wait = if self.reported.is_some() { BATCH } else { BATCH + round };
-            let has_failure = self.reported.is_some() && self.targets.values().any(|it| it.is_failing() && it.differs);
-            if now < *self.batch_since.get_or_insert(now) + wait && !has_failure {
+            let wait = if self.reported.is_some() { BATCH } else { 2 * BATCH + round };
+            if now < *self.batch_since.get_or_insert(now) + wait {
                 return;
             }
         }
-        self.batch_since = None;
+        (self.batch_since, self.has_changed) = (None, false);
+        let report = self.report(now);
         if self.reported.as_deref() != Some(&report) {
             self.outputs.push_back(Output::Report(Arc::clone(self.reported.insert(Arc::new(report)))));
         }
     }
 
-    fn report(&self) -> Report {
-        let of_services = || self.targets.iter().filter(|(_, it)| it.target.role != Role::Kubelet);
-        let mut forwarding = BTreeSet::new();
-        forwarding
-            .extend(of_services().filter(|(_, it)| it.outcome == Some(Outcome::Answered)).map(|(key, _)| &key.node));
+    fn report(&self, now: Instant) -> Report {
         let mut report = Report::new();
-        for (Key { address, port, node }, evidence) in of_services() {
-            let Evidence { target, outcome, differs, .. } = evidence;
-            let Some(outcome) = outcome.filter(|_| target.role == Role::Primary || *differs) else { continue };
+        for (key, evidence) in self.targets.iter().filter(|(_, it)| it.target.role != Role::Kubelet) {
+            let target = &evidence.target;
             let mut add = |node: &NodeName, outcome, suspects_pod| {
-                report
-                    .entry(Finding { node: node.clone(), port: *port, outcome, suspects_pod })
-                    .or_default()
-                    .push(*address);
+                let finding =
+                    Finding { node: node.clone(), port: key.port, outcome, suspects_pod, is_pinned: target.is_pinned };
+                report.entry(finding).or_default().push(key.address);
             };
-            add(node, outcome, target.is_local && evidence.is_failing() && forwarding.contains(node));
-            target.control.iter().filter(|_| *differs).for_each(|control| add(&control.node, Outcome::Answered, false));
+            let blame = target.path.as_ref().ok().and_then(|path| self.blames.get(path)?.example());
+            let example = blame.filter(|it| it.key == *key);
+            let control = target.control.as_ref().filter(|_| example.is_some_and(|it| it.answers_elsewhere(now)));
+            // Without a third node, the operator compares. A standby node's failure waits until it is lasting.
+            let failure = match example {
+                Some(example) if example.answered_at.is_some() => example.failure,
+                Some(_) if target.is_node_out && evidence.is_failing() => evidence.outcome(),
+                _ => None,
+            };
+            if let Some(failure) = failure {
+                add(&key.node, failure, false);
+                control.inspect(|control| add(&control.node, Outcome::Answered, false));
+            } else if let Some(outcome) =
+                evidence.outcome().filter(|_| target.role == Role::Primary || evidence.differs)
+            {
+                add(&key.node, outcome, evidence.is_failing() && example.is_none());
+            }
         }
         report
     }
+}
+
+fn position(targets: &[(Key, Evidence)], key: &Key) -> Option<usize> {
+    targets.binary_search_by(|(known, _)| known.cmp(key)).ok()
+}
+
+/// Whether this is a Service's port on the path.
+fn is_on(evidence: &Evidence, path: &Arc<Path>) -> bool {
+    evidence.target.role != Role::Kubelet && evidence.target.path.as_ref() == Ok(path)
 }

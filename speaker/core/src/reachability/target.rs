@@ -22,10 +22,33 @@ pub(super) struct Target {
     pub(super) control: Option<Arc<Path>>,
     pub(super) endpoints: Endpoints,
     pub(super) has_dead_endpoint: bool,
-    /// Some pods are on the prober's node, where direct server return would keep them from answering.
+    /// Some healthy pods may not answer a probe: with direct server return those on the prober's node, and under a policy
+    /// of Cilium those on the probed node.
     pub(super) may_lose_answers: bool,
-    pub(super) is_local: bool,
+    pub(super) pods: Pods,
+    /// See [`crate::view::Probing::is_pinned`].
+    pub(super) is_pinned: bool,
     pub(super) is_service_failing: bool,
+    /// See [`super::Input::taken_out`].
+    pub(super) is_node_out: bool,
+    /// The hash of the Service's namespace.
+    pub(super) tenant: u64,
+}
+
+/// Where the pods are that a probe through the node can reach.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Pods {
+    Elsewhere,
+    Spread,
+    /// The Service is `Local`, or all its pods are on the node.
+    OnNode,
+}
+
+impl Target {
+    /// Whether a lasting failure of this target means that clients fail through the node too.
+    pub(super) fn can_accuse(&self) -> bool {
+        self.role != Role::Kubelet && !self.is_pinned && !(self.pods == Pods::OnNode && self.may_lose_answers)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,7 +63,7 @@ pub(super) enum Role {
 }
 
 /// The way from this node to an interface of another.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Path {
     /// The other node.
     pub node: NodeName,
@@ -75,4 +98,8 @@ pub enum Outcome {
     NoProber,
     /// The Service's source ranges exclude the prober.
     SourceExcluded,
+    /// No TCP segment has ever come back, so the probes may be blocked.
+    NeverAnswered,
+    /// The prober's own node would send the probe elsewhere.
+    Rerouted,
 }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use resolved::Family;
+use resolved::{BfdProfile, ConfiguredPeer, Family, PeerAsn, PeerConfig};
 
 use super::*;
 use crate::layer2::election::elect;
@@ -29,6 +29,8 @@ struct World {
     reports: usize,
     /// Every node that was ever blamed.
     blamed: BTreeSet<u8>,
+    taken_out: BTreeSet<NodeName>,
+    reroutes: bool,
 }
 
 fn name(node: u8) -> NodeName {
@@ -59,6 +61,12 @@ fn service(number: u8) -> Arc<Service> {
         health_check_port: None,
         probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
     })
+}
+
+fn router() -> ConfiguredPeer {
+    let config = PeerConfig::new("router", 1, PeerAsn::External, resolved::Target::Address([198, 51, 100, 254].into()));
+    let config = PeerConfig { bfd: Some(BfdProfile::default()), ..config };
+    ConfiguredPeer { config, node_selectors: Vec::new(), needs_password: false }
 }
 
 fn open_if(is_open: bool, node: u8) -> Answer {
@@ -98,7 +106,17 @@ impl World {
             node_addresses: BTreeMap::new(),
         };
         let probers = (1..=nodes).map(|node| (name(node), (Prober::new(epoch()), Arc::default()))).collect();
-        let mut world = Self { view, probers, now: epoch(), syns: 0, resets: 0, reports: 0, blamed: BTreeSet::new() };
+        let mut world = Self {
+            view,
+            probers,
+            now: epoch(),
+            syns: 0,
+            resets: 0,
+            reports: 0,
+            blamed: BTreeSet::new(),
+            taken_out: BTreeSet::new(),
+            reroutes: false,
+        };
         world.run(15, healthy);
         world
     }
@@ -128,7 +146,8 @@ impl World {
     }
 
     fn replan(&mut self) {
-        self.service().probing.is_failing = self.outcomes(0).iter().any(|(_, it)| *it == Outcome::NoAnswer);
+        self.service().probing.is_failing =
+            self.outcomes(0).iter().any(|(_, it)| matches!(it, Outcome::NoAnswer | Outcome::NeverAnswered));
         let (layer2, established) = (elect(&self.view), [("router".to_owned(), vec![Family::V4])].into());
         let pod = |node: &NodeName| {
             let address = format!("192.0.2.{node}").parse().ok();
@@ -138,13 +157,15 @@ impl World {
         let sessions = &pods.iter().map(|pod| (&pod.node, &established)).collect();
         for (node, (prober, _)) in &mut self.probers {
             self.view.node = node.clone();
-            let interfaces = &[interface(node.as_str().parse().unwrap())];
+            let interfaces = &self.view.members[node].record.as_ref().unwrap().interfaces;
             prober.handle_plan(
                 plan(&Input {
                     view: &self.view,
                     layer2: &layer2,
                     sessions,
-                    has_bfd: true,
+                    peers: &[router()],
+                    taken_out: &self.taken_out,
+                    reroutes: self.reroutes,
                     has_cilium: false,
                     pods,
                     interfaces,
@@ -158,9 +179,7 @@ impl World {
         for _ in 0..seconds {
             self.replan();
             (0..20).for_each(|_| self.step(&answer));
-            let (open, failing): (Vec<_>, Vec<_>) =
-                self.outcomes(0).into_iter().partition(|it| it.1 == Outcome::Answered);
-            self.blamed.extend(failing.iter().filter(|_| !open.is_empty()).map(|(node, _)| node));
+            self.blamed.extend(self.accused());
         }
     }
 
@@ -189,6 +208,22 @@ impl World {
     fn findings(&self, service: u8) -> impl Iterator<Item = &Finding> {
         let all = self.probers.values().flat_map(|(_, report)| report.iter());
         all.filter(move |(_, addresses)| addresses.contains(&address(service))).map(|(finding, _)| finding)
+    }
+
+    /// The nodes that the operator would blame now.
+    fn accused(&self) -> BTreeSet<u8> {
+        let all = || self.probers.values().flat_map(|(_, report)| report.iter());
+        let failing = all().filter(|(it, _)| it.outcome != Outcome::Answered && !it.suspects_pod);
+        let answers =
+            |address| all().any(|(it, addresses)| it.outcome == Outcome::Answered && addresses.contains(address));
+        failing
+            .filter(|(_, addresses)| addresses.iter().any(answers))
+            .map(|(it, _)| it.node.as_str().parse().unwrap())
+            .collect()
+    }
+
+    fn restart_speakers(&mut self) {
+        self.probers.values_mut().for_each(|(prober, _)| *prober = Prober::new(self.now));
     }
 
     fn outcomes(&self, service: u8) -> Vec<(u8, Outcome)> {
@@ -242,7 +277,7 @@ fn broken_node_shows_on_all_its_services_within_25_s_and_the_rate_limit() {
 
 #[test]
 fn broken_owner_or_standby_is_blamed_until_its_repair() {
-    for (nodes, is_owner, seconds) in [(3, true, 25), (3, false, 25), (2, true, 25), (2, false, 45)] {
+    for (nodes, is_owner, seconds) in [(3, true, 12), (3, false, 12), (2, true, 25), (2, false, 45)] {
         let mut world = World::new(nodes, 1);
         let broken = if is_owner { world.owner() } else { world.owner() % nodes + 1 };
         world.run(seconds, |node, _| open_if(node != broken, node));
@@ -273,11 +308,124 @@ fn broken_node_that_has_one_of_two_pods_is_blamed() {
 }
 
 #[test]
-fn node_that_reaches_only_one_pod_of_three_is_blamed() {
-    let mut world = World::new(3, 1);
+fn node_that_reaches_only_its_own_pods_is_blamed_by_a_service_without_one() {
+    let mut world = World::new(3, 2);
     let owner = world.owner();
-    world.run(90, |node, syn| open_if(node != owner || one_in(3, node, syn), node));
-    assert_eq!(world.blamed, [owner].into());
+    let own_pod = |node, syn: &Segment| syn.destination.ip() == address(0) && one_in(3, node, syn);
+    Arc::make_mut(&mut world.view.services[1]).endpoints = [name(owner % 3 + 1)].into_iter().collect();
+    world.run(90, |node, syn| open_if(node != owner || own_pod(node, syn), node));
+    assert_eq!((world.accused(), &world.blamed), ([owner].into(), &[owner].into()));
+}
+
+#[test]
+fn node_with_a_third_of_the_pods_is_blamed_within_13_s() {
+    for (services, phase) in [(1, 0), (1, 1), (1, 2), (1, 3), (1, 4), (100, 0)] {
+        for mut world in [World::new(3, services), World::new(3, services).with_bgp()] {
+            world.run(phase, healthy);
+            world.run(13, |node, syn| {
+                open_if(syn.destination.port() != 80 || (node != 2 && !one_in(3, node, syn)), node)
+            });
+            assert_eq!(world.blamed, [2].into(), "{services} {phase}");
+        }
+    }
+}
+
+#[test]
+fn node_that_is_out_stays_blamed_until_it_answers() {
+    for nodes in [2, 3] {
+        let mut world = World::new(nodes, 1);
+        let owner = world.owner();
+        let broken = |node, _: &Segment| open_if(node != owner, node);
+        world.run(25, broken);
+        world.taken_out.insert(name(owner));
+        let record = world.view.members.get_mut(&name(owner)).unwrap().record.as_mut().unwrap();
+        Arc::make_mut(record).kube_proxy = KubeProxy::Unhealthy;
+        for _ in 0..60 {
+            world.run(1, broken);
+            assert_eq!(world.accused(), [owner].into(), "{nodes}");
+        }
+        world.restart_speakers();
+        world.run(20, broken);
+        assert_eq!(world.accused(), [owner].into(), "{nodes}");
+        world.run(5, healthy);
+        assert_eq!(world.accused(), [].into(), "{nodes}");
+    }
+}
+
+#[test]
+fn tenant_with_most_services_cannot_blame_a_node_that_serves_another() {
+    let mut world = World::new(3, 150);
+    Arc::make_mut(&mut world.view.services[149]).name = ServiceName::new("other", "web");
+    let owner = elect(&world.view).addresses[&address(149)].owner.clone().unwrap();
+    let standby = if owner == name(1) { 2 } else { 1 };
+    world.run(60, |node, syn| open_if(node != standby || syn.destination.ip() == address(149), node));
+    assert_eq!(world.blamed, [].into());
+}
+
+#[test]
+fn probes_that_are_pinned_to_a_broken_pod_blame_no_node() {
+    let mut world = World::new(3, 1);
+    world.service().probing.is_pinned = true;
+    let owner = world.owner();
+    world.run(90, |node, _| open_if(node != owner, node));
+    assert!(world.findings(0).any(|it| it.outcome == Outcome::NoAnswer && it.is_pinned));
+    assert_eq!(world.blamed, [].into());
+}
+
+#[test]
+fn nodes_that_fail_alike_are_not_blamed() {
+    for nodes in [2, 3, 5] {
+        let mut world = World::new(nodes, 1);
+        world.run(90, |_, _| None);
+        world.run(30, healthy);
+        world.run(600, |node, syn| open_if(one_in(4, node, syn), node));
+        assert_eq!(world.blamed, [].into(), "{nodes}");
+    }
+}
+
+#[test]
+fn silence_from_the_start_is_no_failure_and_a_refusal_is() {
+    for (kind, outcome) in [(None, Outcome::NeverAnswered), (Some(Kind::Refusal), Outcome::Refused)] {
+        let mut world = World::new(3, 1);
+        world.restart_speakers();
+        world.run(30, |node, _| kind.map(|kind| (kind, node)));
+        assert_eq!(world.outcomes(0), [(world.owner(), outcome)]);
+    }
+}
+
+#[test]
+fn policy_of_cilium_that_hides_the_pods_of_the_probed_node_raises_no_alarm() {
+    for pods in [&[1][..], &[2], &[3], &[1, 2], &[1, 2, 3]] {
+        let mut world = World::new(3, 1).with_kube_proxy(KubeProxy::Unknown);
+        world.service().endpoints = pods.iter().copied().map(name).collect();
+        world.restart_speakers();
+        world.run(200, |node, syn| open_if(pods[hash::mix(syn.probe.into()) as usize % pods.len()] != node, node));
+        assert!(
+            world.findings(0).all(|it| matches!(it.outcome, Outcome::Answered | Outcome::NeverAnswered)),
+            "{pods:?}"
+        );
+        assert_eq!(world.blamed, [].into());
+    }
+}
+
+#[test]
+fn routed_address_is_probed_on_the_interface_of_the_session() {
+    let mut world = World::new(3, 1).with_bgp();
+    for (node, member) in (1..).zip(world.view.members.values_mut()) {
+        let (subnets, mac) = (vec![format!("198.51.100.{node}/24").parse().unwrap()], Mac([2, 0, 0, 0, 1, node]));
+        let vlan = Interface { name: "vlan20".into(), mac, subnets, default_route: false, ..interface(node) };
+        Arc::make_mut(member.record.as_mut().unwrap()).interfaces.push(vlan);
+    }
+    world.run(25, |node, syn| open_if(syn.source.ip() < address(0), node));
+    assert!(matches!(world.outcomes(0)[..], [(_, Outcome::NoAnswer)]), "{:?}", world.outcomes(0));
+}
+
+#[test]
+fn node_that_would_reroute_its_probes_sends_none() {
+    let mut world = World::new(3, 1);
+    world.reroutes = true;
+    world.run(10, |_, syn| panic!("{syn:?}"));
+    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::Rerouted)]);
 }
 
 #[test]
@@ -307,7 +455,7 @@ fn pods_of_a_dead_node_are_excused_for_a_minute() {
     world.run(55, |_, _| None);
     assert_eq!(world.outcomes(0), []);
     world.run(20, |_, _| None);
-    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::NoAnswer)]);
+    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::NeverAnswered)], "the new prober has seen no answer");
 }
 
 #[test]

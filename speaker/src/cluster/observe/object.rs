@@ -7,6 +7,7 @@ use std::time::Duration;
 use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
+use crds::reachability::ReachableReason;
 use crds::speaker::{AddressFamily, BGPStatus, SessionState, SessionStatus};
 use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
@@ -15,7 +16,9 @@ use speaker_core::bgp::routes::Established;
 use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, Port, Probing, TrafficPolicy};
 
 use super::record;
-use crate::cluster::object::{Endpoint, NodeCondition, NodeObject, ServiceObject, SliceObject, SpeakerObject};
+use crate::cluster::object::{
+    Endpoint, NodeCondition, NodeObject, ServiceObject, SliceObject, SpeakerObject, TOPOLOGY_ANNOTATIONS,
+};
 use crate::cluster::snapshot::{
     DrainSignals, Identity, NodeFacts, PublishedSpeaker, SpeakerEndpoint, WITHOUT_PASSWORD,
 };
@@ -79,20 +82,25 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
 }
 
 fn probing(ServiceObject { metadata, spec, status }: &ServiceObject) -> Probing {
-    if !crds::reachability::is_probed(metadata.annotations.as_ref()) {
-        return Probing::default();
-    }
-    let ports = spec.ports.iter().flatten().map(|it| match it.protocol.as_str() {
+    let (annotations, ports) = (metadata.annotations.as_ref(), spec.ports.iter().flatten());
+    let probed = ports.filter(|it| crds::reachability::is_port_probed(annotations, it.port, &it.name));
+    let ports = probed.map(|it| match it.protocol.as_str() {
         "UDP" => Port::Udp(it.port),
         "SCTP" => Port::Sctp(it.port),
         _ => Port::Tcp(it.port),
     });
     let ranges = spec.load_balancer_source_ranges.iter().flatten().filter_map(|range| range.trim().parse().ok());
     let reachable = status.conditions.iter().find(|it| it.type_ == ConditionType::ServiceReachable.as_str());
+    let mut modes = TOPOLOGY_ANNOTATIONS.iter().filter_map(|key| metadata.annotations.as_ref()?.get(*key));
+    let is_routed_by_topology = modes.any(|mode| mode.eq_ignore_ascii_case("auto"));
     Probing {
         ports: Probing::select(ports),
         source_ranges: ranges.collect(),
-        is_failing: reachable.is_some_and(|it| it.status == "False"),
+        is_failing: reachable
+            .is_some_and(|it| it.status == "False" || it.reason == ReachableReason::NeverAnswered.as_str()),
+        is_pinned: spec.session_affinity.as_deref() == Some("ClientIP")
+            || spec.traffic_distribution.is_some()
+            || is_routed_by_topology,
     }
 }
 

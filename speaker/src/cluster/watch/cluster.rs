@@ -3,10 +3,10 @@
 //! A configuration becomes active only when the Service labels that its selectors use are known. Otherwise no Service
 //! would match for a moment, and its address would be withdrawn.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crds::configuration::Turns;
+use crds::configuration::{TakenOut, Turns};
 use crds::names::object;
 use speaker_core::view::NodeName;
 use tokio::time::Instant;
@@ -35,6 +35,7 @@ pub(super) struct Cluster {
     configuration: Option<Arc<Accepted>>,
     configuration_error: Option<Arc<str>>,
     turns: Arc<Turns>,
+    taken_out: Arc<BTreeSet<NodeName>>,
     /// A configuration that waits for a relist of Services.
     pending: Option<Arc<Accepted>>,
     relist_services: bool,
@@ -66,6 +67,7 @@ impl Cluster {
             configuration: None,
             configuration_error: None,
             turns: Arc::default(),
+            taken_out: Arc::default(),
             pending: None,
             relist_services: false,
             published: Published::default(),
@@ -145,6 +147,14 @@ impl Cluster {
         }
     }
 
+    pub(super) fn handle_taken_out(&mut self, stored: &TakenOut, now: Instant) {
+        let nodes = BTreeSet::from_iter(stored.nodes.iter().map(|node| NodeName::from(node.as_str())));
+        if *self.taken_out != nodes {
+            self.taken_out = Arc::new(nodes);
+            self.changed(now);
+        }
+    }
+
     fn accept(&mut self, accepted: Arc<Accepted>, now: Instant) {
         let missing: Vec<_> =
             accepted.label_keys.iter().filter(|key| self.label_keys.binary_search(key).is_err()).cloned().collect();
@@ -192,6 +202,7 @@ impl Cluster {
             configuration: self.configuration.clone(),
             configuration_error: self.configuration_error.clone(),
             turns: Arc::clone(&self.turns),
+            taken_out: Arc::clone(&self.taken_out),
             services: Arc::clone(published.services.get_or_insert_with(|| self.services.snapshot())),
             nodes: Arc::clone(published.nodes.get_or_insert_with(|| collect(self.nodes.iter()))),
             speakers: Arc::clone(published.speakers.get_or_insert_with(|| {

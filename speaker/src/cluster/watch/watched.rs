@@ -1,6 +1,6 @@
 //! Applies the events of each watched kind to the [`Cluster`].
 
-use crds::configuration::Turns;
+use crds::configuration::{TakenOut, Turns};
 use crds::names::{label, object};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -196,6 +196,7 @@ impl Watched for ConfigMapObject {
 
     fn apply(self, cluster: &mut Cluster, now: Instant) {
         cluster.handle_configuration(self.data.get(object::CONFIGURATION_KEY).map(String::as_str), now);
+        cluster.handle_taken_out(&TakenOut::read(self.data.get(object::TAKEN_OUT_KEY).map(String::as_str)), now);
         cluster.handle_turns(Turns::read(self.data.get(object::TURNS_KEY).map(String::as_str)), now);
     }
 

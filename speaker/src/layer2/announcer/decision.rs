@@ -44,6 +44,8 @@ pub(crate) struct Decision {
     pub(crate) unreachable: Option<Vec<NodeName>>,
     /// The nodes whose speakers were declared dead.
     pub(crate) dead_nodes: Vec<NodeName>,
+    /// The dead nodes that ran an API server or etcd.
+    pub(crate) dead_control_plane: Vec<NodeName>,
     /// The nodes whose speakers this isolated one no longer hears.
     pub(crate) lost_nodes: Vec<NodeName>,
     /// The Services that get no traffic even if their address is announced.

@@ -113,3 +113,12 @@ fn only_changes_of_all_nodes_wait_for_a_turn_and_never_on_a_reporter() {
     assert_eq!(pace.due(Urgency::Configuration, other, now), now + TURN * 50);
     assert_eq!(pace.due(Urgency::Routine, reporter, now), now + DEBOUNCE);
 }
+
+#[test]
+fn answered_probes_wait_until_no_more_addresses_arrive_but_at_most_10_s() {
+    let (mut pace, start) = (Pace::default(), Instant::now());
+    for (second, addresses, due) in [(0, 1, 1), (1, 2, 2), (2, 2, 2), (5, 3, 6), (10, 4, 10)] {
+        pace.handle_addresses(addresses, start + Duration::from_secs(second));
+        assert_eq!(pace.due(Urgency::Answers, Rank::default(), start), start + Duration::from_secs(due));
+    }
+}

@@ -264,6 +264,8 @@ struct Server {
     status: Value,
     version: u64,
     refuse: usize,
+    /// Requests arrive, and get no answer.
+    is_stalled: bool,
     requests: Vec<Request>,
 }
 
@@ -277,6 +279,30 @@ async fn death_is_reported_without_waiting_for_the_rate_limit() {
     assert_eq!(writes[0]["status"]["deadNodes"], json!(["c"]));
 }
 
+#[tokio::test(start_paused = true)]
+async fn late_report_of_a_death_is_repeated_only_if_the_control_plane_lost_a_node() {
+    for (before, is_control_plane, requests) in [(0, false, 1), (9, false, 1), (0, true, 6), (9, true, 2)] {
+        let mut world = World::settled(Rank { before, after: 9 }).await;
+        world.server.lock().unwrap().is_stalled = true;
+        world.decide(|decision| {
+            decision.dead_nodes = vec!["c".into()];
+            decision.dead_control_plane.extend(is_control_plane.then(|| "c".into()));
+        });
+        assert_eq!(world.requests_within(TIMEOUT).await.len(), requests, "{before} {is_control_plane}");
+    }
+}
+
+#[test]
+fn failed_probe_is_urgent_and_an_answered_one_is_not() {
+    use crds::reachability::{ProbeResult, ReachableReason};
+    let changes = |reason| {
+        let probes = vec![ProbeResult::new("b", "80/TCP", reason, &[[192, 0, 2, 1].into()])];
+        urgency::of(&SpeakerStatus::default(), &SpeakerStatus { probes, ..SpeakerStatus::default() }, false)
+    };
+    assert_eq!(changes(ReachableReason::Answered), [urgency::Urgency::Answers]);
+    assert!(changes(ReachableReason::NoAnswer).contains(&urgency::Urgency::Announcement));
+}
+
 struct World {
     server: Arc<Mutex<Server>>,
     decision: Decision,
@@ -287,7 +313,13 @@ struct World {
 impl World {
     fn start() -> Self {
         let status = json!({"observedGeneration": -1});
-        Self::on(Arc::new(Mutex::new(Server { status, version: 1, refuse: 0, requests: Vec::new() })))
+        Self::on(Arc::new(Mutex::new(Server {
+            status,
+            version: 1,
+            refuse: 0,
+            is_stalled: false,
+            requests: Vec::new(),
+        })))
     }
 
     /// A speaker that has written its first status long ago.
@@ -322,11 +354,18 @@ impl World {
         let (service, mut handle) = mock::pair::<http::Request<Body>, http::Response<Body>>();
         let answering = Arc::clone(server);
         tokio::spawn(async move {
+            let mut stalled = Vec::new();
             while let Some((request, respond)) = handle.next_request().await {
                 let line = format!("{} {}", request.method(), request.uri());
                 let body = request.into_body().collect_bytes().await.unwrap();
                 let body = serde_json::from_slice(&body).unwrap_or(Value::Null);
-                respond.send_response(answering.lock().unwrap().answer(line, body));
+                let mut server = answering.lock().unwrap();
+                if server.is_stalled {
+                    server.requests.push((line, body));
+                    stalled.push(respond);
+                } else {
+                    respond.send_response(server.answer(line, body));
+                }
             }
         });
         let client = Client::new(service, "lbstack-system");

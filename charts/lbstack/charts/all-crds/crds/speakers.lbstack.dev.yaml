@@ -260,7 +260,8 @@ spec:
               deadNodes:
                 description: >-
                   The first 200 nodes whose speakers this one considers dead, sorted by name.
-                  With BGP alone, speakers watch each other only for `fastFailover` or `apiServer`.
+                  With BGP alone, speakers watch each other only for `fastFailover.pods`,
+                  `fastFailover.routes` or `apiServer`.
                 items:
                   type: string
                 type: array
@@ -316,7 +317,7 @@ spec:
                     type: array
                   kubeProxy:
                     default: Unknown
-                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy."
+                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey."
                     enum:
                     - Unknown
                     - Healthy
@@ -376,6 +377,11 @@ spec:
                     node:
                       description: The node to which the probes were sent.
                       type: string
+                    pinned:
+                      description: >-
+                        Whether the node's proxy sends all probes to the same pods, by session affinity
+                        or by topology.
+                      type: boolean
                     port:
                       description: The port, such as `443/TCP`.
                       type: string
@@ -383,7 +389,7 @@ spec:
                       description: The result, as a reason of the condition `lbstack.dev/Reachable`.
                       type: string
                     suspectsPod:
-                      description: "Whether a pod is the likelier cause of a failure: its Service is `Local`, and others answer through the node."
+                      description: "Whether a pod is the likelier cause of a failure: the speaker has not shown that nothing answers through the node."
                       type: boolean
                   required:
                   - addresses

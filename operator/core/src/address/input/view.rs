@@ -6,6 +6,7 @@
 use super::request::{is_request_annotation, sharing_key};
 use crate::address::{Family, FamilyPolicy, Protocol, ServiceFacts, ServiceKey, ServicePort, StatusFacts};
 use crds::condition::{self, ConditionType};
+use crds::reachability::{is_port_probed, listed_ports, names_port};
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, NodeAddress, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ManagedFieldsEntry, ObjectMeta};
 use kube::{Resource, ResourceExt as _};
@@ -58,6 +59,8 @@ enum Affinity {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct PortView {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
     protocol: Option<String>,
     port: u16,
     #[serde(rename = "targetPort", skip_serializing_if = "Option::is_none")]
@@ -104,14 +107,21 @@ impl ServiceView {
         self.spec.ports.iter().map(port)
     }
 
-    /// Its ports, unless its annotation turns probes off.
+    /// The ports that its annotation leaves to the probes.
     pub fn probed_ports(&self) -> Box<[ServicePort]> {
-        self.ports().filter(|_| crds::reachability::is_probed(self.metadata.annotations.as_ref())).collect()
+        let annotations = self.metadata.annotations.as_ref();
+        self.spec.ports.iter().filter(|it| is_port_probed(annotations, it.port, it.name())).map(port).collect()
     }
 
-    /// The names or numbers of the pods' ports.
-    pub fn target_ports(&self) -> impl Iterator<Item = &serde_json::Value> {
-        self.spec.ports.iter().filter_map(|port| port.target.as_ref())
+    /// The entries of that annotation that name none of its ports.
+    pub fn unknown_probed_ports(&self) -> impl Iterator<Item = &str> {
+        listed_ports(self.metadata.annotations.as_ref())
+            .filter(|entry| !self.spec.ports.iter().any(|it| names_port(entry, it.port, it.name())))
+    }
+
+    /// Its ports, each with the name or number of the pods' port.
+    pub fn target_ports(&self) -> impl Iterator<Item = (ServicePort, serde_json::Value)> {
+        self.spec.ports.iter().map(|it| (port(it), it.target.clone().unwrap_or_else(|| it.port.into())))
     }
 
     /// The labels of its pods.
@@ -197,6 +207,12 @@ fn writer(managed: &[ManagedFieldsEntry]) -> Option<String> {
     let ours =
         |entry: &ManagedFieldsEntry| entry.manager.as_deref() == Some(crds::names::field_manager::OPERATOR_STATUS);
     managed.iter().max_by_key(|entry| (ours(entry), entry.time.as_ref().map(|time| time.0)))?.manager.clone()
+}
+
+impl PortView {
+    fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or_default()
+    }
 }
 
 fn port(view: &PortView) -> ServicePort {

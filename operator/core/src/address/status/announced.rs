@@ -123,11 +123,11 @@ impl Announcements {
         self.unserved.get(&(service.clone(), address)).map(|why| (why.reason.as_str(), why.message.as_str()))
     }
 
-    /// What the probes have found for a Service; `None` while they have no result.
+    /// What the probes have found for a Service whose condition has the message `shown`; `None` while they have no result.
     #[must_use]
-    pub fn reachability(&self, addresses: &[IpAddr], ports: &[ServicePort]) -> Option<Reachability> {
+    pub fn reachability(&self, addresses: &[IpAddr], ports: &[ServicePort], shown: &str) -> Option<Reachability> {
         let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
-        self.probes.measure(addresses, ports, |node, address| {
+        self.probes.measure(addresses, ports, shown, |node, address| {
             let mut groups = self.groups.iter().filter(|it| it.node == node && it.withheld.as_ref().is_none_or(is_own));
             groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
         })

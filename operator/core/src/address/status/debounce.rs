@@ -1,9 +1,10 @@
 //! Decides when a Service's `Announced` condition is written.
 //!
 //! A successful announcement is written immediately. A failure is debounced, so that a speaker restart or a handover
-//! causes no write.
+//! causes no write. Only a new Service's first announcement waits, to share a write with the result of its first probe.
 
 use super::announced::AnnouncedCondition;
+use crds::announcement::AnnouncementReason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::time::{Duration, Instant};
 
@@ -11,6 +12,24 @@ use std::time::{Duration, Instant};
 const HANDOVER_DEBOUNCE: Duration = Duration::from_secs(10);
 /// The debounce for all other failures. It is short enough for the condition to follow a fault within 5 s.
 const DEBOUNCE: Duration = Duration::from_secs(2);
+
+/// Speakers report a new address's first probe within this time, once no more addresses arrive.
+const FIRST_PROBE: Duration = Duration::from_secs(5);
+/// The same while addresses keep arriving.
+const FIRST_PROBE_IN_BURST: Duration = Duration::from_secs(15);
+
+/// Until when `desired` waits for the first probe of a Service that got its addresses at `allocated`. `latest` is the time
+/// of any Service's last allocation. Every service proxy gets each write to a Service, so the saving grows with the cluster.
+#[must_use]
+pub fn first_probe_deadline(
+    observed: Option<&Condition>,
+    desired: &AnnouncedCondition,
+    allocated: Instant,
+    latest: Instant,
+) -> Option<Instant> {
+    let is_first_success = observed.is_none() && desired.reason == AnnouncementReason::Announced.as_str();
+    is_first_success.then(|| (latest + FIRST_PROBE).min(allocated + FIRST_PROBE_IN_BURST))
+}
 
 /// When a condition must be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,11 @@
 //! Turns the speakers' probe results into each Service's condition `lbstack.dev/Reachable`, and into warnings about nodes.
 //!
-//! Only results through a node that announces an address count for its Service. A node is blamed if a port fails through
-//! it and answers through another. Speakers report such a pair only after they have compared the two paths.
+//! Only results through a node that announces an address count for its Service. A node is blamed if a speaker finds
+//! that nothing answers through it, and that speaker's example answers through another node.
+//!
+//! A speaker knows only the answers that it has seen itself. The Service's condition remembers those before its start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
@@ -30,7 +32,8 @@ struct Probe {
     prober: String,
     node: String,
     reason: ReachableReason,
-    suspects_pod: bool,
+    accuses: bool,
+    is_pinned: bool,
     ranges: Vec<RangeInclusive<IpAddr>>,
 }
 
@@ -39,23 +42,33 @@ impl Probe {
         overlaps(&self.ranges, &(address..=address))
     }
 
-    /// Whether packets were sent and failed.
-    fn has_failed(&self) -> bool {
-        self.reason.is_failure() && self.reason != ReachableReason::NoReadyEndpoints
+    /// The other node through which an address answers that this result holds against its node.
+    fn answering<'a>(&self, address: IpAddr, all: &'a [Self]) -> Option<&'a str> {
+        let mut others = all.iter().filter(|it| self.accuses && it.reason == ReachableReason::Answered);
+        others.find(|it| it.node != self.node && it.covers(address)).map(|it| it.node.as_str())
     }
 
-    /// The results that show the same port answering through other nodes.
-    fn contradicting<'a>(&'a self, all: &'a [Self]) -> impl Iterator<Item = &'a Self> {
-        all.iter()
-            .filter(|other| self.has_failed() && other.reason == ReachableReason::Answered && other.node != self.node)
-    }
-
-    fn describe(&self, address: IpAddr, port: &str, all: &[Self]) -> String {
-        let Self { prober, node, reason, .. } = self;
-        let from = if prober == node { String::new() } else { format!(" from node {prober}") };
-        let other = self.contradicting(all).find(|other| other.covers(address));
-        let other = other.map(|it| format!(" (it answers through node {})", it.node)).unwrap_or_default();
-        format!("{address} port {port}{from} through node {node}: {}{other}", reason.meaning())
+    /// The reason for one address, and its part of the message. `shown` is the message that the Service has now.
+    fn describe(&self, address: IpAddr, port: &str, all: &[Self], shown: &str) -> (ReachableReason, String) {
+        let Self { prober, node, .. } = self;
+        let (subject, other) = (format!("{address} port {port} "), self.answering(address, all));
+        let has_answered = |part: &str| {
+            part.contains(ReachableReason::NoAnswer.meaning())
+                || part.contains(&format!("through node {node}: {}", ReachableReason::Answered.meaning()))
+        };
+        let has_evidence =
+            || other.is_some() || shown.split("; ").any(|it| it.starts_with(&subject) && has_answered(it));
+        let is_proven = self.reason == ReachableReason::NeverAnswered && has_evidence();
+        let reason = if is_proven { ReachableReason::NoAnswer } else { self.reason };
+        let from = if prober == node { String::new() } else { format!("from node {prober} ") };
+        let note = match other {
+            Some(other) => format!(" (it answers through node {other})"),
+            None if self.is_pinned => {
+                " (session affinity or topology pins the probes, so other pods may differ)".to_owned()
+            }
+            None => String::new(),
+        };
+        (reason, format!("{subject}{from}through node {node}: {}{note}", reason.meaning()))
     }
 }
 
@@ -70,7 +83,8 @@ impl Probes {
                     prober,
                     node,
                     reason,
-                    suspects_pod: result.suspects_pod,
+                    accuses: result.accuses_node(),
+                    is_pinned: result.pinned,
                     ranges,
                 });
             }
@@ -78,24 +92,23 @@ impl Probes {
         Self(by_port)
     }
 
+    /// The nodes through which nothing answers on a path that is known to work, even if no other node answers now.
+    pub(super) fn silent_nodes(&self) -> BTreeSet<String> {
+        let accusing = self.0.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);
+        accusing.map(|probe| probe.node.clone()).collect()
+    }
+
     /// One warning for each of these live speakers whose node is to blame. It names no address, because the condition
     /// `lbstack.dev/Announced` would repeat it.
     pub(super) fn warnings(&self, speakers: &[(&str, &SpeakerStatus)]) -> Vec<Warning> {
         let mut examples = BTreeMap::new();
         for (port, all) in &self.0 {
-            for probe in all.iter().filter(|probe| probe.has_failed() && !probe.suspects_pod) {
-                // Two ranges overlap at the start of one of them.
-                let common = probe.contradicting(all).find_map(|other| {
-                    let mut starts = probe.ranges.iter().chain(&other.ranges).map(|range| *range.start());
-                    starts.find(|address| probe.covers(*address) && other.covers(*address))
-                });
-                // A node that fails outright explains the partial failures through the others, since it may have a pod.
-                let is_explained = |address: &IpAddr| {
-                    let is_partial = |it: &Probe| it.reason == ReachableReason::Intermittent;
-                    is_partial(probe) && all.iter().any(|it| it.has_failed() && !is_partial(it) && it.covers(*address))
-                };
-                if let Some(address) = common.filter(|address| !is_explained(address)) {
-                    examples.entry(probe.node.clone()).or_insert_with(|| (address, probe.describe(address, port, all)));
+            for probe in all.iter().filter(|probe| probe.accuses) {
+                let mut starts = probe.ranges.iter().map(|range| *range.start());
+                if let Some(address) = starts.find(|address| probe.answering(*address, all).is_some()) {
+                    examples
+                        .entry(probe.node.clone())
+                        .or_insert_with(|| (address, probe.describe(address, port, all, "").1));
                 }
             }
         }
@@ -119,19 +132,19 @@ impl Probes {
         &self,
         addresses: &[IpAddr],
         ports: &[ServicePort],
+        shown: &str,
         announces: impl Fn(&str, IpAddr) -> bool,
     ) -> Option<Reachability> {
-        let mut found = Vec::new();
+        let (mut found, rank) =
+            (Vec::new(), |reason: &ReachableReason| (*reason == ReachableReason::Answered, *reason));
         for (port, all) in ports.iter().filter_map(|port| self.0.get_key_value(&port.to_string())) {
             for &address in addresses {
-                let worst = all
-                    .iter()
-                    .filter(|it| it.covers(address) && announces(&it.node, address))
-                    .min_by_key(|it| it.reason);
-                found.extend(worst.map(|it| (it.reason, address, it.describe(address, port, all))));
+                let results = all.iter().filter(|it| it.covers(address) && announces(&it.node, address));
+                let worst = results.map(|it| it.describe(address, port, all, shown)).min_by_key(|it| rank(&it.0));
+                found.extend(worst.map(|(reason, text)| (reason, address, text)));
             }
         }
-        found.sort_by_key(|(reason, ..)| *reason);
+        found.sort_by_key(|(reason, ..)| rank(reason));
         let is_complete = addresses.iter().all(|address| found.iter().any(|(_, probed, _)| probed == address));
         let reason = found.first().map(|(reason, ..)| *reason).filter(|reason| is_complete || reason.is_failure())?;
         Some(Reachability {

@@ -363,7 +363,7 @@ fn membership_partial(observed: &ObservedState<'_>) -> ConditionUpdate {
     let has_no_gossip = |content: &Content| {
         content.l2_advertisements.is_empty()
             && !content.bgp_peers.is_empty()
-            && content.fast_failover.is_off()
+            && !(content.fast_failover.pods || content.fast_failover.routes)
             && content.api_server.is_none()
     };
     if partly_connected.is_empty()

@@ -45,7 +45,7 @@ impl Drain {
         };
         *self = match *self {
             // The first step serves only a node that still forwards.
-            _ if cause == Withheld::NodeNetworkUnavailable => Self::Withdrawn,
+            _ if matches!(cause, Withheld::NodeNetworkUnavailable | Withheld::NodeNotForwarding) => Self::Withdrawn,
             Self::Serving => Self::Signalling { until: now + DRAIN_WAIT },
             Self::Signalling { until } if now < until => Self::Signalling { until },
             Self::Starting | Self::Signalling { .. } | Self::Withdrawn => Self::Withdrawn,

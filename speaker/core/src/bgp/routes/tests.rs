@@ -408,3 +408,9 @@ fn node_leads_unless_six_earlier_nodes_announce_the_address() {
     world.establish("3", &[]);
     assert!(world.compute().1[0].is_leading, "a node without a session announces nothing");
 }
+
+#[test]
+fn node_that_does_not_forward_withdraws_without_signalling() {
+    let cause = Withheld::NodeNotForwarding;
+    assert_eq!(Drain::Serving.handle_cause(Some(cause), epoch()), Phase::Withdrawn(cause));
+}

@@ -18,6 +18,26 @@ fn a_service_that_holds_addresses_is_read() {
 }
 
 #[test]
+fn annotation_selects_the_probed_ports_by_number_or_name() {
+    let probed = |value: &str| {
+        let ports = Vec::from_iter((1..=9).map(|port| json!({"name": format!("p{port}"), "port": port})));
+        let facts = read_service(json!({
+            "metadata": {"name": "x", "annotations": {annotation::REACHABILITY_PROBES: value}},
+            "spec": {"type": "LoadBalancer", "ports": ports},
+            "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}},
+        }));
+        facts.unwrap().probing.ports.to_vec()
+    };
+    assert_eq!(probed("True").len(), 8);
+    for list in ["2,9", " p9, 2/TCP,", "2 P9 70000"] {
+        assert_eq!(probed(list), [Port::Tcp(2), Port::Tcp(9)], "{list}");
+    }
+    for off in ["false", "off", "0", ""] {
+        assert_eq!(probed(off), [], "{off}");
+    }
+}
+
+#[test]
 fn in_use_is_read_from_the_condition() {
     let in_use = |type_: &str, reason: &str| {
         let conditions =

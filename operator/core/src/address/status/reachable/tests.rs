@@ -1,5 +1,5 @@
 use crds::reachability::ProbeResult;
-use crds::reachability::ReachableReason::{Answered, NoAnswer, NotAnnounced, NotProbed, Refused};
+use crds::reachability::ReachableReason::{Answered, NeverAnswered, NoAnswer, NotAnnounced, NotProbed, Refused};
 
 use super::*;
 use crate::address::Protocol;
@@ -21,7 +21,7 @@ fn evaluate(probes: Vec<ProbeResult>, addresses: &[IpAddr]) -> (Option<Reachabil
     let speakers = [("a", &probed), ("b", &probed), ("c", &prober)];
     let probes = Probes::of(&speakers);
     (
-        probes.measure(addresses, &[PORT], |node, _| node == "a"),
+        probes.measure(addresses, &[PORT], "", |node, _| node == "a"),
         probes.warnings(&speakers).iter().map(Warning::problem).collect(),
     )
 }
@@ -71,4 +71,27 @@ fn condition_outlives_its_result_briefly_but_never_the_announcement() {
     assert_eq!(kept.next(Some(&shown), true, None, now + RESULT_GRACE), Is(NotProbed.into()));
     assert_eq!(kept.next(Some(&shown), false, Some(Answered.into()), now), Is(NotAnnounced.into()));
     assert_eq!(Undecided.next(None, true, None, now), Is(NotProbed.into()));
+}
+
+#[test]
+fn silence_is_a_failure_only_with_an_answer_before_or_through_another_node() {
+    let measure = |probes: &[ProbeResult], shown: &str| {
+        let status = SpeakerStatus { probes: probes.to_vec(), ..SpeakerStatus::default() };
+        Probes::of(&[("c", &status)]).measure(&[ADDRESS], &[PORT], shown, |_, _| true).unwrap()
+    };
+    let silent = [through("a", NeverAnswered)];
+    for (before, expected) in [
+        (through("a", NeverAnswered), NeverAnswered),
+        (through("b", Answered), NeverAnswered),
+        (through("a", Answered), NoAnswer),
+        (through("b", NoAnswer), NoAnswer),
+    ] {
+        let shown = measure(&[before], "").message;
+        assert_eq!(measure(&silent, &shown).reason, expected, "{shown}");
+        assert_eq!(measure(&silent, &shown.replace("80/TCP", "443/TCP")).reason, NeverAnswered);
+    }
+    let mut both = [through("a", NeverAnswered), through("b", Answered)];
+    assert_eq!(measure(&both, "").reason, NoAnswer);
+    both[0].suspects_pod = true;
+    assert_eq!(measure(&both, "").reason, NeverAnswered);
 }

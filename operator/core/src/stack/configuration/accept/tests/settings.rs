@@ -83,5 +83,6 @@ fn fast_failover_reaches_the_configuration_only_when_switched_on() {
     let stored = |spec: Value| serde_json::to_value(World::stack(spec).accept().content).unwrap();
     assert_eq!(stored(json!({"fastFailover": {"pods": true}}))["fastFailover"], json!({"pods": true, "routes": false}));
     assert_eq!(stored(json!({"fastFailover": {"routes": true}}))["fastFailover"]["routes"], true);
-    assert_eq!(stored(json!({"fastFailover": {"pods": false}})), stored(json!({})));
+    assert_eq!(stored(json!({"fastFailover": {"paths": true}}))["fastFailover"]["paths"], true);
+    assert_eq!(stored(json!({"fastFailover": {"pods": false, "paths": false}})), stored(json!({})));
 }

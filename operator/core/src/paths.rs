@@ -1,0 +1,136 @@
+//! `fastFailover.paths`: decides which nodes are taken out because they do not forward, and when they return.
+//!
+//! | state | the node is out | next |
+//! |---|---|---|
+//! | none | no | `Failing` when it is blamed, a place is free, and another node works |
+//! | `Failing` | yes | `Pausing` when it is neither blamed nor silent |
+//! | `Pausing` | yes | `Returned` after its pause; `Failing` if it fails before |
+//! | `Returned` | no | `Failing` as above, with twice the pause; none after an hour |
+//!
+//! No time is stored, so a new leader starts each running pause again.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use crds::configuration::TakenOut;
+
+use crate::address::status::forwarding::Forwarding;
+
+/// Long enough for another speaker to take over the probes of a node, and to find a lasting fault again.
+const FIRST_PAUSE: Duration = Duration::from_secs(20);
+/// A pausing node fills a place that a failing one may need.
+const LONGEST_PAUSE: Duration = Duration::from_secs(320);
+/// A node that has worked for this long starts with the first pause again.
+const MEMORY: Duration = Duration::from_secs(3600);
+/// One in this many nodes may be out, which limits what wrong blame can do.
+const NODES_PER_PLACE: usize = 3;
+
+#[derive(Clone, Copy, Debug)]
+enum State {
+    Failing,
+    Pausing { until: Instant },
+    Returned { forgotten_at: Instant },
+}
+
+#[derive(Debug)]
+struct Entry {
+    state: State,
+    pause: Duration,
+}
+
+impl Entry {
+    const fn is_out(&self) -> bool {
+        !matches!(self.state, State::Returned { .. })
+    }
+}
+
+/// The nodes that are out, or were recently.
+#[derive(Debug, Default)]
+pub struct Paths(BTreeMap<String, Entry>);
+
+impl Paths {
+    /// Continues from what the previous leader has stored.
+    #[must_use]
+    pub fn resume(stored: &TakenOut, now: Instant) -> Self {
+        let entries = stored.pause_seconds.iter().map(|(node, seconds)| {
+            let state = if stored.nodes.contains(node) {
+                State::Failing
+            } else {
+                State::Returned { forgotten_at: now + MEMORY }
+            };
+            (node.clone(), Entry { state, pause: Duration::from_secs(*seconds).clamp(FIRST_PAUSE, LONGEST_PAUSE) })
+        });
+        Self(entries.collect())
+    }
+
+    /// Takes the `live` nodes. Returns those that this call has taken out, each with the message of its event.
+    pub fn handle_nodes(&mut self, live: &BTreeMap<String, Forwarding>, now: Instant) -> Vec<(String, String)> {
+        self.0.retain(|node, entry| {
+            entry.state = match entry.state {
+                State::Returned { forgotten_at } => return now < forgotten_at,
+                _ if live.get(node).is_some_and(|it| it.is_silent) => State::Failing,
+                State::Failing => State::Pausing { until: now + entry.pause },
+                State::Pausing { until } if now < until => entry.state,
+                State::Pausing { .. } => State::Returned { forgotten_at: now + MEMORY },
+            };
+            true
+        });
+        let serving =
+            Vec::from_iter(live.iter().filter(|(node, it)| it.is_fit && !self.0.get(*node).is_some_and(Entry::is_out)));
+        let has_substitute = serving.iter().any(|(_, it)| !it.is_silent);
+        let mut events = Vec::new();
+        for (node, forwarding) in serving {
+            if let Some(blame) = &forwarding.blame
+                && has_substitute
+                && self.find_place(live, now)
+            {
+                let pause = self.0.get(node).map_or(FIRST_PAUSE, |it| (it.pause * 2).min(LONGEST_PAUSE));
+                self.0.insert(node.clone(), Entry { state: State::Failing, pause });
+                let seconds = pause.as_secs();
+                let message = format!(
+                    "node {node} is taken out by fastFailover.paths until it has forwarded for {seconds} s: {blame}"
+                );
+                events.push((node.clone(), message));
+            }
+        }
+        events
+    }
+
+    /// Whether one more node may be out. A dead or drained node gives up its place only when that is needed, because a
+    /// speaker's restart looks the same and must not bring a broken node back.
+    fn find_place(&mut self, live: &BTreeMap<String, Forwarding>, now: Instant) -> bool {
+        let places = (live.len() / NODES_PER_PLACE).max(1);
+        let out = self.0.iter_mut().filter(|(_, entry)| entry.is_out());
+        let (absent, present): (Vec<_>, Vec<_>) =
+            out.partition(|(node, _)| live.get(*node).is_none_or(|it| it.is_drained));
+        let Some(spare) = places.checked_sub(present.len() + 1) else { return false };
+        for (_, entry) in absent.into_iter().skip(spare) {
+            entry.state = State::Returned { forgotten_at: now + MEMORY };
+        }
+        true
+    }
+
+    /// When to call [`Paths::handle_nodes`] again even without a new report.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let deadlines = self.0.values().filter_map(|entry| match entry.state {
+            State::Failing => None,
+            State::Pausing { until: at } | State::Returned { forgotten_at: at } => Some(at),
+        });
+        deadlines.min()
+    }
+
+    /// The state for the speakers, and for the next leader.
+    #[must_use]
+    pub fn taken_out(&self) -> TakenOut {
+        let mut stored = TakenOut::default();
+        for (node, entry) in &self.0 {
+            stored.nodes.extend(entry.is_out().then(|| node.clone()));
+            stored.pause_seconds.insert(node.clone(), entry.pause.as_secs());
+        }
+        stored
+    }
+}
+
+#[cfg(test)]
+mod tests;
