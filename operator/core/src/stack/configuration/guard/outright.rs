@@ -6,6 +6,7 @@
 
 use crate::reach::{Advertisement, Path, Peer, Reach};
 use crds::ip_address_pool::Advertise;
+use crds::speaker::Protocol;
 use resolved::Family;
 use std::net::IpAddr;
 
@@ -14,6 +15,12 @@ pub(super) fn is_stated(old: &Reach<'_>, new: &Reach<'_>, address: IpAddr, paths
     let announced = new.pool(address).filter(|pool| pool.spec.advertise != Some(Advertise::None));
     let Some((before, after)) = old.pool(address).zip(announced) else { return true };
     let Some(protocol) = paths.first().map(|path| path.advertisement.protocol()) else { return false };
+    // Layer 2 only stands in for a BGP advertisement that has no peer. The return of the peer is a repair.
+    let stands_in = paths.iter().all(|path| path.peer.is_none() && path.advertisement.implicit.is_some())
+        && old.of_protocol(Protocol::Bgp).any(|it| it.implicit.is_none() && it.has_pool(&before.name));
+    if stands_in && !new.of_protocol(protocol).any(|it| it.has_pool(&after.name)) {
+        return true;
+    }
     let replaces = |now: &Advertisement<'_>| match old.namesake(now) {
         Some(was) if was.has_pool(&before.name) => {
             let family = Family::of(address);

@@ -229,3 +229,9 @@ fn approved_placement_lets_no_other_one_through() {
     let id = message.rsplit(' ').next().unwrap();
     assert_eq!(["right", "lefft"].map(|rack| holds(placed(rack, id)).is_some()), [false, true]);
 }
+
+#[test]
+fn return_of_a_deleted_peer_is_not_held_back() {
+    let routed = |peers: Value| json!({"bgpAdvertisements": [{"name": "all"}], "bgpPeers": peers});
+    assert_eq!(Cluster::new().holds(&routed(json!([])), &routed(json!([peer("tor", "192.0.2.254", "left")]))), None);
+}
