@@ -40,6 +40,7 @@ use kube::{Api, Client};
 use runtime::health::{Health, Part, Readiness};
 use runtime::http::{BindError, Endpoints};
 use runtime::telemetry::Identity;
+use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -89,7 +90,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let mut registry = runtime::metrics::Metrics::new("speaker");
     let metrics = Metrics::new(registry.registry());
     let responders = start_responders(args, &metrics, &health, responders_ready).await?;
-    let (client, config) = cluster::client::new(args).await?;
+    let api_endpoints = watch::Sender::default();
+    let (client, config) = cluster::client::new(args, api_endpoints.subscribe()).await?;
     let mut tasks = JoinSet::new();
 
     // Probes are served until the process exits. A leaving speaker that failed them would look dead too early.
@@ -98,6 +100,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     // Inputs.
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
+    tasks.spawn(cluster::watch::api_server::follow_endpoints(client.clone(), snapshots.clone(), api_endpoints));
     let host = host::start(&mut tasks, args.host_ip).await?;
     let assessments = fitness::start(&mut tasks, args, snapshots.clone(), host.links.clone());
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
@@ -110,7 +113,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     // Protocols.
     let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
-    let api_servers_not_ready = tokio::sync::watch::Sender::default();
+    let api_servers_not_ready = watch::Sender::default();
     let setup = bgp::Setup {
         passwords,
         snapshots: snapshots.clone(),
@@ -180,7 +183,7 @@ async fn start_responders(
     let started = Responders::start(args, Arc::clone(&metrics.layer2), health, ready);
     if let Err(StartError::Capability(error)) = &started
         && let Some(finding) = host::preflight::missing_capability(error)
-        && let Ok((client, _)) = cluster::client::new(args).await
+        && let Ok((client, _)) = cluster::client::new(args, watch::Sender::default().subscribe()).await
         && let Err(error) = status_writer(args, client, metrics).report_startup_failure(&args.node(), finding).await
     {
         tracing::warn!(error = chain(&error), "cannot report the missing capability in the Speaker status");

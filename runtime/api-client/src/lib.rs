@@ -10,8 +10,11 @@ mod proxy;
 mod utf8;
 pub mod watch;
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures::FutureExt as _;
+use futures::future::select_ok;
 use http::{Request, Uri};
 use hyper_timeout::TimeoutConnector;
 use hyper_util::client::legacy::{self, connect::HttpConnector};
@@ -28,6 +31,11 @@ const KEEPALIVE: Duration = Duration::from_secs(1);
 /// server, whereas the service proxy picks a server for each connection.
 const CONNECT_INTERVAL: Duration = Duration::from_millis(250);
 const CONNECT_REPEATS: u32 = 7;
+/// The wait before the [`Endpoints`] are tried beside the usual address.
+const ENDPOINT_DELAY: Duration = Duration::from_secs(1);
+
+/// The API servers' own addresses, which work without the node's service proxy.
+pub type Endpoints = tokio::sync::watch::Receiver<Vec<SocketAddr>>;
 
 /// When the client gives up a connection.
 #[derive(Clone, Copy, Debug)]
@@ -53,17 +61,25 @@ impl Timeouts {
 ///
 /// # Errors
 /// The configuration's certificates, credentials or proxy cannot be used.
-pub fn new(mut config: Config, timeouts: Timeouts) -> kube::Result<Client> {
+pub fn new(config: Config, timeouts: Timeouts) -> kube::Result<Client> {
+    with_endpoints(config, timeouts, tokio::sync::watch::Sender::default().subscribe())
+}
+
+/// Creates a client that connects to the `endpoints` if the usual address fails. It verifies the same certificate there.
+///
+/// # Errors
+/// As [`new`].
+pub fn with_endpoints(mut config: Config, timeouts: Timeouts, endpoints: Endpoints) -> kube::Result<Client> {
     (config.connect_timeout, config.read_timeout) = (Some(timeouts.connect), Some(timeouts.read));
     (config.default_retry, config.reset_reader_on_write) = (false, true);
-    let client = layers(config, timeouts.dead)?;
+    let client = layers(config, timeouts.dead, endpoints)?;
     let namespace = client.default_namespace().to_owned();
     let service = tower::service_fn(move |request| send(client.clone(), request));
     Ok(ClientBuilder::new(service, namespace).with_layer(&utf8::layer()).build())
 }
 
 /// kube's builder offers no way to configure the TCP connector, so this stacks the same layers on our own.
-fn layers(config: Config, dead: Duration) -> kube::Result<Client> {
+fn layers(config: Config, dead: Duration, endpoints: Endpoints) -> kube::Result<Client> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_keepalive(Some(KEEPALIVE));
@@ -71,12 +87,20 @@ fn layers(config: Config, dead: Duration) -> kube::Result<Client> {
     tcp.set_tcp_user_timeout(Some(dead));
     let proxy = proxy::of(&config, |name| std::env::var(name).ok())?;
     let tcp = tower::service_fn(move |server: Uri| {
-        let (tcp, proxy) = (tcp.clone(), proxy.clone());
+        let (tcp, proxy, endpoints) = (tcp.clone(), proxy.clone(), endpoints.borrow().clone());
         async move {
             match proxy {
                 Some(proxy) => proxy::connect(proxy, tcp, server).await,
                 None => {
-                    Ok(hedged(CONNECT_INTERVAL, CONNECT_REPEATS, move || tcp.clone().oneshot(server.clone())).await?)
+                    let mut attempts = Vec::new();
+                    for endpoint in endpoints {
+                        let attempt = tcp.clone().oneshot(format!("https://{endpoint}").parse()?);
+                        attempts.push(tokio::time::sleep(ENDPOINT_DELAY).then(|()| attempt).boxed());
+                    }
+                    attempts.push(
+                        hedged(CONNECT_INTERVAL, CONNECT_REPEATS, move || tcp.clone().oneshot(server.clone())).boxed(),
+                    );
+                    Ok(select_ok(attempts).await?.0)
                 }
             }
         }

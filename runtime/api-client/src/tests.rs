@@ -10,8 +10,15 @@ use super::*;
 
 /// A server that answers one request after a delay, and returns its request line.
 async fn server(status: u16, delay: Duration) -> (Api<Service>, JoinHandle<String>) {
+    server_behind(None, status, delay).await
+}
+
+/// The same as an endpoint of the `usual` address.
+async fn server_behind(usual: Option<SocketAddr>, status: u16, delay: Duration) -> (Api<Service>, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut config = Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
+    let own = listener.local_addr().unwrap();
+    let (_, endpoints) = tokio::sync::watch::channel(Vec::from_iter(usual.and(Some(own))));
+    let mut config = Config::new(format!("http://{}", usual.unwrap_or(own)).parse().unwrap());
     config.root_cert = Some(Vec::new());
     let serve = async move {
         loop {
@@ -25,7 +32,15 @@ async fn server(status: u16, delay: Duration) -> (Api<Service>, JoinHandle<Strin
             }
         }
     };
-    (Api::default_namespaced(new(config, Timeouts::IN_CLUSTER).unwrap()), tokio::spawn(serve))
+    (Api::default_namespaced(with_endpoints(config, Timeouts::IN_CLUSTER, endpoints).unwrap()), tokio::spawn(serve))
+}
+
+#[tokio::test]
+async fn endpoint_answers_when_the_usual_address_fails() {
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let (api, _server) = server_behind(closed.local_addr().ok(), 200, Duration::ZERO).await;
+    assert_eq!(api.get("web").await.unwrap(), Service::default());
 }
 
 #[tokio::test]

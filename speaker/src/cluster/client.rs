@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use anyhow::Context;
-use api_client::Timeouts;
+use api_client::{Endpoints, Timeouts};
 use kube::{Client, Config};
 use speaker_core::layer2::availability::MAX_READ_TIMEOUT;
 
@@ -11,23 +11,21 @@ use crate::args::Args;
 
 mod fallback;
 
+const FAILED: &str = "cannot create the API server client";
 const _: () = assert!(Timeouts::IN_CLUSTER.read.as_secs() < MAX_READ_TIMEOUT.as_secs());
 
 /// Creates a client from a kubeconfig or from the pod's service account, and returns it with its configuration.
-pub(crate) async fn new(args: &Args) -> anyhow::Result<(Client, Config)> {
+pub(crate) async fn new(args: &Args, endpoints: Endpoints) -> anyhow::Result<(Client, Config)> {
     // The kubeconfig error is dropped because the parser quotes the file, which may contain a token.
     let found = Config::infer().await.or_else(|_| Config::incluster());
     let config = found.context("no API server credentials: neither a service account nor a kubeconfig is usable")?;
-    let mut client = build(config.clone())?;
+    let mut client = api_client::with_endpoints(config.clone(), Timeouts::IN_CLUSTER, endpoints).context(FAILED)?;
     if let Some(server) = args.host_ip.zip(args.local_api_server_port).map(SocketAddr::from) {
-        let local = build(direct(&config, server, server_name(&config))?)?;
+        let local =
+            api_client::new(direct(&config, server, server_name(&config))?, Timeouts::IN_CLUSTER).context(FAILED)?;
         client = fallback::client(client, local, server);
     }
     Ok((client, config))
-}
-
-fn build(config: Config) -> anyhow::Result<Client> {
-    api_client::new(config, Timeouts::IN_CLUSTER).context("cannot create the API server client")
 }
 
 /// The name by which the speaker reaches any API server of the cluster, and which all their certificates therefore have.

@@ -55,6 +55,8 @@ pub(crate) struct Accepted {
     /// The BGP peers of all nodes, sorted by name.
     pub(crate) peers: Vec<ConfiguredPeer>,
     pub(crate) rollout: Rollout,
+    /// `fastFailover.paths`.
+    pub(crate) takes_nodes_out: bool,
     /// The revision of the passwords that belong to these peers.
     pub(crate) password_revision: u64,
     /// The class that is served in addition to lbstack's own. If empty, Services without a class are served.

@@ -63,6 +63,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
         facts: Arc::new(facts),
         peers: resolve::peers(&content)?,
         rollout: content.rollout,
+        takes_nodes_out: content.fast_failover.paths,
         password_revision: content.password_revision,
         load_balancer_class: content.load_balancer_class,
         drain_on: content.speakers.drain_on.unwrap_or_default(),

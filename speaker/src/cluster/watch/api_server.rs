@@ -1,4 +1,4 @@
-//! Watches the endpoints of the API server's Service for the one on this node.
+//! Watches the endpoints of the API servers.
 //!
 //! The snapshot keeps no addresses or ports of endpoints, which ten thousand Services would make expensive.
 
@@ -16,9 +16,11 @@ use kube::runtime::watcher::Event;
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Deserialize;
 use speaker_core::view::NodeName;
+use tokio::sync::watch::Sender;
 
 use super::{config, events};
 use crate::cluster::object::{Endpoint, lean};
+use crate::cluster::snapshot::Snapshots;
 
 #[derive(Debug, Clone, Deserialize, Resource)]
 #[resource(inherit = EndpointSlice)]
@@ -60,8 +62,11 @@ impl Slice {
     }
 
     fn server_on(&self, node: &NodeName) -> Option<SocketAddr> {
+        self.server(self.endpoints.iter().flatten().find(|it| it.node_name.as_deref() == Some(node.as_str()))?)
+    }
+
+    fn server(&self, endpoint: &Endpoint) -> Option<SocketAddr> {
         let port = self.ports.iter().flatten().find(|it| it.name.as_deref() == Some(API_SERVER_PORT))?.port?;
-        let endpoint = self.endpoints.iter().flatten().find(|it| it.node_name.as_deref() == Some(node.as_str()))?;
         Some(SocketAddr::new(endpoint.addresses.first()?.parse().ok()?, port))
     }
 }
@@ -85,6 +90,21 @@ pub(crate) fn watch(client: Client, namespace: &str, node: NodeName) -> BoxStrea
         ready(is_complete.then(|| by_slice.values().min().copied().unwrap_or_default()))
     });
     servers.boxed()
+}
+
+/// Publishes the servers behind the ClusterIP, from the moment that `fastFailover.paths` is on. A node that has lost its
+/// proxy's rules has lost that address too, and must still learn that it is taken out.
+pub(crate) async fn follow_endpoints(client: Client, mut snapshots: Snapshots, servers: Sender<Vec<SocketAddr>>) {
+    let wanted = snapshots.wait_for(|it| it.iter().flat_map(|it| &it.configuration).any(|it| it.takes_nodes_out));
+    if wanted.await.is_err() {
+        return;
+    }
+    let mut events = events::<Slice>(Api::namespaced(client, "default"), config().fields("metadata.name=kubernetes"));
+    while let Some(event) = events.next().await {
+        if let Ok(Event::InitApply(slice) | Event::Apply(slice)) = event {
+            servers.send_replace(slice.endpoints.iter().flatten().filter_map(|it| slice.server(it)).collect());
+        }
+    }
 }
 
 #[cfg(test)]
