@@ -9,6 +9,7 @@
 pub mod api_proxy;
 mod comparison;
 pub mod firewall;
+pub mod forwarding;
 pub mod outage;
 pub mod status;
 

@@ -15,6 +15,7 @@ pub mod installed;
 pub mod invariants;
 pub mod leader;
 pub mod node_rules;
+pub mod paths;
 pub mod plain;
 pub mod rolling;
 pub mod served;

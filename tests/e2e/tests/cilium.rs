@@ -12,8 +12,8 @@ use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::checker::Span;
 use e2e::platform::served::probes::{Probes, url};
-use e2e::platform::service::{ALLOCATED, ANNOUNCED};
-use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, workload};
+use e2e::platform::service::{ALLOCATED, ANNOUNCED, REACHABLE};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, spec, workload};
 use e2e::system::command;
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -24,6 +24,7 @@ pub(crate) const SUITE: Suite = Suite { name: "cilium", areas: &[("cluster", TES
 const TESTS: &[(&str, Test)] = &[
     ("long::agents_change_nothing_outside_their_nodes", isolation),
     ("long::services_keep_their_addresses_in_the_move_from_l2_announcements", move_in),
+    ("long::policy_that_admits_only_clients_takes_no_node_out", client_policy),
 ];
 
 const APPS: &str = "apps";
@@ -39,6 +40,14 @@ kind: CiliumL2AnnouncementPolicy
 metadata: {name: lan}
 spec: {loadBalancerIPs: true}
 ";
+/// A probe comes from `remote-node`, and counts as `world` only after a node has forwarded it through the tunnel.
+const CLIENTS_ONLY: &str = "apiVersion: cilium.io/v2
+kind: CiliumNetworkPolicy
+metadata: {name: clients-only, namespace: apps}
+spec: {endpointSelector: {}, ingress: [{fromEntities: [world]}]}
+";
+/// Twice the time within which a node that does not forward is taken out.
+const OBSERVATION: Duration = Duration::from_secs(30);
 
 /// `make e2e-networks` runs this first, so that the other tests find the agents' programs compiled.
 fn isolation(lab: &Lab) -> Result<()> {
@@ -104,4 +113,36 @@ fn serve_with_cilium(platform: &Platform<'_>) -> Result<Vec<IpAddr>> {
         Ok(address)
     };
     SERVICES.into_iter().map(serve).collect()
+}
+
+/// With one pod, no probe is answered through its node, while the `Cluster` Service answers through the others.
+fn client_policy(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "fastFailover": {"paths": true}}))?;
+    lab.apply(&workload::namespace(APPS).to_string())?;
+    lab.apply(CLIENTS_ONLY)?;
+    lab.apply(&workload::deployment(APPS, "web", 1).to_string())?;
+    lab.kubectl(&["rollout", "status", "-n", APPS, "deployment/web", "--timeout=60s"])?;
+    let serve = |name: &str, policy: &str| -> Result<IpAddr> {
+        let mut service = workload::service(APPS, "web");
+        service["metadata"]["name"] = json!(name);
+        service["spec"]["externalTrafficPolicy"] = json!(policy);
+        lab.apply(&service.to_string())?;
+        let address = platform.wait_address(APPS, name, DEFAULT_TIMEOUT)?.parse()?;
+        until("a page despite the policy", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address))).map(|_| address)
+    };
+    platform.ensure_no_blame_during(|| {
+        let addresses = [serve("cluster", "Cluster")?, serve("local", "Local")?];
+        let owner = || platform.wait_owner(&addresses[0].to_string(), DEFAULT_TIMEOUT);
+        let (before, clients) = (owner()?, Probes::start(&lab.client(), &addresses)?);
+        sleep(OBSERVATION);
+        // This shows that Cilium enforces the policy.
+        platform.wait_reason((APPS, "local"), REACHABLE, "NeverAnswered")?;
+        let (status, _, message) = platform.service_condition(APPS, "cluster", REACHABLE)?;
+        ensure!(status != "False", "a working Service has Reachable=False: {message}");
+        let (after, report) = (owner()?, clients.stop()?);
+        ensure!(after == before, "the address has moved from node {before} to node {after}");
+        ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{report}");
+        platform.ensure_not_degraded()
+    })
 }

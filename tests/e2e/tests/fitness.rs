@@ -1,6 +1,7 @@
 //! An unfit node gives up its layer-2 addresses and its routes for the same reason, and takes both back when it is fit.
 
 mod fixture;
+mod paths;
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -23,7 +24,7 @@ const TESTS: &[(&str, Test)] = &[
 
 pub(crate) const SUITE: Suite = Suite {
     name: "fitness",
-    areas: &[("nodes", TESTS)],
+    areas: &[("nodes", TESTS), ("paths", paths::TESTS)],
     lab: || LabOptions { tool_sets: e2e::network::router::TOOLS, ..LabOptions::default() },
 };
 

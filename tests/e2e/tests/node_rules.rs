@@ -4,7 +4,7 @@ use e2e::harness::Suite;
 use e2e::lab::LabOptions;
 
 mod addresses;
-mod cluster;
+pub(crate) mod cluster;
 mod lifecycle;
 mod packets;
 mod return_path;

@@ -34,7 +34,7 @@ const PARTS: &[Part] = &[
     Part { name: "scale", what: "10,000 prefixes: to FRR beside BIRD, then to 16 peers", measure: scale::ten_thousand },
 ];
 
-const NAMESPACE: &str = "routed";
+pub(crate) const NAMESPACE: &str = "routed";
 pub(crate) const NODES: &[&str] = &["a", "b", "c"];
 /// The node that is drained or loses its power. It has none of the workload's pods.
 pub(crate) const VICTIM: &str = "c";

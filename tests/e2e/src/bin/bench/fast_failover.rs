@@ -1,7 +1,8 @@
-//! `bench failover`: what a node's power cut costs, with a switch of `spec.fastFailover` on and with it off.
+//! `bench failover`: what a node's failure costs with each switch of `spec.fastFailover`.
 //!
 //! A series with the prefix `off_` is that of the same run without the switch.
 
+mod paths;
 mod pods;
 mod routes;
 
@@ -13,7 +14,9 @@ use crate::options::{Area, Part};
 pub(crate) const AREA: Area =
     Area { name: "failover", parts: PARTS, lab: || LabOptions::default().with_default_timing(), tools: router::TOOLS };
 
+/// `paths` comes last, because its Services stay until the lab ends.
 const PARTS: &[Part] = &[
     Part { name: "pods", what: "a node with one of three pods loses its power", measure: pods::power_cuts },
     Part { name: "routes", what: "a node loses its power, and FRR has no BFD", measure: routes::power_cuts },
+    Part { name: "paths", what: "a node stops forwarding, with 1 and with 100 Services", measure: paths::faults },
 ];

@@ -100,6 +100,10 @@ const FAST_FAILOVER: &[Row] = &[
     ("`pods` off: failed connections", "off_dead_pod_failed", &[]),
     ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
     ("`routes` off: the same", "off_no_bfd_failover_ms", &[]),
+    ("`paths` on, one Service: until a layer-2 client is served again", "paths_1_layer2_s", &[Worst(15.0)]),
+    ("`paths` on, one Service: until a BGP client is served again", "paths_1_bgp_s", &[Worst(15.0)]),
+    ("`paths` on, 100 Services: until a layer-2 client is served again", "paths_100_layer2_s", &[Worst(15.0)]),
+    ("`paths` on, 100 Services: until a BGP client is served again", "paths_100_bgp_s", &[Worst(15.0)]),
 ];
 
 const CONTROL_PLANE: &[Row] = &[

@@ -9,7 +9,7 @@ use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::bgp::{NODES, VICTIM, deploy_web, time_to_route};
+use crate::bgp::{NAMESPACE, NODES, VICTIM, deploy_web, time_to_route};
 use crate::report::Report;
 
 /// No BFD and no timers, so the speakers' default hold time of 90 s applies.
@@ -47,5 +47,5 @@ pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Re
             platform.lab.wait_node(VICTIM, true, DEFAULT_TIMEOUT)?;
         }
     }
-    Ok(())
+    platform.lab.remove_namespace(NAMESPACE)
 }
