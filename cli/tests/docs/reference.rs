@@ -50,7 +50,7 @@ fn generated_docs_list_every_condition_and_reason() {
 fn generated_docs_list_every_label_value() {
     for (name, file) in [
         ("TakeoverCause", "speaker/core/src/layer2/announcer/takeover_cause.rs"),
-        ("DropReason", "speaker/core/src/layer2/responder/output.rs"),
+        ("DropReason", "speaker/core/src/layer2/drop_reason.rs"),
         ("Skip", "operator/core/src/dead_pods/marker.rs"),
     ] {
         table("metrics.md", name, ["value", "meaning"], &variants(file, &format!(" {name} {{")));
