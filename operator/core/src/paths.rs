@@ -5,6 +5,7 @@
 //! | none | no | `Failing` when it is blamed, a place is free, and another node works |
 //! | `Failing` | yes | `Pausing` when it is neither blamed nor silent |
 //! | `Pausing` | yes | `Returned` after its pause; `Failing` if it fails before |
+//! | `Absent` | yes | entered while its speaker is down, since a reboot proves no repair; none after an hour |
 //! | `Returned` | no | `Failing` as above, with twice the pause; none after an hour |
 //!
 //! No time is stored, so a new leader starts each running pause again.
@@ -29,6 +30,7 @@ const NODES_PER_PLACE: usize = 3;
 enum State {
     Failing,
     Pausing { until: Instant },
+    Absent { forgotten_at: Instant },
     Returned { forgotten_at: Instant },
 }
 
@@ -68,8 +70,10 @@ impl Paths {
         self.0.retain(|node, entry| {
             entry.state = match entry.state {
                 State::Returned { forgotten_at } => return now < forgotten_at,
+                State::Absent { forgotten_at } if !live.contains_key(node) => return now < forgotten_at,
+                _ if !live.contains_key(node) => State::Absent { forgotten_at: now + MEMORY },
                 _ if live.get(node).is_some_and(|it| it.is_silent) => State::Failing,
-                State::Failing => State::Pausing { until: now + entry.pause },
+                State::Failing | State::Absent { .. } => State::Pausing { until: now + entry.pause },
                 State::Pausing { until } if now < until => entry.state,
                 State::Pausing { .. } => State::Returned { forgotten_at: now + MEMORY },
             };
@@ -115,7 +119,9 @@ impl Paths {
     pub fn poll_timeout(&self) -> Option<Instant> {
         let deadlines = self.0.values().filter_map(|entry| match entry.state {
             State::Failing => None,
-            State::Pausing { until: at } | State::Returned { forgotten_at: at } => Some(at),
+            State::Pausing { until: at }
+            | State::Absent { forgotten_at: at }
+            | State::Returned { forgotten_at: at } => Some(at),
         });
         deadlines.min()
     }

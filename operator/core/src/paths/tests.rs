@@ -95,3 +95,10 @@ fn waiting_node_gets_the_place_of_one_that_returns() {
     let mut leader = Leader::new();
     assert_eq!(["..B", "B..", "B.."].map(|states| leader.after(10, states)), ["c", "c", "a"]);
 }
+
+#[test]
+fn pause_of_a_rebooting_node_starts_when_it_is_back() {
+    let mut leader = Leader::new();
+    let steps = [(1, "B.."), (600, "X.."), (19, "U.."), (1, "U..")];
+    assert_eq!(steps.map(|(seconds, states)| leader.after(seconds, states)), ["a", "a", "a", ""]);
+}
