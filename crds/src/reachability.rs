@@ -125,6 +125,9 @@ pub struct ProbeResult {
     /// Whether the node's proxy sends all probes to the same pods, by session affinity or by topology.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
+    /// Whether a silent port has answered before, or through another node. Release 0.5.0 reports `NoAnswer` without that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_answered: bool,
 }
 
 impl ProbeResult {
@@ -139,6 +142,7 @@ impl ProbeResult {
             addresses,
             suspects_pod: false,
             pinned: false,
+            has_answered: reason == ReachableReason::NoAnswer,
         }
     }
 
