@@ -49,6 +49,8 @@ pub(super) enum Blame {
 #[derive(Debug)]
 pub(super) struct Case {
     witnesses: Vec<Witness>,
+    /// Whether the target that raised the case answered until then.
+    was_answering: bool,
     since: Instant,
     sent: usize,
     sent_at: Instant,
@@ -88,7 +90,11 @@ impl Blame {
             && match self {
                 Self::Forwarding { pause_ends } => *pause_ends <= now || !failed.is_failing(),
                 Self::Undecided { pause_ends } => *pause_ends <= now,
-                Self::Comparing(_) | Self::Blamed(_) => false,
+                // Without a third node, a Service that is always silent must not hide one that has just failed.
+                Self::Blamed(case) => {
+                    !case.has_control() && !case.was_answering && failed.outcome() == Some(Outcome::Answered)
+                }
+                Self::Comparing(_) => false,
             }
     }
 
@@ -116,6 +122,7 @@ impl Blame {
             });
         Self::Comparing(Case {
             witnesses: witnesses.collect(),
+            was_answering: failed.1.outcome() == Some(Outcome::Answered),
             since: now,
             sent: 0,
             sent_at: now,
@@ -130,7 +137,9 @@ impl Blame {
         if let Self::Undecided { pause_ends } = *self {
             *self = Self::Forwarding { pause_ends };
         }
-        self.retain(|witness| !is_forwarded && !witness.has_own_pods, now);
+        // A witness that fails through the other node too must not keep a repaired node out.
+        let is_stale = |witness: &Witness| witness.answered_at.is_some() && !witness.answers_elsewhere(now);
+        self.retain(|witness| !is_forwarded && !witness.has_own_pods && !is_stale(witness), now);
     }
 
     /// Drops witnesses. The case ends with the last one that can accuse the node.
@@ -140,7 +149,8 @@ impl Blame {
             case.tally = Tally::default();
         }
         if !case.witnesses.iter().any(|witness| witness.can_accuse) {
-            *self = Self::Forwarding { pause_ends: now + PAUSE };
+            // If the fault lasts, another witness must prove it before the node returns.
+            *self = Self::Forwarding { pause_ends: if matches!(self, Self::Blamed(_)) { now } else { now + PAUSE } };
         }
     }
 

@@ -116,7 +116,9 @@ impl Evidence {
 
     /// Whether a failure may come from a pod on a dead node. That does not explain a fault that was known before.
     pub(super) fn is_excused(&self, now: Instant) -> bool {
-        self.excused_until.is_some_and(|until| now < until) && !self.target.is_service_failing
+        self.excused_until.is_some_and(|until| now < until)
+            && !self.target.is_service_failing
+            && !self.target.is_node_out
     }
 
     pub(super) fn handle_answer(&mut self, answer: Outcome) {
@@ -136,10 +138,10 @@ impl Evidence {
         if was_failing != self.is_failing() {
             (self.differs, self.changed_at) = (false, self.sent_at);
         }
-        self.differs |= match self.state {
-            State::Failing(_) => !self.target.is_service_failing && self.sent_at >= self.changed_at + CONDITION_LAG,
-            _ => self.is_witness() && self.streak.1 >= LASTING,
-        };
+        let has_long_failed =
+            matches!(self.state, State::Failing(_)) && self.sent_at >= self.changed_at + CONDITION_LAG;
+        self.differs |= has_long_failed && !self.target.is_service_failing;
+        self.differs |= self.is_witness() && self.streak.1 >= LASTING;
     }
 
     fn next_state(&self) -> State {

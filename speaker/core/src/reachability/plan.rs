@@ -178,6 +178,8 @@ fn live(view: &View) -> impl Iterator<Item = (&NodeName, &MemberRecord)> {
 
 struct Planner<'a> {
     input: &'a Input<'a>,
+    /// An unfit node's record does not show whether it has kube-proxy, but those of the others do.
+    uses_kube_proxy: bool,
     /// The speaker that probes a node in a subnet. A node that is alone there is its own.
     probers: BTreeMap<(&'a NodeName, IpNet), &'a NodeName>,
     /// The nodes that this speaker probes, each with the number and the namespaces of its standby addresses so far.
@@ -198,7 +200,8 @@ impl<'a> Planner<'a> {
         }));
         let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
         let predecessors = ours.map(|((node, _), _)| (*node, Default::default())).collect();
-        Self { input, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
+        let uses_kube_proxy = !input.has_cilium && live(input.view).any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
+        Self { input, uses_kube_proxy, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
     }
 
     fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
@@ -306,7 +309,7 @@ impl<'a> Planner<'a> {
 
     fn has_kube_proxy(&self, node: &NodeName) -> bool {
         let record = self.input.view.members.get(node).and_then(|member| member.record.as_ref());
-        !self.input.has_cilium && record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
+        self.uses_kube_proxy && record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.

@@ -9,7 +9,7 @@ use super::blame::{Blame, Leg};
 use super::evidence::{Evidence, Queue};
 use super::packet::{Kind, SEQUENCE_TAG, Segment};
 use super::plan::Plan;
-use super::target::{Key, Outcome, Path, Role};
+use super::target::{Key, Outcome, Path, Pods, Role};
 use crate::Mac;
 use crate::view::{NodeName, Port};
 
@@ -208,8 +208,11 @@ impl Prober {
         let Ok(path) = &evidence.target.path else { return };
         let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::Forwarding { pause_ends: now });
         let was_blamed = blame.example().is_some();
+        // A pod of the node that refuses the probe has received it.
+        let has_arrived =
+            answer == Outcome::Answered || (answer == Outcome::Refused && evidence.target.pods == Pods::OnNode);
         match leg {
-            None | Some(Leg::Main) if answer == Outcome::Answered => blame.handle_answer(evidence, now),
+            None | Some(Leg::Main) if has_arrived => blame.handle_answer(evidence, now),
             Some(leg) => blame.handle_result(key, leg, answer, now),
             None if blame.is_raised_by(evidence, now) => {
                 let others = self.targets.iter().filter(|it| it.0 != *key && is_on(&it.1, path));
@@ -288,7 +291,9 @@ impl Prober {
             return;
         }
         let has_blame = self.blames.values().any(|blame| blame.example().is_some_and(|it| it.answers_elsewhere(now)));
-        let is_open = |(_, it): &(Key, Evidence)| it.target.role == Role::Primary && it.outcome().is_none();
+        let is_open = |(_, it): &(Key, Evidence)| {
+            (it.target.role == Role::Primary || it.target.is_node_out) && it.outcome().is_none()
+        };
         if !has_blame && self.targets.iter().any(is_open) {
             // The status of this node's previous speaker stays until a whole round of probes can replace it.
             let round = SLOT.saturating_mul(u32::try_from(2 * self.targets.len()).unwrap_or(u32::MAX));

@@ -353,6 +353,40 @@ fn node_that_is_out_stays_blamed_until_it_answers() {
 }
 
 #[test]
+fn blame_returns_soon_after_its_witness_is_deleted() {
+    for deleted in 0..2 {
+        let mut world = World::new(3, 2);
+        world.run(30, |node, _| open_if(node != 2, node));
+        world.view.services.remove(deleted);
+        world.run(13, |node, _| open_if(node != 2, node));
+        assert_eq!(world.accused(), [2].into());
+    }
+}
+
+#[test]
+fn silent_service_hides_no_fault_in_a_cluster_of_two() {
+    let mut world = World::new(2, 1);
+    world.service().traffic_policy = TrafficPolicy::Local;
+    let (owner, mut silent) = (world.owner(), service(1));
+    let blocked = Arc::make_mut(&mut silent);
+    (blocked.endpoints, blocked.probing.is_failing) = ([name(3 - owner)].into_iter().collect(), true);
+    world.view.services.push(silent);
+    world.run(60, |node, syn| open_if(syn.destination.ip() == address(0), node));
+    assert_eq!(world.blamed, [].into());
+    world.run(35, |node, syn| open_if(syn.destination.ip() == address(0) && node != owner, node));
+    assert_eq!(world.blamed, [owner].into());
+}
+
+#[test]
+fn own_pod_that_refuses_connections_blames_no_node() {
+    let mut world = World::new(3, 1);
+    world.service().traffic_policy = TrafficPolicy::Local;
+    let owner = world.owner();
+    world.run(40, |node, _| Some((if node == owner { Kind::Refusal } else { Kind::SynAck }, node)));
+    assert_eq!((world.outcomes(0), &world.blamed), (vec![(owner, Outcome::Refused)], &[].into()));
+}
+
+#[test]
 fn tenant_with_most_services_cannot_blame_a_node_that_serves_another() {
     let mut world = World::new(3, 150);
     Arc::make_mut(&mut world.view.services[149]).name = ServiceName::new("other", "web");
