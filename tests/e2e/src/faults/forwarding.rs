@@ -33,6 +33,8 @@ impl ForwardingFault {
             Self::RulesFlushed => {
                 // kube-proxy would restore its rules when any Service changes.
                 lab.signal_on(&node, "kube-proxy", Signal::SIGSTOP)?;
+                // With a neighbor entry for an address's previous owner, the node would pass its clients on to that node.
+                node.netns()?.run("ip", &["neighbor", "flush", "dev", "eth0"])?;
                 node.netns()?.run("nft", &["flush ruleset"]).map(drop)
             }
         }

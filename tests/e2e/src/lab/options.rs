@@ -48,7 +48,10 @@ impl LabOptions {
     #[must_use]
     pub fn control_plane_only() -> Self {
         let mut options = Self::default().with_default_timing();
-        options.nodes.iter_mut().for_each(|node| node.runs_api_server = true);
+        for node in &mut options.nodes {
+            node.runs_api_server = true;
+            node.labels.insert("node-role.kubernetes.io/etcd".to_owned(), "true".to_owned());
+        }
         options
     }
 

@@ -21,9 +21,11 @@ fn mistakes(lab: &Lab) -> Result<()> {
         (workload::deployment(NAMESPACE, "web", 1), workload::deployment(NAMESPACE, "unready", 1));
     web["spec"]["template"]["spec"]["containers"][0]["ports"] = json!([{"containerPort": 9898}]);
     unready["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = json!({"tcpSocket": {"port": 8080}});
+    let ports =
+        json!([{"name": "unused", "port": 80, "targetPort": 81}, {"name": "used", "port": 443, "targetPort": 9898}]);
     let cases = [
         ("good", json!({}), "Answered", "a SYN-ACK came back"),
-        ("port", json!({"ports": [{"port": 80, "targetPort": 81}]}), "Refused", "targetPort 81; they declare 9898"),
+        ("port", json!({"ports": ports}), "Refused", "targetPort 81; they declare 9898"),
         ("unready", json!({"selector": {"app": "unready"}}), "NoReadyEndpoints", "does not pass its readiness probe"),
         ("selector", json!({"selector": {"app": "wbe"}}), "NotAnnounced", "the selector app=wbe matches no pod"),
         ("udp", json!({"ports": [{"port": 53, "protocol": "UDP"}]}), "NotTCP", "only TCP ports"),
@@ -41,8 +43,11 @@ fn mistakes(lab: &Lab) -> Result<()> {
     lab.log(platform.shows(&["status"], &["2 unreachable", "served/port", "the Service has no ready pod"])?);
     platform.ensure_not_degraded()?;
 
-    lab.kubectl(&["annotate", "service", "-n", NAMESPACE, "port", "lbstack.dev/reachability-probes=false"])?;
-    platform.wait_reason((NAMESPACE, "port"), REACHABLE, "")?;
+    for (value, reason) in [("used", "Answered"), ("false", "")] {
+        let annotation = format!("lbstack.dev/reachability-probes={value}");
+        lab.kubectl(&["annotate", "--overwrite", "service", "-n", NAMESPACE, "port", &annotation])?;
+        platform.wait_reason((NAMESPACE, "port"), REACHABLE, reason)?;
+    }
     platform.replace_spec(&json!({"pools": [spec::usual_pool()], "reachabilityProbes": false}))?;
     until("the conditions to be removed", DEFAULT_TIMEOUT, || ensure_all(lab, str::is_empty))
 }
