@@ -98,6 +98,8 @@ pub mod annotation {
     pub const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
     /// On a Service: `true` lets `fastFailover.pods` mark all its pods, and `false` exempts them.
     pub const FAST_FAILOVER: &str = "lbstack.dev/fast-failover";
+    /// On a Service: `false` stops the node rules from keeping its open connections through a move.
+    pub const KEEP_CONNECTIONS: &str = "lbstack.dev/keep-connections";
     /// On a Service: `false` turns its reachability probes off, and a list of ports limits them to those.
     pub const REACHABILITY_PROBES: &str = "lbstack.dev/reachability-probes";
     /// MetalLB's current and former prefixes, in order of precedence. Both rank below [`PREFIX`].

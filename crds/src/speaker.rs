@@ -86,7 +86,7 @@ pub struct SpeakerStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub node_addresses: Vec<NodeAddress>,
     /// The first 200 nodes whose speakers this one considers dead, sorted by name. With BGP alone, speakers
-    /// watch each other only for `fastFailover.pods`, `fastFailover.routes` or `apiServer`.
+    /// watch each other only for `fastFailover.pods`, `fastFailover.routes`, `nodeRules` or `apiServer`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_nodes: Vec<String>,
     /// What may stop or weaken traffic although this node announces. The stack's condition `Degraded` collects them.
@@ -109,6 +109,10 @@ pub struct SpeakerStatus {
     /// The sysctls of this node that could explain a failed probe through it. By themselves they are no problem.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suspect_settings: Vec<String>,
+    /// The number of clients' TCP connections that still pass through this node while it is drained. It needs
+    /// `nodeRules`. It is absent instead of 0 for as long as the node announces an address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open_connections: Option<u32>,
 }
 
 /// A Service that gets no traffic on one of its addresses.

@@ -105,9 +105,10 @@ pub struct LoadBalancerStackSpec {
     /// network plugin must not depend on it, so it cannot be kubeadm's `controlPlaneEndpoint`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_server: Option<ApiServer>,
-    /// Lets each speaker keep nftables rules on its node. They refuse wrong ports, answer ping, send replies to an
-    /// advertisement's `gateways`, and forward the address of `apiServer` without the service proxy. The speakers get
-    /// the capability `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false.
+    /// Lets each speaker keep nftables rules on its node. They keep open TCP connections when traffic moves to another
+    /// node, refuse wrong ports, answer ping, send replies to an advertisement's `gateways`, and forward the address of
+    /// `apiServer` without the service proxy. The speakers run the membership protocol, and get the capability
+    /// `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_rules: Option<bool>,
     /// How a change reaches the speakers.

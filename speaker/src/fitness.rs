@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use runtime::deadline::sleep_until;
 use speaker_core::eligibility::{Arrivals, Arriving};
 use speaker_core::fitness::{AgentPorts, Check, Fitness, Signals, Verdict};
 use speaker_core::view::{KubeProxy, NodeName, SpeakerEndpoint};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{self, Instant};
 
@@ -49,11 +49,13 @@ pub(crate) struct Health {
     pub(crate) departing: Arriving,
 }
 
+/// Starts the task. No protocol announces before the first assessment, which waits for `may_announce`.
 pub(crate) fn start(
     tasks: &mut JoinSet<()>,
     args: &Args,
     snapshots: Snapshots,
     links: watch::Receiver<Links>,
+    may_announce: oneshot::Receiver<()>,
 ) -> Assessments {
     let (assessments, receiver) = watch::channel(None);
     let (proxy, host) = (args.kube_proxy_healthz, args.host_ip);
@@ -67,7 +69,8 @@ pub(crate) fn start(
             (checks::proxy(proxy).await, ports)
         }
     };
-    tasks.spawn(run(args.node(), args.pod_name.clone(), snapshots, check, assessments));
+    let assessing = run(args.node(), args.pod_name.clone(), snapshots, check, assessments);
+    tasks.spawn(may_announce.then(|_| assessing));
     receiver
 }
 

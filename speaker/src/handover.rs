@@ -5,6 +5,7 @@
 //! new speaker has died and the old one resumes.
 
 pub(crate) mod layer2;
+pub(crate) mod relay;
 pub(crate) mod shutdown;
 pub(crate) mod socket;
 pub(crate) mod transfer;

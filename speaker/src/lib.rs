@@ -40,7 +40,7 @@ use kube::{Api, Client};
 use runtime::health::{Health, Part, Readiness};
 use runtime::http::{BindError, Endpoints};
 use runtime::telemetry::Identity;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -102,7 +102,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
     tasks.spawn(cluster::watch::api_server::follow_endpoints(client.clone(), snapshots.clone(), api_endpoints));
     let host = host::start(&mut tasks, args.host_ip).await?;
-    let assessments = fitness::start(&mut tasks, args, snapshots.clone(), host.links.clone());
+    let (relay_ready, may_announce) = oneshot::channel();
+    let assessments = fitness::start(&mut tasks, args, snapshots.clone(), host.links.clone(), may_announce);
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
     let mut passwords = password_gate(args, client.clone());
@@ -143,15 +144,11 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let (links, reports) = (host.links.clone(), bgp.reports.clone());
     let probe_results = reachability::start(&mut tasks, snapshots.clone(), links.clone(), decisions.clone());
     let inputs = node_rules::Inputs { snapshots, links, api_server, decisions: decisions.clone(), reports };
-    let rule_warnings = node_rules::start(&mut tasks, args, inputs, rules_ready);
+    let rules = node_rules::start(&mut tasks, args, inputs, relay_ready, rules_ready);
 
     // Reports.
-    tasks.spawn(
-        status_writer(args, client, &metrics)
-            .with_rule_warnings(rule_warnings)
-            .with_probe_results(probe_results)
-            .run(decisions.clone(), bgp.reports.clone()),
-    );
+    let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
+    tasks.spawn(writer.run(decisions.clone(), bgp.reports.clone()));
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {

@@ -13,9 +13,12 @@ use crds::speaker::Warning;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
-use speaker_core::node_rules::{self as policy, Input, Rules, UnusedGateway};
-use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName};
-use tokio::sync::watch;
+use speaker_core::candidates::Cluster;
+use speaker_core::layer2::election::elect;
+use speaker_core::node_rules::relay::{self, Lists};
+use speaker_core::node_rules::{self as policy, Input, Table, UnusedGateway};
+use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
+use tokio::sync::{oneshot, watch};
 use tokio::task::{self, JoinSet};
 use tokio::time::{self, Instant};
 
@@ -24,10 +27,14 @@ use crate::args::Args;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::observe;
 use crate::cluster::snapshot::Snapshots;
-use crate::host::links::{Link, Links};
+use crate::handover;
+use crate::host::alarm::now;
+use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium};
 use crate::layer2::announcer::Decision;
 
 mod batch;
+mod conntrack;
+mod drain;
 mod expressions;
 mod netlink;
 mod owned_table;
@@ -42,8 +49,15 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
-/// The kernel loads these on demand, but SELinux does not let a container cause that.
-const MODULES: &str = "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet, nft_fib_inet, nft_numgen and nft_fwd_netdev";
+/// Each table with its content, the oldest kernel that has all that it needs, and its modules. The kernel loads them on
+/// demand, but SELinux does not let a container cause that.
+const TABLES: [(TableFamily, Needs); 4] = [
+    (TableFamily::Ip, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv4 and nft_reject_ipv4")),
+    (TableFamily::Ip6, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv6 and nft_reject_ipv6")),
+    (TableFamily::Inet, ("the rules", "5.13", "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet and nft_fib_inet")),
+    (TableFamily::Netdev, ("the rules for gateways", "5.16", "nft_numgen and nft_fwd_netdev")),
+];
+type Needs = (&'static str, &'static str, &'static str);
 
 /// The reasons that [`Warnings`] can have.
 pub(crate) const WARNINGS: [AnnouncementReason; 2] =
@@ -53,6 +67,7 @@ pub(crate) const WARNINGS: [AnnouncementReason; 2] =
 pub(crate) type Warnings = watch::Receiver<Option<Vec<Warning>>>;
 
 /// The channels that the task reads.
+#[derive(Clone)]
 pub(crate) struct Inputs {
     pub(crate) snapshots: Snapshots,
     pub(crate) links: watch::Receiver<Links>,
@@ -61,41 +76,87 @@ pub(crate) struct Inputs {
     pub(crate) reports: Reports,
 }
 
-/// Starts the task. `ready` is set after the first attempt, so that a rollout ends the old speaker only once the new one
-/// has its rules.
-pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, inputs: Inputs, ready: Part) -> Warnings {
-    let (warnings, receiver) = watch::channel(None);
-    let tables =
-        args.node_rules.then(|| [TableFamily::Inet, TableFamily::Netdev].map(|it| OwnedTable::new(it, &args.pod_name)));
-    if tables.is_none() {
-        ready.set();
+/// The channels that the tasks write.
+pub(crate) struct Outputs {
+    pub(crate) warnings: Warnings,
+    /// See `SpeakerStatus::open_connections`.
+    pub(crate) open_connections: watch::Receiver<Option<u32>>,
+}
+
+impl Default for Outputs {
+    fn default() -> Self {
+        Self { warnings: watch::channel(None).1, open_connections: watch::channel(None).1 }
     }
-    let task = Task { node: args.node(), host_address: args.host_ip, inputs, tables, failure: None, warnings, ready };
-    tasks.spawn(task.run());
-    receiver
+}
+
+/// Starts the tasks. `may_announce` is sent once the node relays open connections, or cannot. `ready` is set after the
+/// first attempt at all rules, so that a rollout ends the old speaker only once the new one has them.
+pub(crate) fn start(
+    tasks: &mut JoinSet<()>,
+    args: &Args,
+    inputs: Inputs,
+    may_announce: oneshot::Sender<()>,
+    ready: Part,
+) -> Outputs {
+    let (warnings, counts, lists) = (watch::Sender::default(), watch::Sender::default(), watch::Sender::default());
+    let outputs = Outputs { warnings: warnings.subscribe(), open_connections: counts.subscribe() };
+    let tables = args.node_rules.then(|| TABLES.map(|(family, _)| OwnedTable::new(family, &args.pod_name)));
+    let (node, host_address) = (args.node(), args.host_ip);
+    let mut task = Task { node, host_address, inputs, tables, lists, failures: Vec::new(), warnings, ready };
+    tasks.spawn(async move {
+        if task.tables.is_none() {
+            task.ready.set();
+            _ = may_announce.send(());
+            return task.run().await;
+        }
+        task.relay_before_joining().await;
+        _ = may_announce.send(());
+        let offering = handover::relay::offer(task.lists.subscribe());
+        let counting = drain::count(task.inputs.clone(), task.lists.subscribe(), counts);
+        tokio::join!(task.run(), offering, counting);
+    });
+    outputs
 }
 
 struct Task {
     node: NodeName,
     host_address: Option<IpAddr>,
     inputs: Inputs,
-    /// The `inet` and the `netdev` table; `None` without the switch.
-    tables: Option<[OwnedTable; 2]>,
+    /// In the order of [`TABLES`]; `None` without the switch.
+    tables: Option<[OwnedTable; 4]>,
+    lists: watch::Sender<Lists>,
     /// Why the last attempt failed.
-    failure: Option<Warning>,
+    failures: Vec<Warning>,
     warnings: watch::Sender<Option<Vec<Warning>>>,
     ready: Part,
 }
 
 impl Task {
+    /// In a rollout, the previous speaker's rules stay until this one is ready, so only its lists are needed.
+    async fn relay_before_joining(&mut self) {
+        let Ok(Some(snapshot)) = self.inputs.snapshots.wait_for(Option::is_some).await.map(|it| it.clone()) else {
+            return;
+        };
+        if let Some(inherited) = handover::relay::inherit().await {
+            self.lists.send_replace(inherited);
+        } else if snapshot.configuration.is_some() {
+            let links = Arc::clone(&self.inputs.links.borrow());
+            let mut view = observe::view(&snapshot, &self.node, &links);
+            relay::add_running_members(&mut view, &observe::speakers(&snapshot));
+            let [ip, ip6] = self.relay(&observe::cluster(&snapshot, &view, &elect(&view)), &links);
+            self.apply([ip, ip6, Table::default(), Table::default()]).await;
+        }
+    }
+
     async fn run(mut self) {
         loop {
             let started = Instant::now();
             let evaluated = self.evaluate();
             let pause = (started.elapsed() * THROTTLE).min(LONGEST_PAUSE);
-            if let Some((rules, mut warnings)) = evaluated {
-                self.apply(rules).await;
-                warnings.extend(self.failure.clone());
+            let expiry = evaluated.as_ref().and_then(|_| self.lists.borrow().poll_timeout());
+            if let Some((tables, mut warnings)) = evaluated {
+                self.apply(tables).await;
+                warnings.extend_from_slice(&self.failures);
                 let warnings = Some(warnings);
                 if *self.warnings.borrow() != warnings {
                     self.warnings.send_replace(warnings);
@@ -107,27 +168,37 @@ impl Task {
             tokio::select! {
                 changed = self.inputs.decisions.changed() => if changed.is_err() { return },
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
-                () = sleep_until(self.failure.as_ref().map(|_| Instant::now() + RETRY)) => {}
+                () = sleep_until(self.failures.first().map(|_| Instant::now() + RETRY)) => {}
+                () = sleep_until(expiry.map(Instant::from_std)) => {}
             }
         }
     }
 
+    /// Updates the relay's lists, and returns its tables.
+    fn relay(&self, cluster: &Cluster<'_>, links: &Links) -> [Table; 2] {
+        self.lists.send_modify(|lists| lists.handle_cluster(cluster, now()));
+        let links = if is_bypassed(links) { Vec::new() } else { real_links(links) };
+        Family::ALL.map(|family| relay::table(cluster, &self.lists.borrow(), &links, family))
+    }
+
     /// The rules and the warnings about return paths; `None` before the first decision with a configuration.
-    fn evaluate(&mut self) -> Option<(Rules, Vec<Warning>)> {
+    fn evaluate(&mut self) -> Option<([Table; 4], Vec<Warning>)> {
         let decision = Arc::clone(&self.inputs.decisions.borrow_and_update());
         let report = self.inputs.reports.borrow_and_update().clone();
         let snapshot = self.inputs.snapshots.borrow().clone().filter(|_| decision.informed)?;
         let accepted = snapshot.configuration.as_ref()?;
         let all_links = Arc::clone(&self.inputs.links.borrow());
-        // `speakers.excludeInterfaces` does not apply: the default route often leaves through an excluded interface.
-        let filter = InterfaceFilter::default();
-        let links: Vec<_> = all_links.iter().filter(|it| it.can_answer && filter.admits(&it.name)).map(link).collect();
-        let rules = self.tables.is_some().then(|| {
+        let links = real_links(&all_links);
+        let view = || View { members: decision.members.clone(), ..observe::view(&snapshot, &self.node, &all_links) };
+        let view = self.tables.is_some().then(view);
+        let relay = |view| self.relay(&observe::cluster(&snapshot, view, &decision.announcements), &all_links);
+        let [ip, ip6] = view.as_ref().map(relay).unwrap_or_default();
+        let rules = view.as_ref().map(|view| {
             policy::rules(&Input {
                 configuration: &accepted.facts,
-                services: &observe::services(&snapshot),
-                labels: &snapshot.nodes.get(&self.node).map(|facts| facts.node.labels.clone()).unwrap_or_default(),
-                node_addresses: &observe::node_addresses(&snapshot, &self.node, &all_links),
+                services: &view.services,
+                labels: &view.nodes.get(&self.node).map(|node| node.labels.clone()).unwrap_or_default(),
+                node_addresses: &view.node_addresses,
                 layer2: &decision.announcements,
                 bgp: report.as_ref().map_or(&[], |report| &report.addresses),
                 links: &links,
@@ -140,31 +211,44 @@ impl Task {
         let rules = rules.unwrap_or_default();
         let unused = rules.unused_gateways.iter().map(|(why, addresses)| unused_gateway(why).for_addresses(addresses));
         let warnings = unused.chain(notes).collect();
-        Some((rules, warnings))
+        Some(([ip, ip6, rules.inet, rules.netdev], warnings))
     }
 
     /// Writes on a blocking thread: the kernel makes a batch wait for other writers, such as kube-proxy, and the other
     /// speakers would declare this node dead if the announcer waited too.
-    async fn apply(&mut self, rules: Rules) {
-        let Some([mut inet, mut netdev]) = self.tables.take() else { return };
+    async fn apply(&mut self, wanted: [Table; 4]) {
+        let Some(mut tables) = self.tables.take() else { return };
         let writing = task::spawn_blocking(move || {
-            let of_inet = inet.apply(rules.inet).err().map(|error| refused("the rules", "5.13", &error));
-            let of_netdev =
-                netdev.apply(rules.netdev).err().map(|error| refused("the rules for gateways", "5.16", &error));
-            ([inet, netdev], of_inet.or(of_netdev))
+            let outcomes = tables.iter_mut().zip(wanted).map(|(table, wanted)| table.apply(wanted));
+            let failures =
+                outcomes.zip(TABLES).filter_map(|(outcome, (_, needs))| Some(refused(needs, &outcome.err()?)));
+            let mut failures = Vec::from_iter(failures);
+            failures.dedup();
+            (tables, failures)
         });
-        let (tables, failure) = match writing.await {
+        let (tables, failures) = match writing.await {
             Ok(written) => written,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_shutting_down) => return,
         };
-        match &failure {
-            _ if failure == self.failure => {}
+        match failures.last() {
+            _ if failures == self.failures => {}
             Some(failure) => tracing::warn!(error = failure.message, "cannot apply the node rules; retrying"),
             None => tracing::info!("the node rules are applied again"),
         }
-        (self.tables, self.failure) = (Some(tables), failure);
+        (self.tables, self.failures) = (Some(tables), failures);
     }
+}
+
+/// Whether an eBPF service proxy tracks the connections, so that the kernel's table knows none of them.
+fn is_bypassed(links: &Links) -> bool {
+    has_cilium(links) || has_calico_ebpf(links)
+}
+
+/// `speakers.excludeInterfaces` does not apply: the default route often leaves through an excluded interface.
+fn real_links(links: &[Link]) -> Vec<policy::Link> {
+    let filter = InterfaceFilter::default();
+    links.iter().filter(|it| it.can_answer && filter.admits(&it.name)).map(link).collect()
 }
 
 fn link(link: &Link) -> policy::Link {
@@ -177,13 +261,13 @@ fn link(link: &Link) -> policy::Link {
     }
 }
 
-/// `linux` is the oldest kernel that has everything that these rules need.
-fn refused(what: &str, linux: &str, error: &io::Error) -> Warning {
-    let fix = if error.kind() == io::ErrorKind::PermissionDenied {
-        "let the speaker pods keep the capability NET_ADMIN, or turn spec.nodeRules off".to_owned()
+fn refused((what, linux, modules): Needs, error: &io::Error) -> Warning {
+    let (what, fix) = if error.kind() == io::ErrorKind::PermissionDenied {
+        ("the rules", "let the speaker pods keep the capability NET_ADMIN".to_owned())
     } else {
-        format!("use Linux {linux} or newer and list {MODULES} in /etc/modules-load.d, or turn spec.nodeRules off")
+        (what, format!("use Linux {linux} or newer and list {modules} in /etc/modules-load.d"))
     };
+    let fix = format!("{fix}, or turn spec.nodeRules off");
     Warning::new(AnnouncementReason::NodeRulesNotApplied, format!("the kernel refuses {what}: {error}")).with_fix(fix)
 }
 

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::cluster::observe;
 use crate::cluster::snapshot::Snapshots;
-use crate::host::links::{Links, has_cilium};
+use crate::host::links::{Links, has_calico_ebpf, has_cilium};
 use crate::host::packet_socket::probes::{ProbeSocket, reserve_port};
 use crate::layer2::announcer::Decision;
 
@@ -90,13 +90,10 @@ impl Task {
             return;
         };
         let links = Arc::clone(&self.links.borrow());
+        let view = View { members: decision.members.clone(), ..observe::view(&snapshot, &decision.node, &links) };
         let plan = plan(&Input {
-            view: &View { members: decision.members.clone(), ..observe::view(&snapshot, &decision.node, &links) },
-            layer2: &decision.announcements,
-            sessions: &snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
-            peers: snapshot.configuration.as_ref().map_or(&[], |it| &it.peers),
-            taken_out: &snapshot.taken_out,
-            reroutes: links.iter().any(|link| link.name == "bpfin.cali"),
+            cluster: &observe::cluster(&snapshot, &view, &decision.announcements),
+            reroutes: has_calico_ebpf(&links),
             has_cilium: has_cilium(&links),
             pods: &snapshot.endpoints,
             interfaces: &Vec::from_iter(links.iter().filter(|link| link.can_answer).map(observe::interface)),

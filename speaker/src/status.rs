@@ -87,6 +87,7 @@ pub(crate) fn status(
         lost_nodes: names(&decision.lost_nodes),
         unserved: unserved(decision),
         probes: Vec::new(),
+        open_connections: None,
         suspect_settings: decision.suspect_settings.as_ref().unwrap_or(&present.suspect_settings).clone(),
     }
 }

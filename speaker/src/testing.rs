@@ -113,6 +113,7 @@ pub(crate) fn service(name: &str, address: &str) -> HeldService {
             in_use: false,
             always_announce: false,
             has_source_ranges: false,
+            skips_relay: false,
             probing: Default::default(),
             health_check_port: None,
         }),

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "7"
+    lbstack.dev/crd-number: "8"
   name: loadbalancerstacks.lbstack.dev
 spec:
   group: lbstack.dev
@@ -1039,7 +1039,7 @@ spec:
                     self == '' ||
                     self.matches('^([a-z0-9]([-.a-z0-9]*[a-z0-9])?/)?[A-Za-z0-9]([-._A-Za-z0-9]{0,61}[A-Za-z0-9])?$')
               nodeRules:
-                description: "Lets each speaker keep nftables rules on its node. They refuse wrong ports, answer ping, send replies to an advertisement's `gateways`, and forward the address of `apiServer` without the service proxy. The speakers get the capability `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false."
+                description: "Lets each speaker keep nftables rules on its node. They keep open TCP connections when traffic moves to another node, refuse wrong ports, answer ping, send replies to an advertisement's `gateways`, and forward the address of `apiServer` without the service proxy. The speakers run the membership protocol, and get the capability `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false."
                 type: boolean
               onDeletion:
                 description: "What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating the stack restores them all. `Clear`: those that lbstack wrote are removed 30 s later. Default: `Keep`."

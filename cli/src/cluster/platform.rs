@@ -37,6 +37,7 @@ const CHECKS: &[Check] = &[
     cilium::node_address,
     cilium::devices,
     cilium::node_rules,
+    cilium::relay,
     kube_proxy::strict_arp,
     kube_router::ranges,
     control_plane::taints,

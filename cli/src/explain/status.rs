@@ -80,6 +80,9 @@ struct Node {
     /// The other speakers have declared it dead, which Kubernetes has not noticed yet.
     dead: bool,
     draining: bool,
+    /// The connections that still pass through it while it is drained.
+    #[serde(rename = "openConnections", skip_serializing_if = "Option::is_none")]
+    open_connections: Option<u32>,
     /// The numbers of addresses that it announces.
     layer2: i64,
     bgp: i64,
@@ -195,6 +198,7 @@ impl Status {
             ready,
             dead,
             draining: reported.member.is_some_and(|member| member.draining),
+            open_connections: reported.open_connections.filter(|_| ready),
             layer2: reported.announcing_count.filter(|_| ready).unwrap_or(0),
             bgp: bgp.announcing_count,
             announces,

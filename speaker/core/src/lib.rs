@@ -9,6 +9,7 @@
 //! | [`layer2`] | elects one node per address, which answers ARP and NDP for it |
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
+//! | [`candidates`] | finds the nodes that may announce an address with either protocol |
 //! | [`node_rules`] | computes the node's nftables rules |
 //! | [`reachability`] | probes Services through other nodes |
 //!
@@ -28,6 +29,7 @@
 pub mod api_server;
 pub mod bfd;
 pub mod bgp;
+pub mod candidates;
 pub mod eligibility;
 pub mod fitness;
 mod hash;

@@ -6,6 +6,7 @@
 //! | ping | prerouting, output | Redirects an echo request to the node, whose kernel replies. |
 //! | `api_server` | prerouting, output | Redirects the API server's address to this node's server. |
 //! | `return_path` | egress | Sends replies to the gateway that an advertisement names. |
+//! | [`relay`] | prerouting | Passes the segments of open connections to the node that had them before a move. |
 //!
 //! Every node has the rules of every address, whichever node announces it, so a failover waits for no rule.
 
@@ -21,6 +22,7 @@ use crate::layer2::election::Announcements;
 use crate::view::{Configuration, Interface, Labels, NodeAddresses, Pool, Service};
 
 mod api_server;
+pub mod relay;
 mod return_path;
 mod table;
 

@@ -149,7 +149,7 @@ impl Settings {
     /// Whether membership must cover every speaker, also with BGP alone.
     #[must_use]
     pub fn watches_all_speakers(&self) -> bool {
-        self.fast_failover.pods || self.fast_failover.routes || self.api_server.is_some()
+        self.fast_failover.pods || self.fast_failover.routes || self.api_server.is_some() || self.node_rules
     }
 }
 
@@ -187,6 +187,8 @@ pub struct Service {
     pub always_announce: bool,
     /// Whether `spec.loadBalancerSourceRanges` limits its clients.
     pub has_source_ranges: bool,
+    /// Whether its annotation turns the [relay](crate::node_rules::relay) of open connections off.
+    pub skips_relay: bool,
     /// `spec.healthCheckNodePort`.
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.

@@ -92,6 +92,8 @@ struct SavedService {
     always_announce: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_source_ranges: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    skips_relay: bool,
     /// Its ready endpoints on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     ready_here: Option<u32>,
@@ -282,6 +284,7 @@ fn saved_service(held: &HeldService, label_keys: &[String]) -> SavedService {
         in_use: service.in_use,
         always_announce: service.needs_no_endpoints(),
         has_source_ranges: service.has_source_ranges,
+        skips_relay: service.skips_relay,
         ready_here: Some(service.endpoints.ready_here()).filter(|count| *count > 0),
     }
 }
@@ -372,6 +375,7 @@ fn restored_service(saved: SavedService) -> HeldService {
         in_use: saved.in_use,
         always_announce: saved.always_announce,
         has_source_ranges: saved.has_source_ranges,
+        skips_relay: saved.skips_relay,
         // Only a new endpoint needs the port, and that comes with a newer Service from the API server.
         health_check_port: None,
         // Without the API server, no result could be reported.

@@ -242,7 +242,8 @@ impl<'de> Visitor<'de> for KnownAnnotations {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         while let Some(key) = map.next_key::<String>()? {
-            if [annotation::ALWAYS_ANNOUNCE, annotation::REACHABILITY_PROBES].contains(&key.as_str())
+            if [annotation::ALWAYS_ANNOUNCE, annotation::KEEP_CONNECTIONS, annotation::REACHABILITY_PROBES]
+                .contains(&key.as_str())
                 || TOPOLOGY_ANNOTATIONS.contains(&key.as_str())
                 || annotation::METALLB_ALLOCATED.contains(&key.as_str())
             {

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crds::names::LOAD_BALANCER_CLASS;
+use speaker_core::candidates::Cluster;
+use speaker_core::layer2::election::Announcements;
 use speaker_core::view::{Node, NodeName, Service, Speakers, View};
 
 use crate::cluster::snapshot::{HeldService, Snapshot};
@@ -36,6 +38,17 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
         arriving: BTreeMap::new(),
         departing: BTreeMap::new(),
         node_addresses: node_addresses(snapshot, node, links),
+    }
+}
+
+/// Adds the state of BGP to a view and its election.
+pub(crate) fn cluster<'a>(snapshot: &'a Snapshot, view: &'a View, layer2: &'a Announcements) -> Cluster<'a> {
+    Cluster {
+        view,
+        layer2,
+        sessions: snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
+        peers: snapshot.configuration.as_ref().map_or(&[], |it| &it.peers),
+        taken_out: &snapshot.taken_out,
     }
 }
 

@@ -360,6 +360,11 @@ fn address_in_subnet(message: &AddressMessage) -> Option<IpNet> {
     IpNet::new(address, message.header.prefix_len).ok().filter(|net| net.prefix_len() < net.max_prefix_len())
 }
 
+/// Whether Calico's eBPF mode runs on the host with these interfaces.
+pub(crate) fn has_calico_ebpf(links: &Links) -> bool {
+    links.iter().any(|link| link.name == "bpfin.cali")
+}
+
 /// Whether Cilium runs on the host with these interfaces.
 pub(crate) fn has_cilium(links: &Links) -> bool {
     links.iter().any(|link| link.name == "cilium_host")

@@ -8,14 +8,12 @@ use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Chain, Rule, Set, Table};
 
 use super::expressions::{self, NFTA_LIST_ELEM, address_bytes, value};
-use super::netlink::Writer;
+use super::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
 
 const NFNL_SUBSYS_NFTABLES: u16 = 10;
 const NFNL_MSG_BATCH_BEGIN: u16 = 16;
 const NFNL_MSG_BATCH_END: u16 = 17;
 
-const NLM_F_REQUEST: u16 = 0x1;
-const NLM_F_DUMP: u16 = 0x300;
 const NLM_F_CREATE: u16 = 0x400;
 const NLM_F_APPEND: u16 = 0x800;
 
@@ -72,7 +70,9 @@ const ELEMENTS_PER_MESSAGE: usize = 2_000;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum TableFamily {
     Inet = 1,
+    Ip = 2,
     Netdev = 5,
+    Ip6 = 10,
 }
 
 /// The request for all tables of a family.
@@ -178,7 +178,7 @@ impl<'a> Batch<'a> {
             Chain::BeforeRouting => Some(("filter", NF_INET_PRE_ROUTING, AFTER_DNAT)),
             Chain::Forward => Some(("filter", NF_INET_FORWARD, AFTER_PROXY_FILTER)),
             Chain::Egress(..) => Some(("filter", NF_NETDEV_EGRESS, 0)),
-            Chain::Refuse => None,
+            Chain::Refuse | Chain::Relay => None,
         };
         self.add(NEWCHAIN, |message| {
             message.text(NFTA_CHAIN_NAME, &chain.to_string());
@@ -191,9 +191,10 @@ impl<'a> Batch<'a> {
     }
 
     fn add_rule(&mut self, chain: &Chain, rule: &Rule) {
+        let is_inet = matches!(self.family, TableFamily::Inet);
         self.add(NEWRULE, |message| {
             message.text(NFTA_RULE_CHAIN, &chain.to_string());
-            message.nested(NFTA_RULE_EXPRESSIONS, |list| expressions::write(list, rule))
+            message.nested(NFTA_RULE_EXPRESSIONS, |list| expressions::write(list, rule, is_inet))
         });
     }
 

@@ -4,6 +4,7 @@
 //! `linux/netfilter/nf_tables.h`, and named in the comment of the function that writes it.
 
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Action, Chain, Content, Match, Rule, Set};
@@ -21,11 +22,15 @@ const NFT_REG_1: u32 = 1;
 const NFT_REG_2: u32 = 2;
 
 const NFT_META_PROTOCOL: u32 = 1;
+const NFT_META_IIF: u32 = 4;
 const NFT_META_IIFNAME: u32 = 6;
 const NFT_META_NFPROTO: u32 = 15;
 const NFT_META_L4PROTO: u32 = 16;
 const NFT_CT_STATE: u32 = 0;
 const CT_STATE_INVALID: u32 = 1;
+const CT_STATE_NEW: u32 = 8;
+const NFT_RANGE_EQ: u32 = 0;
+const NFT_RANGE_NEQ: u32 = 1;
 const NFT_LOOKUP_F_INV: u32 = 1;
 const NFT_FIB_RESULT_ADDRTYPE: u32 = 3;
 const NFTA_FIB_F_DADDR: u32 = 2;
@@ -42,7 +47,9 @@ const NFT_REJECT_ICMPX_HOST_UNREACH: u8 = 2;
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;
+const TCP_FIN: u8 = 0x01;
 const TCP_SYN: u8 = 0x02;
+const TCP_RST: u8 = 0x04;
 const TCP_OPTION_MSS: u8 = 2;
 
 /// A field of a packet: its header (0 link, 1 network, 2 transport), offset and length.
@@ -61,8 +68,10 @@ struct Protocol {
     ethertype: u16,
     source: Field,
     destination: Field,
+    hop_limit: Field,
     icmp: u8,
     echo_request: u8,
+    too_big: u8,
 }
 
 const fn protocol(family: Family) -> Protocol {
@@ -72,26 +81,30 @@ const fn protocol(family: Family) -> Protocol {
             ethertype: 0x0800,
             source: (1, 12, 4),
             destination: (1, 16, 4),
+            hop_limit: (1, 8, 1),
             icmp: 1,
             echo_request: 8,
+            too_big: 3,
         },
         Family::V6 => Protocol {
             nfproto: 10,
             ethertype: 0x86dd,
             source: (1, 8, 16),
             destination: (1, 24, 16),
+            hop_limit: (1, 7, 1),
             icmp: 58,
             echo_request: 128,
+            too_big: 2,
         },
     }
 }
 
-/// Appends the expressions of a rule to a list.
-pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule) -> &'a mut Writer {
-    let mut program = Program(list);
+/// Appends the expressions of a rule to a list. nft cannot load a check of the family outside a table `inet`.
+pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule, is_inet: bool) -> &'a mut Writer {
+    let mut program = Program { list, is_inet };
     rule.matches.iter().for_each(|condition| program.condition(condition));
     program.action(rule.action);
-    program.0
+    program.list
 }
 
 /// Appends an attribute that holds a constant.
@@ -106,7 +119,10 @@ pub(super) fn address_bytes(address: IpAddr) -> Vec<u8> {
     }
 }
 
-struct Program<'a>(&'a mut Writer);
+struct Program<'a> {
+    list: &'a mut Writer,
+    is_inet: bool,
+}
 
 impl Program<'_> {
     fn condition(&mut self, condition: &Match) {
@@ -134,6 +150,17 @@ impl Program<'_> {
             Match::Tcp => self.transport(TCP),
             Match::TcpPort(port) => self.transport(TCP).payload(TCP_DESTINATION).equals(&port.to_be_bytes()),
             Match::TcpSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[TCP_SYN]),
+            Match::TcpWithoutSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[0]),
+            Match::TcpClose => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_FIN | TCP_RST]).differs(&[0]),
+            Match::TooBig(family) => {
+                let Protocol { icmp, too_big, .. } = protocol(family);
+                self.transport(icmp).payload(ICMP_TYPE).equals(&[too_big])
+            }
+            Match::HopLimitIn(family, ref range) => self.payload(protocol(family).hop_limit).range(NFT_RANGE_EQ, range),
+            Match::HopLimitNotIn(family, ref range) => {
+                self.payload(protocol(family).hop_limit).range(NFT_RANGE_NEQ, range)
+            }
+            Match::New => self.connection(NFT_CT_STATE).equals(&CT_STATE_NEW.to_ne_bytes()),
             Match::Invalid => self.connection(NFT_CT_STATE).equals(&CT_STATE_INVALID.to_ne_bytes()),
         };
     }
@@ -142,6 +169,11 @@ impl Program<'_> {
         match action {
             Action::Drop => self.verdict(NF_DROP, None),
             Action::Refuse => self.verdict(NFT_GOTO, Some(&Chain::Refuse)),
+            Action::Relay => self.verdict(NFT_GOTO, Some(&Chain::Relay)),
+            Action::SetHopLimit(family, limit) => self.constant(NFT_REG_1, &[limit]).store(protocol(family).hop_limit),
+            Action::PassTo(neighbor) => {
+                self.meta(NFT_META_IIF).constant(NFT_REG_2, &address_bytes(neighbor)).duplicate().verdict(NF_DROP, None)
+            }
             Action::Reset => self.reject(NFT_REJECT_TCP_RST, 0),
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
             Action::HostUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_HOST_UNREACH),
@@ -156,7 +188,10 @@ impl Program<'_> {
 
     fn destination(&mut self, family: Family) -> &mut Self {
         let Protocol { nfproto, destination, .. } = protocol(family);
-        self.meta(NFT_META_NFPROTO).equals(&[nfproto]).payload(destination)
+        if self.is_inet {
+            self.meta(NFT_META_NFPROTO).equals(&[nfproto]);
+        }
+        self.payload(destination)
     }
 
     fn transport(&mut self, protocol: u8) -> &mut Self {
@@ -183,6 +218,11 @@ impl Program<'_> {
         self.add("payload", |it| it.number(1, NFT_REG_1).number(2, header).number(3, offset).number(4, length))
     }
 
+    /// `NFTA_PAYLOAD_`: `BASE` (2), `OFFSET`, `LEN`, `SREG`. The checksum stays, because `dup` computes a new one.
+    fn store(&mut self, (header, offset, length): Field) -> &mut Self {
+        self.add("payload", |it| it.number(2, header).number(3, offset).number(4, length).number(5, NFT_REG_1))
+    }
+
     /// `NFTA_IMMEDIATE_`: `DREG`, `DATA`.
     fn constant(&mut self, register: u32, bytes: &[u8]) -> &mut Self {
         self.add("immediate", |it| value(it.number(1, register), 2, bytes))
@@ -206,6 +246,19 @@ impl Program<'_> {
     /// `NFTA_CMP_`: `SREG`, `OP` (0 is "equal"), `DATA`.
     fn equals(&mut self, bytes: &[u8]) -> &mut Self {
         self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 0), 3, bytes))
+    }
+
+    /// `NFTA_CMP_`: `SREG`, `OP` (1 is "not equal"), `DATA`.
+    fn differs(&mut self, bytes: &[u8]) -> &mut Self {
+        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 1), 3, bytes))
+    }
+
+    /// `NFTA_RANGE_`: `SREG`, `OP`, `FROM_DATA`, `TO_DATA`.
+    fn range(&mut self, operation: u32, range: &RangeInclusive<u8>) -> &mut Self {
+        self.add("range", |it| {
+            value(it.number(1, NFT_REG_1).number(2, operation), 3, &[*range.start()]);
+            value(it, 4, &[*range.end()])
+        })
     }
 
     /// `NFTA_LOOKUP_`: `SET`, `SREG`, `FLAGS` (5).
@@ -250,13 +303,19 @@ impl Program<'_> {
         })
     }
 
+    /// `NFTA_DUP_`: `SREG_ADDR`, `SREG_DEV`. Before routing, the kernel lowers the copy's TTL.
+    fn duplicate(&mut self) -> &mut Self {
+        self.add("dup", |it| it.number(1, NFT_REG_2).number(2, NFT_REG_1))
+    }
+
     /// `NFTA_FWD_`: `SREG_DEV`, `SREG_ADDR`, `NFPROTO`.
     fn forward(&mut self, family: Family) -> &mut Self {
         self.add("fwd", |it| it.number(1, NFT_REG_1).number(2, NFT_REG_2).number(3, protocol(family).nfproto.into()))
     }
 
     fn add(&mut self, name: &str, attributes: impl FnOnce(&mut Writer) -> &mut Writer) -> &mut Self {
-        self.0.nested(NFTA_LIST_ELEM, |element| element.text(NFTA_EXPR_NAME, name).nested(NFTA_EXPR_DATA, attributes));
+        self.list
+            .nested(NFTA_LIST_ELEM, |element| element.text(NFTA_EXPR_NAME, name).nested(NFTA_EXPR_DATA, attributes));
         self
     }
 }

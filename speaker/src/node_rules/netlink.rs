@@ -1,9 +1,20 @@
 //! Writes netlink messages and their attributes (netlink(7)). Headers are in host byte order, and the numbers in
 //! nftables' attributes in network byte order.
 
+use std::io;
+
+use socket2::{Domain, Socket, Type};
+
+pub(super) const NLM_F_REQUEST: u16 = 0x1;
+pub(super) const NLM_F_DUMP: u16 = 0x300;
 /// Marks an attribute that holds attributes.
 const NLA_F_NESTED: u16 = 1 << 15;
 const ALIGNMENT: usize = 4;
+
+/// A socket for netfilter. The kernel replies within `send` and `recv`, so no call needs to wait.
+pub(super) fn open() -> io::Result<Socket> {
+    Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW.nonblocking(), Some(libc::NETLINK_NETFILTER.into()))
+}
 
 /// A buffer of messages.
 #[derive(Debug, Default)]

@@ -5,10 +5,11 @@ use std::io::{self, Read};
 
 use crds::names::object::SPEAKER;
 use nix::sys::socket::{setsockopt, sockopt};
-use socket2::{Domain, Socket, Type};
+use socket2::Socket;
 use speaker_core::node_rules::Table;
 
 use super::batch::{Batch, TableFamily, list_tables};
+use super::netlink::open;
 
 /// The length of `struct nlmsghdr`. In an error message, the negated `errno` follows it.
 const HEADER: usize = 16;
@@ -67,14 +68,10 @@ fn delete_stale(family: TableFamily) -> io::Result<()> {
     let texts = listing.split(|byte| *byte == 0).filter_map(|bytes| str::from_utf8(bytes).ok());
     for name in texts.filter(|text| text.strip_prefix(SPEAKER).is_some_and(|rest| rest.starts_with('-'))) {
         if commit(&socket, Batch::new(family, name).delete()).is_ok() {
-            tracing::info!(table = name, ?family, "deleted a stale copy of a speaker's nftables table");
+            tracing::info!(table = name, "deleted a stale copy of a speaker's nftables table");
         }
     }
     Ok(())
-}
-
-fn open() -> io::Result<Socket> {
-    Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW.nonblocking(), Some(libc::NETLINK_NETFILTER.into()))
 }
 
 /// The kernel processes a batch within `send`. No message asks for an acknowledgement, so every reply is an error.

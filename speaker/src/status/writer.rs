@@ -72,7 +72,7 @@ pub(crate) struct Writer {
     /// When the oldest change appeared that has not been written.
     waiting_since: Option<Instant>,
     pace: Pace,
-    rule_warnings: node_rules::Warnings,
+    node_rules: node_rules::Outputs,
     probe_results: reachability::Results,
 }
 
@@ -101,13 +101,13 @@ impl Writer {
             reported: OwnAddresses::default(),
             waiting_since: None,
             pace: Pace::default(),
-            rule_warnings: watch::channel(None).1,
+            node_rules: node_rules::Outputs::default(),
             probe_results: watch::channel(None).1,
         }
     }
 
-    pub(crate) fn with_rule_warnings(self, rule_warnings: node_rules::Warnings) -> Self {
-        Self { rule_warnings, ..self }
+    pub(crate) fn with_node_rules(self, node_rules: node_rules::Outputs) -> Self {
+        Self { node_rules, ..self }
     }
 
     pub(crate) fn with_probe_results(self, probe_results: reachability::Results) -> Self {
@@ -130,7 +130,8 @@ impl Writer {
                     tokio::select! {
                         Ok(()) = decisions.changed() => {}
                         Ok(()) = reports.changed() => {}
-                        Ok(()) = self.rule_warnings.changed() => {}
+                        Ok(()) = self.node_rules.warnings.changed() => {}
+                        Ok(()) = self.node_rules.open_connections.changed() => {}
                         Ok(()) = self.probe_results.changed() => {}
                         () = sleep_until(due) => {}
                     }
@@ -180,9 +181,10 @@ impl Writer {
         let mut wanted = status(decision, self.gossip_port, own.identity.generation, &known.status, Timestamp::now());
         bgp::add(&mut wanted, report, decision.rank, &known.status);
         wanted.warnings.extend(warnings::of_fitness(decision.unfit, &wanted));
-        let of_rules = self.rule_warnings.borrow_and_update().clone();
+        let of_rules = self.node_rules.warnings.borrow_and_update().clone();
         let kept = || warnings::kept(&known.status, &node_rules::WARNINGS).collect();
         wanted.warnings.extend(of_rules.unwrap_or_else(kept));
+        wanted.open_connections = *self.node_rules.open_connections.borrow_and_update();
 
         wanted.probes.clone_from(self.probe_results.borrow_and_update().as_ref().unwrap_or(&known.status.probes));
         let (own_addresses, now) = (OwnAddresses::new(decision, report), Instant::now());

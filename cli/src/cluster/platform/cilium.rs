@@ -122,6 +122,16 @@ pub(super) fn node_rules(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     findings
 }
 
+/// Speakers relay no connections beside Cilium, also if kube-proxy runs.
+pub(super) fn relay(platform: &Platform, usage: &Usage) -> Vec<Finding> {
+    let message =
+        "Cilium tracks connections itself, so open connections are not kept when traffic moves to another node";
+    let fix = "Cilium's own Maglev with DSR is the alternative; see docs/cilium.md";
+    let note =
+        |_| Finding::warning(Reason::NodeRulesBypassed, Product::Cilium, message, fix).with_severity(Severity::Note);
+    Vec::from_iter(Cilium::find(platform).filter(|_| usage.content.node_rules).map(note))
+}
+
 /// Without `devices` Cilium detects the interfaces itself, and the API does not show the result.
 pub(super) fn devices(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     let Some(cilium) = Cilium::find(platform).filter(Cilium::replaces_kube_proxy) else { return Vec::new() };

@@ -106,18 +106,27 @@ fn cilium_of_unknown_version_is_a_warning() {
     assert_eq!(found.severity, Severity::Warning);
 }
 
+/// The findings must be these bypassed rules, in this order.
+#[track_caller]
+fn bypassed(platform: &Platform, usage: &Usage, expected: &[(Severity, &str)]) {
+    let findings = platform.findings(usage);
+    assert_eq!(findings.len(), expected.len(), "{findings:#?}");
+    for (finding, (severity, part)) in findings.iter().zip(expected) {
+        assert_eq!((finding.reason, finding.severity), (Reason::NodeRulesBypassed, *severity));
+        assert!(finding.to_string().contains(part), "{finding:#?}");
+    }
+}
+
+const NO_RELAY: (Severity, &str) = (Severity::Note, "open connections are not kept");
+
 #[test]
-fn cilium_bypasses_gateways_and_with_its_own_ipam_the_refusal_of_ports() {
+fn cilium_bypasses_the_relay_gateways_and_with_its_own_ipam_the_refusal_of_ports() {
     let (rules, no_ipam) = (stack(json!({"nodeRules": true})), platform("cilium", &[("ipam: lbipam", "ipam: none")]));
-    only(&platform("cilium", &[]), &rules, Reason::NodeRulesBypassed, "wrong port");
-    none(&no_ipam, &rules);
+    bypassed(&platform("cilium", &[]), &rules, &[(Severity::Note, "wrong port"), NO_RELAY]);
+    bypassed(&no_ipam, &rules, &[NO_RELAY]);
     let dmz = json!({"name": "dmz", "interfaces": ["eth1"], "gateways": ["192.0.2.1"]});
-    only(
-        &no_ipam,
-        &stack(json!({"nodeRules": true, "l2Advertisements": [dmz]})),
-        Reason::NodeRulesBypassed,
-        "gateways of",
-    );
+    let with_gateway = stack(json!({"nodeRules": true, "l2Advertisements": [dmz]}));
+    bypassed(&no_ipam, &with_gateway, &[(Severity::Warning, "gateways of"), NO_RELAY]);
 }
 
 #[test]
@@ -317,8 +326,7 @@ fn components_that_use_the_api_address_need_node_rules() {
     ] {
         only(&platform, &spec("192.0.2.10", false), Reason::NoColdStart, user);
         if user.ends_with("cilium") {
-            let found = only(&platform, &spec("192.0.2.10", true), Reason::NodeRulesBypassed, "a dead server");
-            assert_eq!(found.severity, Severity::Note);
+            bypassed(&platform, &spec("192.0.2.10", true), &[(Severity::Note, "a dead server"), NO_RELAY]);
         } else {
             none(&platform, &spec("192.0.2.10", true));
         }

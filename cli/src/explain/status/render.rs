@@ -128,7 +128,12 @@ fn node_row(node: &Node) -> Vec<String> {
         (true, true) => "Draining",
         (true, false) => "Ready",
     };
-    vec![node.name.clone(), state.to_owned(), node.layer2.to_string(), node.bgp.to_string(), node.problems.join("; ")]
+    let state = match node.open_connections {
+        Some(1) => format!("{state}, 1 open connection"),
+        Some(count) => format!("{state}, {count} open connections"),
+        None => state.to_owned(),
+    };
+    vec![node.name.clone(), state, node.layer2.to_string(), node.bgp.to_string(), node.problems.join("; ")]
 }
 
 fn session_row(Session { node, status }: &Session) -> Vec<String> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 use crate::bgp::Family;
 use crate::mac::Mac;
@@ -37,7 +38,7 @@ impl Table {
     }
 }
 
-/// A chain. All but [`Chain::Refuse`] are attached to a hook.
+/// A chain. All but the last two are attached to a hook.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Chain {
     /// Filters arriving packets before DNAT.
@@ -56,6 +57,8 @@ pub enum Chain {
     Egress(InterfaceName, u32),
     /// The target of [`Action::Refuse`].
     Refuse,
+    /// The target of [`Action::Relay`].
+    Relay,
 }
 
 impl fmt::Display for Chain {
@@ -69,6 +72,7 @@ impl fmt::Display for Chain {
             Self::Forward => f.write_str("filter_forward"),
             Self::Egress(_, index) => write!(f, "egress_{index}"),
             Self::Refuse => f.write_str("refuse"),
+            Self::Relay => f.write_str("relay"),
         }
     }
 }
@@ -93,6 +97,10 @@ pub enum Content {
     Aggregates(u8),
     /// The addresses whose replies go to the gateway with this number.
     ViaGateway(usize),
+    /// The addresses whose unknown segments go from the interface with this index to this neighbor.
+    RelayedTo(u32, IpAddr),
+    /// The addresses of `Local` Services without an endpoint on this node.
+    Unserved,
 }
 
 impl fmt::Display for Set {
@@ -103,6 +111,8 @@ impl fmt::Display for Set {
             Content::Silent => write!(f, "silent_{family}"),
             Content::Aggregates(length) => write!(f, "aggregates_{length}_{family}"),
             Content::ViaGateway(number) => write!(f, "via_gateway_{number}_{family}"),
+            Content::RelayedTo(index, next) => write!(f, "relay_{index}_{}", next.to_string().replace(['.', ':'], "_")),
+            Content::Unserved => write!(f, "unserved_{family}"),
         }
     }
 }
@@ -147,6 +157,18 @@ pub enum Match {
     TcpPort(u16),
     /// The packet is a TCP segment with the flag SYN.
     TcpSyn,
+    /// The packet is a TCP segment without the flag SYN.
+    TcpWithoutSyn,
+    /// The packet is a TCP segment with the flag FIN or RST.
+    TcpClose,
+    /// The packet is an ICMP error of the type that path MTU discovery uses.
+    TooBig(Family),
+    /// The packet's TTL or hop limit is in this range.
+    HopLimitIn(Family, RangeInclusive<u8>),
+    /// The packet's TTL or hop limit is outside this range.
+    HopLimitNotIn(Family, RangeInclusive<u8>),
+    /// Connection tracking has seen no reply on the packet's connection.
+    New,
     /// Connection tracking considers the packet invalid.
     Invalid,
 }
@@ -170,4 +192,10 @@ pub enum Action {
     LimitSegmentSize(u16),
     /// Sends the packet to this neighbor on the interface with this index.
     SendTo(IpAddr, u32),
+    /// Continues in [`Chain::Relay`].
+    Relay,
+    /// Sets the TTL or hop limit, and continues with the next rule.
+    SetHopLimit(Family, u8),
+    /// Sends the packet to this neighbor on the interface where it arrived, and lowers its TTL or hop limit by one.
+    PassTo(IpAddr),
 }

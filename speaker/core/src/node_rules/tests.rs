@@ -53,6 +53,7 @@ impl World {
                 in_use: false,
                 always_announce: false,
                 has_source_ranges: false,
+                skips_relay: false,
                 probing: Default::default(),
                 health_check_port: None,
             },

@@ -8,17 +8,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ipnet::IpNet;
-use resolved::{ConfiguredPeer, Family, PeerConfig};
+use resolved::Family;
 
 use super::target::{Key, Outcome, Path, Pods, Role, Target};
-use crate::bgp::routes::Established;
-use crate::eligibility::{Holding, Pools, covers, holdings, is_excluded};
-use crate::layer2::election::Announcements;
-use crate::view::{
-    Availability, Endpoints, Interface, InterfaceName, KubeProxy, Liveness, MemberRecord, NodeName, Pool, Port,
-    Service, SpeakerEndpoint, View, any_matches,
-};
-use crate::{Mac, fitness, hash};
+use crate::candidates::{Candidate, Cluster, Coverage, live};
+use crate::eligibility::{Holding, Pools, holdings};
+use crate::view::{Endpoints, Interface, KubeProxy, Liveness, NodeName, Port, Service, SpeakerEndpoint};
+use crate::{Mac, hash};
 
 /// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node. Beyond
 /// that, each namespace gets one, so that one tenant cannot crowd the others out.
@@ -28,16 +24,8 @@ const KUBELET: Port = Port::Tcp(10_250);
 /// Everything that the targets depend on.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
-    /// The cluster, with its members.
-    pub view: &'a View,
-    /// The result of the layer-2 election.
-    pub layer2: &'a Announcements,
-    /// The established BGP sessions of each node.
-    pub sessions: &'a BTreeMap<&'a NodeName, &'a Established>,
-    /// The peers of all nodes.
-    pub peers: &'a [ConfiguredPeer],
-    /// The nodes that `fastFailover.paths` has taken out. Unlike other unfit nodes they get probes, which bring them back.
-    pub taken_out: &'a BTreeSet<NodeName>,
+    /// The cluster. Unlike other unfit nodes, those that are taken out get probes, which bring them back.
+    pub cluster: &'a Cluster<'a>,
     /// Whether this node translates the destination of every frame that it sends, as Calico's eBPF mode does.
     pub reroutes: bool,
     /// Whether this node runs Cilium, which can serve kube-proxy's health port in its place.
@@ -58,7 +46,7 @@ pub struct Plan {
 /// Computes the targets.
 #[must_use]
 pub fn plan(input: &Input<'_>) -> Plan {
-    let view = input.view;
+    let view = input.cluster.view;
     if view.configuration.settings.skips_probes {
         return Plan::default();
     }
@@ -69,111 +57,23 @@ pub fn plan(input: &Input<'_>) -> Plan {
             planner.add(&holding, Role::Primary, &Candidate::new(&bound.node, vec![&bound.interface]), &[]);
         } else if let Ok(pool) = pools.announcing(holding.address) {
             let coverage = Coverage::of(view, pool, &holding);
-            planner
-                .add_address(&holding, cache.entry(coverage).or_insert_with_key(|it| it.candidates(input)).as_slice());
+            planner.add_address(
+                &holding,
+                cache.entry(coverage).or_insert_with_key(|it| it.candidates(input.cluster)).as_slice(),
+            );
         }
     }
     // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
-    if input.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
+    if input.cluster.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
         input.pods.iter().for_each(|pod| _ = planner.add_kubelet(pod));
     }
     let nodes_by_mac = view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect();
     Plan { targets: planner.targets.into_iter().collect(), nodes_by_mac }
 }
 
-/// The indices of the advertisements that cover an address, and what else decides which nodes may announce it.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Coverage {
-    layer2: Vec<usize>,
-    bgp: Vec<usize>,
-    family: Family,
-    is_api_server: bool,
-}
-
-/// A node that may announce an address, if its endpoints allow it.
-struct Candidate<'a> {
-    node: &'a NodeName,
-    /// The interfaces that the layer-2 advertisements name, or else those of the sessions; empty for any.
-    interfaces: Vec<&'a InterfaceName>,
-    has_session: bool,
-    /// Other checks already report a node that drains or is unhealthy.
-    is_fit: bool,
-}
-
-impl<'a> Candidate<'a> {
-    fn new(node: &'a NodeName, interfaces: Vec<&'a InterfaceName>) -> Self {
-        Self { node, interfaces, has_session: false, is_fit: true }
-    }
-}
-
-impl Coverage {
-    fn of(view: &View, pool: &Pool, holding: &Holding<'_>) -> Self {
-        let covering = |(index, advertisement)| covers(advertisement, pool, holding.services()).then_some(index);
-        let layer2 = view.configuration.l2_advertisements.iter().map(|it| (&*it.pools, &*it.service_selectors));
-        let bgp = view.configuration.bgp_advertisements.iter().map(|it| (&*it.pools, &*it.service_selectors));
-        Self {
-            layer2: layer2.enumerate().filter_map(covering).collect(),
-            bgp: bgp.enumerate().filter_map(covering).collect(),
-            family: Family::of(holding.address),
-            is_api_server: holding.is_api_server(&view.configuration.settings),
-        }
-    }
-
-    fn candidates<'a>(&self, input: &Input<'a>) -> Vec<Candidate<'a>> {
-        let View { configuration, nodes, members, .. } = input.view;
-        let candidate = |(name, record): (&'a NodeName, &'a MemberRecord)| {
-            let node =
-                nodes.get(name).filter(|node| self.is_api_server || !is_excluded(node, &configuration.settings))?;
-            let layer2 = self.layer2.iter().map(|index| &configuration.l2_advertisements[*index]);
-            let layer2: Vec<_> = layer2.filter(|it| any_matches(&it.node_selectors, &node.labels)).collect();
-            let bgp = self.bgp.iter().map(|index| &configuration.bgp_advertisements[*index]);
-            let bgp = bgp.filter(|it| any_matches(&it.node_selectors, &node.labels));
-            let sessions = input.sessions.get(name).into_iter().copied().flatten();
-            let sessions = sessions
-                .filter(|(peer, families)| families.contains(&self.family) && bgp.clone().any(|it| it.is_for(peer)));
-            let sessions = Vec::from_iter(sessions.map(|(peer, _)| peer));
-            let has_session = !sessions.is_empty();
-            let is_unfit = members.get(name)?.availability == Availability::Draining
-                || !fitness::is_fit(node, record)
-                || (self.is_api_server && record.api_server_not_ready);
-            let is_restricted = layer2.iter().all(|it| !it.interfaces.is_empty());
-            let mut interfaces = Vec::from_iter(layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces));
-            let peers = input.peers.iter().filter(|peer| layer2.is_empty() && sessions.contains(&&peer.config.name));
-            let facing = record.interfaces.iter().filter(|it| peers.clone().any(|peer| faces(it, &peer.config)));
-            interfaces.extend(facing.map(|it| &it.name));
-            (has_session || !layer2.is_empty()).then_some(Candidate {
-                node: name,
-                interfaces,
-                has_session,
-                is_fit: !is_unfit,
-            })
-        };
-        live(input.view).filter_map(candidate).collect()
-    }
-}
-
-/// Whether a peer's router is on the link of this interface.
-fn faces(interface: &Interface, peer: &PeerConfig) -> bool {
-    match &peer.target {
-        resolved::Target::Address(router) => interface
-            .subnets
-            .iter()
-            .any(|it| it.contains(router) || peer.source_address.is_some_and(|own| it.contains(&own))),
-        resolved::Target::LinkLocal { interface: name, .. } | resolved::Target::Unnumbered { interface: name } => {
-            interface.name.as_str() == name
-        }
-        resolved::Target::DefaultGateway(_) => interface.default_route,
-    }
-}
-
 /// Identifies the namespace of a Service.
 fn tenant(service: &Service) -> u64 {
     hash::fnv1a(service.name.namespace().as_bytes())
-}
-
-fn live(view: &View) -> impl Iterator<Item = (&NodeName, &MemberRecord)> {
-    let alive = view.members.iter().filter(|(_, member)| member.liveness.counts());
-    alive.filter_map(|(node, member)| Some((node, member.record.as_deref()?)))
 }
 
 struct Planner<'a> {
@@ -191,21 +91,22 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn new(input: &'a Input<'a>) -> Self {
         let mut rings = BTreeMap::<_, Vec<_>>::new();
-        for (node, record) in live(input.view) {
+        for (node, record) in live(input.cluster.view) {
             let subnets = record.interfaces.iter().filter(|it| it.carrier).flat_map(|it| &it.subnets);
             subnets.for_each(|subnet| rings.entry(subnet.trunc()).or_default().push(node));
         }
         let probers = BTreeMap::from_iter(rings.iter().flat_map(|(subnet, ring)| {
             ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
         }));
-        let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
+        let ours = probers.iter().filter(|(_, prober)| ***prober == input.cluster.view.node);
         let predecessors = ours.map(|((node, _), _)| (*node, Default::default())).collect();
-        let uses_kube_proxy = !input.has_cilium && live(input.view).any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
+        let uses_kube_proxy =
+            !input.has_cilium && live(input.cluster.view).any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
         Self { input, uses_kube_proxy, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
     }
 
     fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
-        let decision = self.input.layer2.addresses.get(&holding.address);
+        let decision = self.input.cluster.layer2.addresses.get(&holding.address);
         let owner = decision.filter(|it| it.unanswered().is_none()).and_then(|it| it.owner.as_ref());
         let serving = candidates.iter().filter(|it| holding.is_served_on(it.node));
         let is_steady = |it: &&Candidate<'_>| it.is_fit && !holding.is_terminating_on(it.node);
@@ -215,7 +116,7 @@ impl<'a> Planner<'a> {
         let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
         let steady: Vec<_> = serving.clone().filter(is_steady).collect();
         self.add(holding, Role::Primary, primary, &steady);
-        let taken_out = self.input.taken_out;
+        let taken_out = self.input.cluster.taken_out;
         for standby in serving.filter(|it| it.node != primary.node && (is_steady(it) || taken_out.contains(it.node))) {
             let Some((count, tenants)) = self.predecessors.get(standby.node) else { continue };
             if *count >= MAX_STANDBY_ADDRESSES && holding.services().all(|it| tenants.contains(&tenant(it))) {
@@ -232,7 +133,7 @@ impl<'a> Planner<'a> {
 
     /// Adds the targets of an address through one node, if this speaker is the one to report them.
     fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, others: &[&Candidate<'a>]) {
-        let (view, address) = (self.input.view, holding.address);
+        let (view, address) = (self.input.cluster.view, holding.address);
         let services = Vec::from_iter(holding.services().filter(|it| *self.prober(through, it, address) == view.node));
         if services.is_empty() {
             return;
@@ -264,7 +165,7 @@ impl<'a> Planner<'a> {
                         && (endpoints.on(&view.node) || pods != Pods::Elsewhere),
                     pods,
                     is_pinned: service.probing.is_pinned,
-                    is_node_out: self.input.taken_out.contains(through.node),
+                    is_node_out: self.input.cluster.taken_out.contains(through.node),
                     tenant: tenant(service),
                     is_service_failing: service.probing.is_failing,
                 };
@@ -308,13 +209,13 @@ impl<'a> Planner<'a> {
     }
 
     fn has_kube_proxy(&self, node: &NodeName) -> bool {
-        let record = self.input.view.members.get(node).and_then(|member| member.record.as_ref());
+        let record = self.input.cluster.view.members.get(node).and_then(|member| member.record.as_ref());
         self.uses_kube_proxy && record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.
     fn ingress(&self, through: &Candidate<'_>, address: IpAddr) -> Option<(Mac, IpNet)> {
-        let record = self.input.view.members.get(through.node)?.record.as_deref()?;
+        let record = self.input.cluster.view.members.get(through.node)?.record.as_deref()?;
         let is_named = |it: &&Interface| through.interfaces.is_empty() || through.interfaces.contains(&&it.name);
         let is_on_link = |it: &Interface| it.subnets.iter().any(|subnet| subnet.contains(&address));
         let usable = record.interfaces.iter().filter(|it| it.carrier).filter(is_named);
@@ -325,7 +226,7 @@ impl<'a> Planner<'a> {
 
     /// `None` for this node itself, and for a node on another segment.
     fn path(&mut self, through: &Candidate<'_>, address: IpAddr) -> Option<Arc<Path>> {
-        let Input { view, interfaces, .. } = self.input;
+        let Input { cluster: Cluster { view, .. }, interfaces, .. } = self.input;
         let (mac, subnet) = self.ingress(through, address).filter(|_| *through.node != view.node)?;
         let mut own = interfaces.iter().filter(|it| it.carrier);
         let (interface, source) =

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use resolved::{BfdProfile, ConfiguredPeer, Family, PeerAsn, PeerConfig};
 
 use super::*;
+use crate::candidates::Cluster;
 use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
@@ -58,6 +59,7 @@ fn service(number: u8) -> Arc<Service> {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         health_check_port: None,
         probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
     })
@@ -154,17 +156,18 @@ impl World {
             SpeakerEndpoint { node: node.clone(), address, pod: None, ready: true, leaving: false }
         };
         let pods = &Vec::from_iter(self.view.nodes.keys().map(pod));
-        let sessions = &pods.iter().map(|pod| (&pod.node, &established)).collect();
         for (node, (prober, _)) in &mut self.probers {
             self.view.node = node.clone();
             let interfaces = &self.view.members[node].record.as_ref().unwrap().interfaces;
             prober.handle_plan(
                 plan(&Input {
-                    view: &self.view,
-                    layer2: &layer2,
-                    sessions,
-                    peers: &[router()],
-                    taken_out: &self.taken_out,
+                    cluster: &Cluster {
+                        view: &self.view,
+                        layer2: &layer2,
+                        sessions: pods.iter().map(|pod| (&pod.node, &established)).collect(),
+                        peers: &[router()],
+                        taken_out: &self.taken_out,
+                    },
                     reroutes: self.reroutes,
                     has_cilium: false,
                     pods,

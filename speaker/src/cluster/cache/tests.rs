@@ -131,6 +131,7 @@ fn full() -> Snapshot {
         in_use: true,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
         ..(*service("y", "192.0.2.101").service).clone()

@@ -43,6 +43,7 @@ pub(crate) struct ServiceFacts {
     /// It is announced even without endpoints.
     pub(crate) always_announce: bool,
     pub(crate) has_source_ranges: bool,
+    pub(crate) skips_relay: bool,
     pub(crate) health_check_port: Option<u16>,
     pub(crate) probing: Probing,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
@@ -74,6 +75,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
+        skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| !it.trim().eq_ignore_ascii_case("true")),
         health_check_port: object.spec.health_check_node_port,
         probing: probing(object),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())

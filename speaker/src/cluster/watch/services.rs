@@ -47,6 +47,7 @@ impl PartialEq for HeldService {
             && left.in_use == right.in_use
             && left.always_announce == right.always_announce
             && left.has_source_ranges == right.has_source_ranges
+            && left.skips_relay == right.skips_relay
             && left.health_check_port == right.health_check_port
             && left.probing == right.probing
     }
@@ -81,6 +82,7 @@ impl Services {
             in_use,
             always_announce,
             has_source_ranges,
+            skips_relay,
             health_check_port,
             probing,
             in_service,
@@ -103,6 +105,7 @@ impl Services {
             in_use,
             always_announce,
             has_source_ranges,
+            skips_relay,
             health_check_port,
             probing,
         };

@@ -6,7 +6,7 @@ metadata:
   labels:
     lbstack.dev/managed-by: lbstack-operator
   annotations:
-    lbstack.dev/crd-number: "7"
+    lbstack.dev/crd-number: "8"
   name: bfdprofiles.lbstack.dev
 spec:
   group: lbstack.dev

@@ -6,7 +6,7 @@ metadata:
   labels:
     lbstack.dev/managed-by: lbstack-operator
   annotations:
-    lbstack.dev/crd-number: "7"
+    lbstack.dev/crd-number: "8"
   name: speakers.lbstack.dev
 spec:
   group: lbstack.dev
@@ -261,7 +261,7 @@ spec:
                 description: >-
                   The first 200 nodes whose speakers this one considers dead, sorted by name.
                   With BGP alone, speakers watch each other only for `fastFailover.pods`,
-                  `fastFailover.routes` or `apiServer`.
+                  `fastFailover.routes`, `nodeRules` or `apiServer`.
                 items:
                   type: string
                 type: array
@@ -363,6 +363,14 @@ spec:
                   The generation of the spec that this status describes, or -1 before the
                   speaker's first report.
                 format: int64
+                type: integer
+              openConnections:
+                description: >-
+                  The number of clients' TCP connections that still pass through this node while
+                  it is drained. It needs `nodeRules`. It is absent instead of 0 for as long as the
+                  node announces an address.
+                format: int64
+                minimum: 0.0
                 type: integer
               probes:
                 description: >-

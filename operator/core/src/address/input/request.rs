@@ -213,7 +213,7 @@ fn written<'a>(annotations: &'a Annotations, ours: &str) -> impl Iterator<Item =
 /// Whether an annotation is meant for a load balancer. Other annotations need not be kept in memory.
 #[must_use]
 pub fn is_request_annotation(key: &str) -> bool {
-    is_read(key) || fallback::ANNOTATIONS.contains(&key) || key == annotation::FAST_FAILOVER || unknown::is_unknown(key)
+    is_read(key) || fallback::ANNOTATIONS.contains(&key) || unknown::SWITCHES.contains(&key) || unknown::is_unknown(key)
 }
 
 /// Whether `key` is one of [`NAMES`], under our prefix or one of MetalLB's.

@@ -359,11 +359,11 @@ fn peers_established(sessions: &Sessions) -> ConditionUpdate {
 fn membership_partial(observed: &ObservedState<'_>) -> ConditionUpdate {
     let partly_connected: Vec<_> =
         observed.fleet.wanted.iter().filter(|node| observed.partly_connected.contains(*node)).cloned().collect();
-    // With BGP alone, speakers gossip only for fast failover and for the API server's address.
+    // With BGP alone, speakers gossip only for fast failover, for node rules and for the API server's address.
     let has_no_gossip = |content: &Content| {
         content.l2_advertisements.is_empty()
             && !content.bgp_peers.is_empty()
-            && !(content.fast_failover.pods || content.fast_failover.routes)
+            && !(content.fast_failover.pods || content.fast_failover.routes || content.node_rules)
             && content.api_server.is_none()
     };
     if partly_connected.is_empty()

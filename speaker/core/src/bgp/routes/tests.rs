@@ -130,6 +130,7 @@ fn service(name: &str, address: &str, traffic_policy: TrafficPolicy, nodes: &[&s
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
     }

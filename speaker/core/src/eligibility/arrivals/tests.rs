@@ -14,6 +14,7 @@ fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> [Arc<Service>; 1] {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: Some(30_000),
     })]

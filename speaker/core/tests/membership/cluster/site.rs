@@ -66,6 +66,7 @@ impl Site {
             in_use: false,
             always_announce: false,
             has_source_ranges: false,
+            skips_relay: false,
             probing: Default::default(),
             health_check_port: None,
         };

@@ -159,6 +159,7 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
         in_service: true,

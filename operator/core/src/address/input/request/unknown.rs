@@ -4,15 +4,19 @@ use super::{Annotations, NAMES, annotation, is_read};
 use crate::address::input::facts::FastFailoverAnnotation;
 
 /// Keys under our prefix or MetalLB's that ask nothing of the allocator. MetalLB writes the last two itself.
-const HARMLESS: [&str; 7] = [
+const HARMLESS: [&str; 8] = [
     annotation::ALWAYS_ANNOUNCE,
     annotation::DIGEST,
     annotation::FAST_FAILOVER,
+    annotation::KEEP_CONNECTIONS,
     annotation::REACHABILITY_PROBES,
     annotation::REVISION,
     "metallb.io/ip-allocated-from-pool",
     "metallb.universe.tf/ip-allocated-from-pool",
 ];
+
+/// Keys whose value must be `true` or `false`.
+pub(super) const SWITCHES: [&str; 2] = [annotation::FAST_FAILOVER, annotation::KEEP_CONNECTIONS];
 
 /// Pool and sharing annotations of other products, with ours of the same meaning.
 const EQUIVALENTS: [(&str, &str); 4] = [
@@ -41,11 +45,11 @@ pub(crate) fn unknown_annotations(annotations: &Annotations) -> Vec<String> {
         None => Some(format!("annotation {key} is unknown and ignored, the nearest known one is {}", nearest(key))),
     };
     let unknown = annotations.keys().filter(|key| is_unknown(key)).filter_map(explain);
-    invalid_fast_failover(annotations).into_iter().chain(unknown).take(MOST_REPORTED).collect()
+    SWITCHES.iter().filter_map(|key| invalid_switch(annotations, key)).chain(unknown).take(MOST_REPORTED).collect()
 }
 
-fn invalid_fast_failover(annotations: &Annotations) -> Option<String> {
-    let (key, value) = annotations.get_key_value(annotation::FAST_FAILOVER)?;
+fn invalid_switch(annotations: &Annotations, key: &str) -> Option<String> {
+    let value = annotations.get(key)?;
     (FastFailoverAnnotation::parse(value) == FastFailoverAnnotation::Invalid)
         .then(|| format!("annotation {key} has the value \"{value:.20}\" and counts as false, use true or false"))
 }
@@ -62,6 +66,7 @@ fn nearest(key: &str) -> String {
     let known = NAMES.into_iter().chain([
         annotation::ALWAYS_ANNOUNCE,
         annotation::FAST_FAILOVER,
+        annotation::KEEP_CONNECTIONS,
         annotation::REACHABILITY_PROBES,
     ]);
     let ours = known.max_by(|a, b| similarity(*a).total_cmp(&similarity(*b))).unwrap_or_default();

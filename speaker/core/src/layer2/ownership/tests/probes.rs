@@ -256,6 +256,7 @@ impl World {
             in_use,
             always_announce: false,
             has_source_ranges: false,
+            skips_relay: false,
             probing: Default::default(),
             health_check_port: None,
         }));

@@ -200,6 +200,7 @@ fn service((name, tier, address): (&str, &str, &str)) -> Arc<view::Service> {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
     })

@@ -255,6 +255,7 @@ fn held(facts: &ServiceFacts) -> HeldService {
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
+        skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
     };

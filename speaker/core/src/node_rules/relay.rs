@@ -1,0 +1,117 @@
+//! Keeps open TCP connections when their traffic moves to another node.
+//!
+//! Only the node that translated a connection knows its pod. A node therefore passes a segment that it does not know to
+//! the next node of the address's [list](Lists), before the service proxy sees it. The node with the conntrack entry
+//! handles the segment as ever, and replies to the client directly.
+//!
+//! - The list is a ring by name. A node that lists too many others costs a hop, but makes no segment skip a node.
+//! - A node outside the list points into the ring, so it has its rule before it attracts any traffic.
+//! - The TTL counts the hops, and each hop sends one copy. Both hold whatever the other nodes believe.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+
+use super::{Action, Chain, Content, Link, Match, Rule, Set, Table};
+use crate::bgp::Family;
+use crate::candidates::Cluster;
+use crate::eligibility::holdings;
+use crate::view::{Availability, Liveness, Member, NodeName, NodeRole, Speakers, View};
+
+mod lists;
+
+pub use lists::{Lists, SavedList};
+
+/// The most hops that a segment takes between nodes.
+const MAX_HOPS: u8 = 8;
+/// The TTL of a segment after its last hop. Hosts start at 64, 128 or 255, so no client's packet arrives near it.
+const LAST_HOP: u8 = 175;
+/// The TTLs of a segment that has hops left.
+const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_HOP + MAX_HOPS;
+/// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
+const RELAYED: RangeInclusive<u8> = 160..=LAST_HOP + MAX_HOPS;
+
+/// Completes the view of a speaker that has not joined yet. The other nodes that have a ready speaker own all addresses.
+pub fn add_running_members(view: &mut View, speakers: &Speakers) {
+    let running = speakers.endpoints.iter().filter(|pod| pod.ready || pod.leaving);
+    view.members.extend(running.filter(|pod| pod.node != view.node).filter_map(|pod| {
+        let record = speakers.published.get(&pod.node)?.clone()?;
+        let availability = if record.draining { Availability::Draining } else { Availability::Ready };
+        Some((pod.node.clone(), Member { liveness: Liveness::ALIVE, availability, record: Some(record) }))
+    }));
+}
+
+/// This node's table for one family; empty if it has nothing to relay. nftables offers `dup` only in a table of one
+/// family, and a kernel without it then refuses no other rule.
+#[must_use]
+pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Family) -> Table {
+    let mut table = Table::default();
+    links.iter().for_each(|link| relay_on(&mut table, cluster, lists, link, family));
+    if table.chains.is_empty() {
+        return table;
+    }
+    // Any other invalid segment is outside the window of a connection that this node does know.
+    let unknown = [
+        [Match::New, Match::TcpWithoutSyn],
+        [Match::Invalid, Match::TcpClose],
+        [Match::Invalid, Match::TooBig(family)],
+    ];
+    unknown.into_iter().for_each(|matches| table.append(Chain::Prerouting, Rule::new(matches, Action::Relay)));
+    // After the last hop, a pod resets the connection. Where the service proxy has none, the client would hang instead.
+    let view = cluster.view;
+    for holding in holdings(&view.services).filter(|it| Family::of(it.address) == family) {
+        if !holding.is_served_on(&view.node) {
+            table.insert(Content::Unserved, holding.address);
+        }
+    }
+    let unserved = Match::DestinationIn(table.set(Content::Unserved, family));
+    let matches = [Match::HopLimitIn(family, RELAYED), Match::New, unserved, Match::Tcp];
+    table.append(Chain::Relay, Rule::new(matches, Action::Reset));
+    table
+}
+
+/// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.
+fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link, family: Family) {
+    let neighbors = neighbors(cluster, link, family);
+    let mut next_hops = BTreeSet::new();
+    for (address, list) in lists.iter().filter(|(address, _)| Family::of(*address) == family) {
+        if let Some(next) = list.after(&cluster.view.node).find_map(|node| neighbors.get(node)) {
+            table.insert(Content::RelayedTo(link.index, *next), address);
+            next_hops.insert(*next);
+        }
+    }
+    // If the list has all nodes, a segment that none knows ends where it arrived, as it would without the relay.
+    let hops = u8::try_from(neighbors.len() + 1).unwrap_or(MAX_HOPS).min(MAX_HOPS);
+    for next in next_hops {
+        let set = Set { content: Content::RelayedTo(link.index, next), family };
+        for (hop_limit, action) in [
+            (Match::HopLimitNotIn(family, RELAYED), Action::SetHopLimit(family, LAST_HOP + hops)),
+            (Match::HopLimitIn(family, UNDER_WAY), Action::PassTo(next)),
+        ] {
+            let matches = [Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set), hop_limit];
+            table.append(Chain::Relay, Rule::new(matches, action));
+        }
+    }
+}
+
+/// The other nodes that are alive on a link, each with its address there. A node that does not forward is left out,
+/// because its connections would hang.
+fn neighbors<'a>(cluster: &Cluster<'a>, link: &Link, family: Family) -> BTreeMap<&'a NodeName, IpAddr> {
+    let view = cluster.view;
+    let mut neighbors = BTreeMap::new();
+    for (&address, bound) in view.node_addresses.iter().filter(|(_, it)| it.role != NodeRole::Gateway) {
+        let is_neighbor = bound.node != view.node && Family::of(address) == family && link.is_on_link(address);
+        let member = view.members.get(&bound.node).filter(|it| is_neighbor && it.liveness.counts());
+        let record = member.and_then(|it| it.record.as_ref()).filter(|_| !cluster.taken_out.contains(&bound.node));
+        let mut interfaces = record.into_iter().flat_map(|it| &it.interfaces);
+        let Some(interface) = interfaces.find(|it| it.carrier && it.name == bound.interface) else { continue };
+        // The address that gossip uses is never a floating one.
+        if !neighbors.contains_key(&bound.node) || interface.subnets.iter().any(|it| it.addr() == address) {
+            neighbors.insert(&bound.node, address);
+        }
+    }
+    neighbors
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,220 @@
+//! Sends segments through the tables of a whole cluster.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use proptest::prelude::*;
+
+use super::lists::RETENTION;
+use super::*;
+use crate::Mac;
+use crate::layer2::election::elect;
+use crate::testing::epoch;
+use crate::view::{
+    AddressRange, BgpAdvertisement, Configuration, Interface, L2Advertisement, MemberRecord, Node, NodeAddress, Pool,
+    Service, ServiceName, TrafficPolicy,
+};
+
+const ADDRESS: u8 = 200;
+
+fn ip(last: u8) -> IpAddr {
+    [192, 0, 2, last].into()
+}
+
+fn name(node: u8) -> NodeName {
+    format!("{node:02}").into()
+}
+
+fn link(node: u8) -> Link {
+    let (mac, subnets) = (Mac([2, 0, 0, 0, 0, node]), vec![format!("{}/24", ip(node)).parse().unwrap()]);
+    let interface = Interface { name: "eth0".into(), mac, subnets, carrier: true, default_route: true };
+    Link { interface, index: 2, mtu: 1500, default_routes: Vec::new() }
+}
+
+/// Running speakers, and one `Local` Service whose pods decide which nodes announce it.
+struct World {
+    view: View,
+    taken_out: BTreeSet<NodeName>,
+    speakers: BTreeMap<u8, (Lists, Table)>,
+    now: Instant,
+}
+
+impl World {
+    fn new(nodes: u8) -> Self {
+        let ranges = vec![AddressRange::new(ip(ADDRESS), ip(ADDRESS)).unwrap()];
+        let pools = vec![Pool { name: "lan".into(), ranges, node_ranges: Vec::new(), advertise: true }];
+        let l2_advertisements = vec![L2Advertisement { pools: vec!["lan".into()], ..Default::default() }];
+        let member =
+            |node| Member::alive(MemberRecord { interfaces: vec![link(node).interface], ..Default::default() });
+        let own =
+            |node| NodeAddress { node: name(node), interface: "eth0".into(), role: NodeRole::Own { carrier: true } };
+        let view = View {
+            node: name(1),
+            configuration: Arc::new(Configuration { pools, l2_advertisements, ..Default::default() }),
+            services: Vec::new(),
+            nodes: (1..=nodes).map(|node| (name(node), Node::default())).collect(),
+            members: (1..=nodes).map(|node| (name(node), member(node))).collect(),
+            node_addresses: (1..=nodes).map(|node| (ip(node), own(node))).collect(),
+            answering: BTreeMap::new(),
+            arriving: BTreeMap::new(),
+            departing: BTreeMap::new(),
+        };
+        let speakers = (1..=nodes).map(|node| (node, Default::default())).collect();
+        let mut world = Self { view, taken_out: BTreeSet::new(), speakers, now: epoch() };
+        world.observe();
+        world
+    }
+
+    fn with_bgp(mut self) -> Self {
+        let configuration = Arc::make_mut(&mut self.view.configuration);
+        configuration.l2_advertisements.clear();
+        configuration.bgp_advertisements.push(BgpAdvertisement { pools: vec!["lan".into()], ..Default::default() });
+        self
+    }
+
+    fn move_to(&mut self, nodes: &[u8]) -> &mut Self {
+        self.view.services = vec![Arc::new(Service {
+            name: ServiceName::new("shop", "web"),
+            addresses: [ip(ADDRESS)].into(),
+            traffic_policy: TrafficPolicy::Local,
+            endpoints: nodes.iter().copied().map(name).collect(),
+            skips_relay: false,
+            labels: Default::default(),
+            probing: Default::default(),
+            endpoints_v6: None,
+            health_check_port: None,
+            allocation: 0,
+            in_use: false,
+            always_announce: false,
+            has_source_ranges: false,
+        })];
+        self.observe()
+    }
+
+    fn observe(&mut self) -> &mut Self {
+        let established = [("router".to_owned(), vec![Family::V4])].into();
+        for (node, (lists, rules)) in &mut self.speakers {
+            let view = &View { node: name(*node), ..self.view.clone() };
+            let sessions = view.nodes.keys().map(|node| (node, &established)).collect();
+            let cluster = Cluster { view, layer2: &elect(view), sessions, peers: &[], taken_out: &self.taken_out };
+            lists.handle_cluster(&cluster, self.now);
+            *rules = table(&cluster, lists, &[link(*node)], Family::V4);
+        }
+        self
+    }
+
+    /// The nodes that a segment visits if none knows it, and whether the last one resets it.
+    fn path(&self, mut node: u8, mut ttl: u8) -> (Vec<u8>, bool) {
+        let mut path = Vec::new();
+        'hop: while path.len() < 100 {
+            let table = &self.speakers[&node].1;
+            for Rule { matches, action } in table.chains.get(&Chain::Relay).into_iter().flatten() {
+                let fails = |it: &Match| {
+                    matches!(it, Match::DestinationIn(set) if !table.sets[set].contains(&ip(ADDRESS)))
+                        || matches!(it, Match::HopLimitIn(_, range) if !range.contains(&ttl))
+                        || matches!(it, Match::HopLimitNotIn(_, range) if range.contains(&ttl))
+                };
+                if matches.iter().any(fails) {
+                    continue;
+                } else if let Action::SetHopLimit(_, limit) = action {
+                    ttl = *limit;
+                } else if let Action::PassTo(IpAddr::V4(next)) = action {
+                    (node, ttl) = (next.octets()[3], ttl - 1);
+                    path.push(node);
+                    continue 'hop;
+                } else {
+                    return (path, *action == Action::Reset);
+                }
+            }
+            break;
+        }
+        (path, false)
+    }
+
+    /// The other nodes that a client's segment reaches from this one.
+    fn reached_from(&self, node: u8) -> Vec<u8> {
+        BTreeSet::from_iter(self.path(node, 64).0).into_iter().filter(|other| *other != node).collect()
+    }
+}
+
+#[test]
+fn owner_of_an_address_that_has_not_moved_has_no_table_and_standby_nodes_point_at_it() {
+    let mut world = World::new(30);
+    world.move_to(&[7]);
+    assert_eq!(world.speakers[&7].1, Table::default());
+    assert!((1..=30).filter(|node| *node != 7).all(|node| world.path(node, 64) == (vec![7], false)));
+}
+
+#[test]
+fn former_owners_stay_for_an_hour_also_through_a_rollout() {
+    let mut world = World::new(30);
+    world.move_to(&[20]).move_to(&[3]).now += Duration::from_mins(10);
+    world.move_to(&[11]);
+    for (lists, _) in world.speakers.values_mut() {
+        let json = serde_json::to_string(&lists.save(world.now)).unwrap();
+        assert_eq!(json, r#"[{"nodes":{"03":3600,"11":3600,"20":3000},"addresses":["192.0.2.200"]}]"#);
+        *lists = Lists::restore(serde_json::from_str(&json).unwrap(), world.now);
+    }
+    assert_eq!(world.observe().reached_from(11), [3, 20]);
+    assert_eq!(world.speakers[&11].0.poll_timeout(), Some(epoch() + RETENTION));
+    world.now = epoch() + RETENTION;
+    assert_eq!(world.observe().reached_from(11), [3]);
+    world.now += RETENTION;
+    assert_eq!(world.observe().speakers[&11].1, Table::default());
+}
+
+#[test]
+fn node_that_boots_after_a_move_reaches_both_former_owners() {
+    for (nodes, availability) in [(9, Availability::Ready), (30, Availability::Draining)] {
+        let mut world = World::new(nodes);
+        world.move_to(&[6]).move_to(&[2]).view.members.get_mut(&name(6)).unwrap().availability = availability;
+        world.speakers.insert(4, Default::default());
+        let reached = world.observe().move_to(&[4]).reached_from(4);
+        assert!(reached.contains(&2) && reached.contains(&6), "{reached:?}");
+    }
+}
+
+#[test]
+fn nodes_that_are_dead_or_do_not_forward_are_skipped() {
+    let mut world = World::new(5).with_bgp();
+    assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), (vec![3, 4, 5, 1, 2], false));
+    world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
+    world.taken_out.insert(name(5));
+    assert_eq!(world.observe().path(2, 64), (vec![4, 1, 2], false));
+}
+
+#[test]
+fn last_node_resets_the_connection_if_it_has_no_pod() {
+    assert_eq!(World::new(3).move_to(&[1]).move_to(&[2]).path(2, 64), (vec![1, 2, 1], true));
+}
+
+#[test]
+fn annotation_and_the_api_server_get_no_rule() {
+    let changes: [fn(&mut View); 2] = [
+        |view| Arc::make_mut(&mut view.services[0]).skips_relay = true,
+        |view| Arc::make_mut(&mut view.configuration).settings.api_server = Some(view.services[0].name.clone()),
+    ];
+    for change in changes {
+        let mut world = World::new(3);
+        change(&mut world.move_to(&[1]).move_to(&[2]).view);
+        assert!(world.observe().speakers.values().all(|(_, table)| table.chains.is_empty()));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    /// A node with an empty list has no table, like one of an earlier release.
+    #[test]
+    fn segment_takes_at_most_eight_hops_whatever_each_node_believes(
+        beliefs in prop::collection::vec(prop::collection::vec(1..=12u8, 0..12), 12),
+    ) {
+        let mut world = World::new(12);
+        for (node, list) in (1..).zip(beliefs) {
+            let mut own = World::new(12).with_bgp();
+            own.speakers.retain(|other, _| *other == node);
+            world.speakers.append(&mut own.move_to(&list).speakers);
+        }
+        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).0.len() <= 8)));
+    }
+}
