@@ -26,7 +26,7 @@ PART ?=
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := plan allocator latency addresses layer2 cilium bgp failover control-plane api-server many backlog large simulation
+BENCH_AREAS := plan allocator latency addresses layer2 cilium bgp connections failover control-plane api-server many backlog large simulation
 # The areas and parts that measure the README's rows.
 HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts latency:address many:relists
 BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
@@ -45,11 +45,13 @@ NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deletin
   frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules:: \
   reachability::healthy::
 # Cilium routes replies and translates a node's own connections before nftables sees them. So `gateways` cannot work, and
-# node rules cannot avoid a dead API server. `lbstack status` reports both.
+# node rules can neither avoid a dead API server nor keep connections. `lbstack status` reports all three.
 # Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
-CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy
+CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy \
+  --skip node_rules::connections::
 CILIUM_API_SERVER_TESTS := kubectl_works_after api_server::node_rules:: --skip nodes_reach_a_ready_server
-CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path reachability::healthy::
+CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path reachability::healthy:: \
+  node_rules_relay_nothing
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo

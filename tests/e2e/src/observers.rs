@@ -7,8 +7,10 @@ pub mod allocations;
 pub mod audit;
 pub mod checker;
 pub mod collector;
+pub mod connections;
 pub mod probe;
 pub mod recorder;
+pub mod transfer;
 pub mod watches;
 
 #[cfg(test)]

@@ -11,6 +11,8 @@ use e2e::cluster::cilium::COMPILE_TIMEOUT;
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::checker::Span;
+use e2e::observers::connections::{Connections, State};
+use e2e::platform::served::Served;
 use e2e::platform::served::probes::{Probes, url};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED, REACHABLE};
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, spec, workload};
@@ -25,6 +27,7 @@ const TESTS: &[(&str, Test)] = &[
     ("long::agents_change_nothing_outside_their_nodes", isolation),
     ("long::services_keep_their_addresses_in_the_move_from_l2_announcements", move_in),
     ("long::policy_that_admits_only_clients_takes_no_node_out", client_policy),
+    ("long::node_rules_relay_nothing_and_status_says_so", no_relaying),
 ];
 
 const APPS: &str = "apps";
@@ -145,4 +148,32 @@ fn client_policy(lab: &Lab) -> Result<()> {
         ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{report}");
         platform.ensure_not_degraded()
     })
+}
+
+/// Cilium alone decides which connections survive the move, so the test only logs that for docs/cilium.md.
+fn no_relaying(lab: &Lab) -> Result<()> {
+    /// A speaker that counts connections does so twice in this time.
+    const TWO_COUNTS: Duration = Duration::from_secs(5);
+    let platform = crate::node_rules::cluster::prepare(lab)?;
+    let served = Served::dual_stack(&platform)?;
+    until("`status` to say that the rule is off", DEFAULT_TIMEOUT, || {
+        platform.shows(&["status"], &["open connections are not kept"])
+    })?;
+    let open = || Connections::open(lab.client().netns(), served.addresses(), 30);
+    // Node b runs one of the pods, and node c runs none.
+    for (is_draining, owner) in [(true, "b"), (false, "c")] {
+        let mut held = open()?;
+        held.check().ensure_all(State::Working)?;
+        platform.set_draining("c", is_draining)?;
+        served.wait_owner_is(owner, DEFAULT_TIMEOUT)?;
+        lab.log(format_args!("move to node {owner}: {}", held.check()));
+        for (address, node) in served.addresses().iter().flat_map(|address| [(*address, "a"), (*address, "b")]) {
+            let counts = held.counts(|it| it.address == address && it.node == node);
+            lab.log(format_args!("move to node {owner}, {address}, pod on node {node}: {counts}"));
+        }
+        sleep(TWO_COUNTS);
+        platform.ensure_no_relaying()?;
+        platform.wait_open_connections("c", None)?;
+    }
+    open()?.check().ensure_all(State::Working)
 }

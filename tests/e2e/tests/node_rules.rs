@@ -5,12 +5,18 @@ use e2e::lab::LabOptions;
 
 mod addresses;
 pub(crate) mod cluster;
+mod connections;
 mod lifecycle;
 mod packets;
 mod return_path;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "node_rules",
-    areas: &[("addresses", addresses::TESTS), ("return_path", return_path::TESTS), ("lifecycle", lifecycle::TESTS)],
+    areas: &[
+        ("addresses", addresses::TESTS),
+        ("connections", connections::TESTS),
+        ("return_path", return_path::TESTS),
+        ("lifecycle", lifecycle::TESTS),
+    ],
     lab: || LabOptions { tool_sets: e2e::network::router::TOOLS, ..LabOptions::default() },
 };

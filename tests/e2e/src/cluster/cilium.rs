@@ -39,6 +39,7 @@ const VXLAN: &[(&str, &str)] = &[("default-lb-service-ipam", "none")];
 /// With masquerading in BPF, packets to and from pods bypass netfilter.
 const DSR: &[(&str, &str)] = &[
     ("bpf-lb-mode", "dsr"),
+    ("bpf-lb-algorithm", "maglev"),
     ("routing-mode", "native"),
     ("auto-direct-node-routes", "true"),
     ("ipv4-native-routing-cidr", POD_RANGES[0]),

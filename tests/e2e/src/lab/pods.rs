@@ -13,6 +13,8 @@ use nix::unistd::Pid;
 use super::Lab;
 use crate::cluster::node::Node;
 use crate::faults::status;
+use crate::network::netns::Netns;
+use crate::system::command;
 
 /// A process of a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +74,23 @@ impl Lab {
             .collect();
         ensure!(!processes.is_empty(), "pod {namespace}/{pod} has no process {program}");
         Ok(processes)
+    }
+
+    /// Returns the network namespace of each pod in a Kubernetes namespace.
+    ///
+    /// # Errors
+    /// A pod does not run podinfo.
+    pub fn workload_netns(&self, namespace: &str) -> Result<Vec<Netns>> {
+        let names = self.kubectl(&["get", "pods", "-n", namespace, "-o", "jsonpath={.items[*].metadata.name}"])?;
+        let attach = |name: &str| {
+            let process = self.pod_processes(namespace, name, "podinfo")?.pop().context("no process")?;
+            command::run("ip", &["netns", "attach", name, &process.pid.to_string()])?;
+            let node = self.kubectl(&["get", "pod", "-n", namespace, name, "-o", "jsonpath={.spec.nodeName}"])?;
+            let netns = Netns::open(name)?.on_node(&self.node(node.trim())?.netns()?);
+            // The handle outlives the name.
+            netns.clone().delete().map(|()| netns)
+        };
+        names.split_whitespace().map(attach).collect()
     }
 
     /// Sends a signal to a node component, such as `kube-proxy`, on every running node.

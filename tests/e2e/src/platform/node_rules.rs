@@ -1,8 +1,13 @@
-//! Helpers for `spec.nodeRules`: allow it in the install, and wait for the nodes' tables.
+//! Helpers for `spec.nodeRules`: allow it in the install, wait for the nodes' tables, and drain a node.
+
+use std::net::IpAddr;
 
 use anyhow::{Context, Result, ensure};
+use crds::names::annotation::{DRAIN, KEEP_CONNECTIONS};
+use serde_json::json;
 
-use super::{DEFAULT_TIMEOUT, Platform};
+use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
+use crate::cluster::node::Node;
 use crate::system::tools::repository;
 use crate::wait::until;
 
@@ -25,12 +30,82 @@ impl Platform<'_> {
         until("the tables of the current speakers", DEFAULT_TIMEOUT, || {
             self.wait_speakers()?;
             self.lab.all_nodes().iter().try_for_each(|node| {
-                let tables = node.netns()?.run("nft", &["list", "tables", "inet"])?;
-                let ours: Vec<_> = tables.split_whitespace().filter(|word| word.starts_with("lbstack")).collect();
+                let (ours, relays) = (tables(node, "inet")?, relay_tables(node)?);
                 let wanted = Vec::from_iter(are_wanted.then(|| self.speaker_pod(node.name())).transpose()?);
-                ensure!(ours == wanted, "node {} has the tables {ours:?}", node.name());
+                let is_current = ours == wanted && relays.iter().all(|table| wanted.contains(table));
+                ensure!(is_current, "node {} has the tables {ours:?}, and {relays:?} for relaying", node.name());
                 Ok(())
             })
         })
     }
+
+    /// Waits until a node relays the unknown segments for all of these addresses.
+    ///
+    /// # Errors
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_relaying(&self, node: &str, addresses: &[IpAddr]) -> Result<()> {
+        until(&format!("node {node} to relay {addresses:?}"), DEFAULT_TIMEOUT, || {
+            let (netns, pod) = (self.lab.node(node)?.netns()?, self.speaker_pod(node)?);
+            addresses.iter().try_for_each(|address| {
+                let table = netns.run("nft", &["list", "table", if address.is_ipv4() { "ip" } else { "ip6" }, &pod])?;
+                let sets = table.split("set relay_").skip(1).filter_map(|set| set.split('}').next());
+                let mut words = sets.flat_map(|set| set.split([' ', ',', '\t', '\n']));
+                ensure!(words.any(|word| word.parse::<IpAddr>() == Ok(*address)), "{table}");
+                Ok(())
+            })
+        })
+    }
+
+    /// Checks that no node has a table for relaying.
+    ///
+    /// # Errors
+    /// A node has one.
+    pub fn ensure_no_relaying(&self) -> Result<()> {
+        self.lab.all_nodes().iter().try_for_each(|node| {
+            let tables = relay_tables(node)?;
+            ensure!(tables.is_empty(), "node {} has the tables {tables:?}", node.name());
+            Ok(())
+        })
+    }
+
+    /// Sets or removes the annotation that turns relaying off for a Service.
+    ///
+    /// # Errors
+    /// kubectl fails.
+    pub fn keep_connections(&self, (namespace, service): (&str, &str), are_kept: bool) -> Result<()> {
+        let change = format!("{KEEP_CONNECTIONS}{}", if are_kept { "-" } else { "=false" });
+        self.lab.kubectl(&["annotate", "service", "-n", namespace, service, &change]).map(drop)
+    }
+
+    /// Starts or ends the drain of a node, without waiting for its effect.
+    ///
+    /// # Errors
+    /// kubectl fails.
+    pub fn set_draining(&self, node: &str, is_draining: bool) -> Result<()> {
+        let change = format!("{DRAIN}{}", if is_draining { "=true" } else { "-" });
+        self.lab.kubectl(&["annotate", "node", node, &change]).map(drop)
+    }
+
+    /// Waits until a node's `Speaker` has this `status.openConnections`.
+    ///
+    /// # Errors
+    /// [`DEFAULT_TIMEOUT`] expires.
+    pub fn wait_open_connections(&self, node: &str, count: Option<usize>) -> Result<()> {
+        until(&format!("node {node} to report {count:?} open connections"), DEFAULT_TIMEOUT, || {
+            let speaker = self.lab.get_json(&["speaker", "-n", NAMESPACE, node])?;
+            let reported = &speaker["status"]["openConnections"];
+            ensure!(*reported == json!(count), "it reports {reported}");
+            Ok(())
+        })
+    }
+}
+
+/// The names of the speakers' tables of one family.
+fn tables(node: &Node, family: &str) -> Result<Vec<String>> {
+    let listing = node.netns()?.run("nft", &["list", "tables", family])?;
+    Ok(listing.split_whitespace().filter(|word| word.starts_with("lbstack")).map(str::to_owned).collect())
+}
+
+fn relay_tables(node: &Node) -> Result<Vec<String>> {
+    Ok([tables(node, "ip")?, tables(node, "ip6")?].concat())
 }

@@ -28,7 +28,8 @@ pub fn deployment(namespace: &str, name: &str, replicas: u32) -> Value {
                     "containers": [{
                         "name": "podinfo",
                         "image": PODINFO,
-                        "command": ["./podinfo", "--port=9898"],
+                        // The default timeout of 30 s would end held connections and slow transfers.
+                        "command": ["./podinfo", "--port=9898", "--http-server-timeout=30m"],
                         "env": [{"name": "PODINFO_UI_MESSAGE", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
                         "readinessProbe": {"httpGet": {"path": "/readyz", "port": 9898}, "periodSeconds": 1},
                     }],

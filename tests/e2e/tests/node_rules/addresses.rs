@@ -1,4 +1,4 @@
-//! Wrong ports and ping, with layer 2 and BGP.
+//! Wrong ports and ping, with layer 2 and BGP. The short test also holds connections through one move.
 
 use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use e2e::lab::Lab;
 use e2e::network::client::Client;
 use e2e::network::netns::Netns;
 use e2e::network::router::{Frr, Router};
+use e2e::observers::connections::{Connections, State};
 use e2e::platform::served::Served;
 use e2e::platform::served::probes::url;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec};
@@ -20,7 +21,7 @@ use crate::node_rules::cluster::{FRR, create_service, delete_service, patch_serv
 use crate::node_rules::packets::{Ping, ensure_reset, send_datagram};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("address_answers_ping_and_refuses_wrong_ports", layer2),
+    ("address_answers_ping_and_refuses_wrong_ports_and_keeps_connections", layer2),
     ("long::udp_service_gets_its_datagrams", udp_service),
     ("long::routed_datagram_to_a_wrong_port_arrives_once", bgp),
     ("long::ping_stops_with_source_ranges_or_without_endpoints", silence),
@@ -53,7 +54,15 @@ fn ensure_arrives_once(lab: &Lab, client: &Netns, address: IpAddr) -> Result<()>
 fn layer2(lab: &Lab) -> Result<()> {
     let platform = prepare(lab)?;
     let served = Served::dual_stack(&platform)?;
-    served.addresses().iter().try_for_each(|address| ensure_served(lab, lab.client().netns(), *address))
+    served.addresses().iter().try_for_each(|address| ensure_served(lab, lab.client().netns(), *address))?;
+    // Cilium bypasses the rule that keeps connections. Its own suite has a move.
+    if lab.cilium().is_some() {
+        return Ok(());
+    }
+    let (owner, mut held) = (served.wait_owner()?, Connections::open(lab.client().netns(), served.addresses(), 5)?);
+    platform.set_draining(&owner, true)?;
+    served.wait_other_owner(&owner)?;
+    held.check().ensure_all(State::Working)
 }
 
 fn bgp(lab: &Lab) -> Result<()> {

@@ -2,13 +2,12 @@
 
 use std::net::IpAddr;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::gitops::flux::Delivery;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, Platform, STACK, spec, workload};
-use e2e::system::command;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -76,16 +75,7 @@ pub(crate) fn why(lab: &Lab) -> Result<String> {
 
 /// The network namespaces of the shared Service's pods.
 pub(crate) fn pods(lab: &Lab) -> Result<Vec<Netns>> {
-    let names = lab.kubectl(&["get", "pods", "-n", SERVED, "-o", "jsonpath={.items[*].metadata.name}"])?;
-    let attach = |name: &str| {
-        let process = lab.pod_processes(SERVED, name, "podinfo")?.pop().context("no process")?;
-        command::run("ip", &["netns", "attach", name, &process.pid.to_string()])?;
-        let node = lab.kubectl(&["get", "pod", "-n", SERVED, name, "-o", "jsonpath={.spec.nodeName}"])?;
-        let netns = Netns::open(name)?.on_node(&lab.node(node.trim())?.netns()?);
-        // The handle outlives the name.
-        netns.clone().delete().map(|()| netns)
-    };
-    names.split_whitespace().map(attach).collect()
+    lab.workload_netns(SERVED)
 }
 
 /// Waits until the stack is Ready, and its `Degraded` message has all these words. Without words, it must have none.

@@ -30,7 +30,8 @@ fn stale_copies(lab: &Lab) -> Result<()> {
     node.power_off()?;
     node.boot_without_joining(&e2e::cluster::image::Images::default())?;
     let saved = format!(
-        "table inet {pod} {{ chain stale {{}}; }}; table netdev lbstack-speaker-stale {{}}; table inet firewall {{}}"
+        "table inet {pod} {{ chain stale {{}}; }}; table netdev lbstack-speaker-stale {{}}; table inet firewall {{}}; \
+         table ip {pod} {{ chain stale {{}}; }}; table ip6 lbstack-speaker-stale {{}}"
     );
     node.netns()?.run("nft", &[&saved])?;
     node.join()?;

@@ -20,6 +20,7 @@ mod addresses;
 mod api_server;
 mod backlog;
 mod bgp;
+mod connections;
 mod control_plane;
 mod cut_off;
 mod fast_failover;

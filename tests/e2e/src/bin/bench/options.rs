@@ -9,12 +9,15 @@ use e2e::lab::LabOptions;
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{addresses, api_server, backlog, bgp, control_plane, cut_off, fast_failover, large, latency, layer2, many};
+use crate::{
+    addresses, api_server, backlog, bgp, connections, control_plane, cut_off, fast_failover, large, latency, layer2,
+    many,
+};
 
 /// The rounds of a run whose figures are published.
 pub(crate) const ROUNDS: usize = 5;
 
-const AREAS: [&Area; 11] = [
+const AREAS: [&Area; 12] = [
     &latency::AREA,
     &addresses::AREA,
     &backlog::AREA,
@@ -22,6 +25,7 @@ const AREAS: [&Area; 11] = [
     &layer2::ON_CILIUM,
     &many::AREA,
     &bgp::AREA,
+    &connections::AREA,
     &fast_failover::AREA,
     &api_server::AREA,
     &control_plane::AREA,

@@ -8,11 +8,12 @@ const FAILOVER: &[Target] = &[Median(450.0)];
 const ONE_SECOND: &[Target] = &[Worst(1_000.0)];
 
 /// The tables, by their names in the page.
-pub(crate) const TABLES: [(&str, &[Row]); 10] = [
+pub(crate) const TABLES: [(&str, &[Row]); 11] = [
     ("layer2", LAYER2),
     ("moves", MOVES),
     ("replies", REPLIES),
     ("bgp", BGP),
+    ("connections", CONNECTIONS),
     ("fast-failover", FAST_FAILOVER),
     ("control-plane", CONTROL_PLANE),
     ("api-server", API_SERVER),
@@ -91,6 +92,22 @@ const BGP: &[Row] = &[
     ("the same, compared with BIRD sending them", "announce_10k_ms/announce_10k_bird_ms", &[Median(1.0)]),
     ("a speaker's memory with 10,000 prefixes and 16 peers", "bgp_speaker_mib", &[Worst(40.0)]),
     ("its peak", "bgp_speaker_peak_mib", &[]),
+];
+
+const CONNECTIONS: &[Row] = &[
+    ("a direct upload without the rule", "no_relay_throughput_mbit", &[]),
+    ("a direct upload with the rule", "direct_throughput_mbit", &[]),
+    (
+        "a direct upload with the rule, compared with none",
+        "direct_throughput_mbit/no_relay_throughput_mbit",
+        &[AtLeast(0.97)],
+    ),
+    ("a relayed upload", "relayed_throughput_mbit", &[]),
+    (
+        "a relayed upload, compared with a direct one without the rule",
+        "relayed_throughput_mbit/no_relay_throughput_mbit",
+        &[],
+    ),
 ];
 
 const FAST_FAILOVER: &[Row] = &[

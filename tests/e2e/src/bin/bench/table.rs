@@ -3,12 +3,13 @@
 use crate::results::{Results, quantile};
 
 /// The end of a series' name, and the unit that it stands for.
-const UNITS: [(&str, &str); 7] = [
+const UNITS: [(&str, &str); 8] = [
     ("_us", " µs"),
     ("_ms", " ms"),
     ("_s", " s"),
     ("_kb", " kB"),
     ("_mib", " MiB"),
+    ("_mbit", " Mbit/s"),
     ("_percent", " %"),
     ("_ratio", " ×"),
 ];

@@ -1,4 +1,4 @@
-//! `make demo`: installs lbstack in the lab with one commit, then shows layer 2, BGP and failover.
+//! `make demo`: installs lbstack in the lab with one commit, then shows layer 2, a drain, BGP and failover.
 //!
 //! Each line after a `$` runs exactly as shown. Every step checks its result, and the first failure ends the demo. The
 //! measured figures go to `target/demo/report.json`.
@@ -8,9 +8,11 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
+use crds::names::annotation::DRAIN;
 use e2e::gitops::flux::Delivery;
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::Mark;
+use e2e::observers::transfer::{self, Direction, Transfer};
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::service::FirstAnswer;
 use e2e::platform::{
@@ -31,9 +33,12 @@ use steps::Steps;
 /// The namespace and the Kustomization of the demonstration's workload.
 const SHOP: &str = "shop";
 
-/// The lab's usual stack, guarded and with both switches of `fastFailover` on.
+/// The lab's usual stack, guarded, with node rules and with both switches of `fastFailover` on.
 fn stack() -> String {
-    STACK.replace("spec:\n", "spec:\n  rollout: Guarded\n  fastFailover: {pods: true, routes: true}\n")
+    STACK.replace(
+        "spec:\n",
+        "spec:\n  rollout: Guarded\n  nodeRules: true\n  fastFailover: {pods: true, routes: true}\n",
+    )
 }
 
 fn main() -> ExitCode {
@@ -69,6 +74,7 @@ fn chapters(lab: &Lab, narrator: &mut Narrator<'_>, mark: Mark) -> Result<()> {
     pages_from_all_pods(&platform, narrator, &address)?;
     status_and_why(narrator, &address)?;
     another_service(&platform, narrator)?;
+    drain(&platform, narrator, &address)?;
     power_cut(&platform, narrator, &address)?;
     bgp::chapters(&platform, narrator)?;
     lab.verify(mark)?;
@@ -95,8 +101,9 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
 fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()> {
     narrator.title("One commit with two files installs the load balancer");
     let git = platform.gitops.git();
-    let kustomization =
-        format!("{KUSTOMIZATION_FILE}components:\n  - ../../mirrors/lbstack/components/fast-failover\n");
+    let components =
+        ["fast-failover", "node-rules"].map(|name| format!("  - ../../mirrors/lbstack/components/{name}\n"));
+    let kustomization = format!("{KUSTOMIZATION_FILE}components:\n{}", components.concat());
     let files =
         [(format!("{DIRECTORY}/kustomization.yaml"), kustomization), (format!("{DIRECTORY}/stack.yaml"), stack())];
     let named: Vec<_> = files.iter().map(|(path, text)| (path.as_str(), Some(text.as_str()))).collect();
@@ -184,6 +191,25 @@ fn another_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
         declared.changes.insert(format!("{SHOP}/second"));
     });
     platform.delete_service(SHOP, "second")
+}
+
+fn drain(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
+    platform.wait_node_rules(true)?;
+    let owner = platform.wait_owner(address, DEFAULT_TIMEOUT)?;
+    narrator.title(&format!("A download continues while node {owner}, which answers for {address}, is drained"));
+    let download = Transfer::start(platform.lab.client().netns(), address.parse()?, Direction::Download)?;
+    narrator.print(&format!("The client has started a slow download of {} kB.", transfer::SIZE / 1_000));
+    narrator.run(&format!("kubectl annotate node {owner} {DRAIN}=true"))?;
+    let successor = platform.wait_other_owner(address, &owner)?;
+    narrator.print(&format!("Node {successor} answers now, and relays the client's segments to node {owner}."));
+    platform.wait_open_connections(&owner, Some(1))?;
+    narrator.expect("lbstack status | grep 'open connection'", &["1 open connection"])?;
+    let rest = download.finish()?;
+    narrator.print(&format!("The remaining {} kB have arrived, and every byte is correct.", rest / 1_000));
+    narrator
+        .run(&format!("kubectl -n {NAMESPACE} wait speaker/{owner} --for=jsonpath='{{.status.openConnections}}'=0"))?;
+    narrator.run(&format!("kubectl annotate node {owner} {DRAIN}-"))?;
+    platform.wait_other_owner(address, &successor).map(drop)
 }
 
 fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
