@@ -110,7 +110,7 @@ pub struct SpeakerStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suspect_settings: Vec<String>,
     /// The number of clients' TCP connections that still pass through this node while it is drained. It needs
-    /// `nodeRules`. It is absent instead of 0 for as long as the node announces an address.
+    /// `nodeRules`. It is absent instead of 0 for as long as the node announces an address whose connections are kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_connections: Option<u32>,
 }

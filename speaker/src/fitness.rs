@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use futures::{FutureExt as _, StreamExt as _};
 use runtime::deadline::sleep_until;
 use speaker_core::eligibility::{Arrivals, Arriving};
 use speaker_core::fitness::{AgentPorts, Check, Fitness, Signals, Verdict};
@@ -28,6 +28,8 @@ mod health_ports;
 pub(crate) mod tests;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The kernel makes the relay's rules wait for kube-proxy's, and no other node may be announcing meanwhile.
+const RELAY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The latest assessment; `None` before the first verdict.
 pub(crate) type Assessments = watch::Receiver<Option<Arc<Assessment>>>;
@@ -53,7 +55,7 @@ pub(crate) struct Health {
 pub(crate) fn start(
     tasks: &mut JoinSet<()>,
     args: &Args,
-    snapshots: Snapshots,
+    mut snapshots: Snapshots,
     links: watch::Receiver<Links>,
     may_announce: oneshot::Receiver<()>,
 ) -> Assessments {
@@ -69,8 +71,12 @@ pub(crate) fn start(
             (checks::proxy(proxy).await, ports)
         }
     };
-    let assessing = run(args.node(), args.pod_name.clone(), snapshots, check, assessments);
-    tasks.spawn(may_announce.then(|_| assessing));
+    let (node, pod) = (args.node(), args.pod_name.clone());
+    tasks.spawn(async move {
+        _ = snapshots.wait_for(Option::is_some).await;
+        _ = time::timeout(RELAY_TIMEOUT, may_announce).await;
+        run(node, pod, snapshots, check, assessments).await;
+    });
     receiver
 }
 

@@ -165,6 +165,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     };
     membership.stop(ending);
     bgp.stop(ending).await?;
+    node_rules::linger(args, ending).await;
     tracing::info!(?ending, "stopped");
     Ok(())
 }

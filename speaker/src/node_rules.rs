@@ -13,8 +13,7 @@ use crds::speaker::Warning;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
-use speaker_core::candidates::Cluster;
-use speaker_core::layer2::election::elect;
+use speaker_core::layer2::election::{Announcements, elect};
 use speaker_core::node_rules::relay::{self, Lists};
 use speaker_core::node_rules::{self as policy, Input, Table, UnusedGateway};
 use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
@@ -26,8 +25,8 @@ use crate::api_server::LocalServer;
 use crate::args::Args;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::observe;
-use crate::cluster::snapshot::Snapshots;
-use crate::handover;
+use crate::cluster::snapshot::{Snapshot, Snapshots};
+use crate::handover::{self, shutdown::Ending};
 use crate::host::alarm::now;
 use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium};
 use crate::layer2::announcer::Decision;
@@ -49,13 +48,16 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
+/// Twice the longest pause.
+const LINGER: Duration = Duration::from_millis(500);
+
 /// Each table with its content, the oldest kernel that has all that it needs, and its modules. The kernel loads them on
 /// demand, but SELinux does not let a container cause that.
 const TABLES: [(TableFamily, Needs); 4] = [
-    (TableFamily::Ip, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv4 and nft_reject_ipv4")),
-    (TableFamily::Ip6, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv6 and nft_reject_ipv6")),
     (TableFamily::Inet, ("the rules", "5.13", "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet and nft_fib_inet")),
     (TableFamily::Netdev, ("the rules for gateways", "5.16", "nft_numgen and nft_fwd_netdev")),
+    (TableFamily::Ip, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv4 and nft_reject_ipv4")),
+    (TableFamily::Ip6, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv6 and nft_reject_ipv6")),
 ];
 type Needs = (&'static str, &'static str, &'static str);
 
@@ -118,6 +120,13 @@ pub(crate) fn start(
     outputs
 }
 
+/// Keeps the rules of a speaker that has left, until the other nodes have stopped relaying through its node.
+pub(crate) async fn linger(args: &Args, ending: Ending) {
+    if args.node_rules && ending != Ending::Superseded {
+        time::sleep(LINGER).await;
+    }
+}
+
 struct Task {
     node: NodeName,
     host_address: Option<IpAddr>,
@@ -143,8 +152,8 @@ impl Task {
             let links = Arc::clone(&self.inputs.links.borrow());
             let mut view = observe::view(&snapshot, &self.node, &links);
             relay::add_running_members(&mut view, &observe::speakers(&snapshot));
-            let [ip, ip6] = self.relay(&observe::cluster(&snapshot, &view, &elect(&view)), &links);
-            self.apply([ip, ip6, Table::default(), Table::default()]).await;
+            let [ip, ip6] = self.relay(&snapshot, &view, &elect(&view), &links);
+            self.apply([Table::default(), Table::default(), ip, ip6]).await;
         }
     }
 
@@ -175,10 +184,16 @@ impl Task {
     }
 
     /// Updates the relay's lists, and returns its tables.
-    fn relay(&self, cluster: &Cluster<'_>, links: &Links) -> [Table; 2] {
-        self.lists.send_modify(|lists| lists.handle_cluster(cluster, now()));
+    fn relay(&self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> [Table; 2] {
+        let (cluster, mut lists) = (observe::cluster(snapshot, view, layer2), self.lists.borrow().clone());
+        lists.handle_cluster(&cluster, now());
         let links = if is_bypassed(links) { Vec::new() } else { real_links(links) };
-        Family::ALL.map(|family| relay::table(cluster, &self.lists.borrow(), &links, family))
+        let tables = Family::ALL.map(|family| relay::table(&cluster, &lists, &links, family));
+        // The state file lacks the Services and nodes that were added while this node was off.
+        if !snapshot.restored {
+            self.lists.send_replace(lists);
+        }
+        tables
     }
 
     /// The rules and the warnings about return paths; `None` before the first decision with a configuration.
@@ -191,7 +206,7 @@ impl Task {
         let links = real_links(&all_links);
         let view = || View { members: decision.members.clone(), ..observe::view(&snapshot, &self.node, &all_links) };
         let view = self.tables.is_some().then(view);
-        let relay = |view| self.relay(&observe::cluster(&snapshot, view, &decision.announcements), &all_links);
+        let relay = |view| self.relay(&snapshot, view, &decision.announcements, &all_links);
         let [ip, ip6] = view.as_ref().map(relay).unwrap_or_default();
         let rules = view.as_ref().map(|view| {
             policy::rules(&Input {
@@ -211,7 +226,7 @@ impl Task {
         let rules = rules.unwrap_or_default();
         let unused = rules.unused_gateways.iter().map(|(why, addresses)| unused_gateway(why).for_addresses(addresses));
         let warnings = unused.chain(notes).collect();
-        Some(([ip, ip6, rules.inet, rules.netdev], warnings))
+        Some(([rules.inet, rules.netdev, ip, ip6], warnings))
     }
 
     /// Writes on a blocking thread: the kernel makes a batch wait for other writers, such as kube-proxy, and the other
@@ -231,7 +246,7 @@ impl Task {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_shutting_down) => return,
         };
-        match failures.last() {
+        match failures.first() {
             _ if failures == self.failures => {}
             Some(failure) => tracing::warn!(error = failure.message, "cannot apply the node rules; retrying"),
             None => tracing::info!("the node rules are applied again"),

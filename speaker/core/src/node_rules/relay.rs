@@ -103,10 +103,16 @@ fn neighbors<'a>(cluster: &Cluster<'a>, link: &Link, family: Family) -> BTreeMap
         let is_neighbor = bound.node != view.node && Family::of(address) == family && link.is_on_link(address);
         let member = view.members.get(&bound.node).filter(|it| is_neighbor && it.liveness.counts());
         let record = member.and_then(|it| it.record.as_ref()).filter(|_| !cluster.taken_out.contains(&bound.node));
-        let mut interfaces = record.into_iter().flat_map(|it| &it.interfaces);
-        let Some(interface) = interfaces.find(|it| it.carrier && it.name == bound.interface) else { continue };
+        // A record omits the interfaces of `speakers.excludeInterfaces`, which may still carry routed traffic.
+        let Some(record) = record else { continue };
+        let interface = record.interfaces.iter().find(|it| it.name == bound.interface);
+        if interface.is_some_and(|it| !it.carrier) {
+            continue;
+        }
         // The address that gossip uses is never a floating one.
-        if !neighbors.contains_key(&bound.node) || interface.subnets.iter().any(|it| it.addr() == address) {
+        if !neighbors.contains_key(&bound.node)
+            || interface.iter().flat_map(|it| &it.subnets).any(|it| it.addr() == address)
+        {
             neighbors.insert(&bound.node, address);
         }
     }

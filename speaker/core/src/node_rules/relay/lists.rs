@@ -34,12 +34,10 @@ impl List {
         Self(nodes)
     }
 
-    /// A speaker without a predecessor has seen no earlier move. It assumes that every node has connections, or, if a
-    /// segment could not visit them all, the draining ones.
+    /// A speaker without a predecessor has seen no earlier move, so it lists every node, if a segment can visit them all.
     fn assumed(view: &View) -> Self {
         let can_visit_all = view.members.keys().filter(|node| **node != view.node).count() <= MAX_HOPS.into();
-        let members = view.members.iter().filter(|(_, it)| can_visit_all || it.availability == Availability::Draining);
-        Self(members.map(|(node, _)| (node.clone(), None)).collect())
+        Self(view.members.keys().filter(|_| can_visit_all).map(|node| (node.clone(), None)).collect())
     }
 }
 
@@ -49,6 +47,8 @@ pub struct Lists {
     /// Ascending by address; `None` while nothing is known. Equal lists share one allocation.
     entries: Option<Arc<[Entry]>>,
     next_expiry: Option<Instant>,
+    /// Until then, any draining node may have had an address unseen. Only a speaker that could assume nothing needs this.
+    uninformed_until: Option<Instant>,
 }
 
 type Entry = (IpAddr, Arc<List>);
@@ -67,6 +67,11 @@ impl Lists {
         let view = cluster.view;
         let pools = Pools::new(&view.configuration);
         let first = Arc::new(if self.entries.is_none() { List::assumed(view) } else { List::default() });
+        if self.entries.is_none() && first.0.is_empty() {
+            self.uninformed_until = Some(now + RETENTION);
+        }
+        let draining = view.members.iter().filter(|(_, it)| it.availability == Availability::Draining);
+        let draining = draining.filter(|_| self.uninformed_until > Some(now)).map(|(node, _)| node);
         let (mut candidates, mut updated, mut distinct) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         let entries = holdings(&view.services).filter(|holding| is_relayed(view, holding)).filter_map(|holding| {
             let address = holding.address;
@@ -78,7 +83,10 @@ impl Lists {
             let list = updated.entry((Arc::as_ptr(before), coverage, owner, local)).or_insert_with_key(|key| {
                 let candidates: &Vec<_> = candidates.entry(key.1.clone()).or_insert_with(|| key.1.candidates(cluster));
                 let routed = candidates.iter().filter(|it| it.has_session && holding.is_served_on(it.node));
-                let list = before.update(routed.map(|it| it.node).chain(owner), now);
+                // Only a node that takes the address needs them. A rolling reboot would otherwise fill every list.
+                let unseen =
+                    draining.clone().filter(|_| owner == Some(&view.node) && before.0.get(&view.node) != Some(&None));
+                let list = before.update(routed.map(|it| it.node).chain(owner).chain(unseen), now);
                 let list = distinct.get(&list).map_or_else(|| Arc::new(list), Arc::clone);
                 distinct.insert(Arc::clone(&list));
                 list
@@ -119,7 +127,7 @@ impl Lists {
             let list = Arc::new(List(nodes.into_iter().map(|(node, seconds)| (node.into(), until(seconds))).collect()));
             addresses.into_iter().map(move |address| (address, Arc::clone(&list)))
         }));
-        Self { entries: Some(entries.into_iter().collect()), next_expiry: None }
+        Self { entries: Some(entries.into_iter().collect()), ..Self::default() }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, &List)> {
