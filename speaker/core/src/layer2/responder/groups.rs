@@ -7,8 +7,12 @@
 //! outputs, so that a takeover of thousands of addresses does not delay announcements and replies. A host whose
 //! solicitation arrives before the join retries. A join and a leave of the same group cancel out, so at most one change
 //! per group is pending.
+//!
+//! Some cards receive nothing for a second after their multicast filter changes, so that the node is declared dead and
+//! releases its addresses. Leaving their groups and joining them again would repeat that forever. An unused group is
+//! therefore left only after [`RETENTION`], and only together with a join, which changes the filter anyway.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
@@ -19,12 +23,20 @@ use crate::layer2::ndp;
 const BATCH: usize = 32;
 /// Minimum time between batches.
 const SPACING: Duration = Duration::from_millis(1);
+/// Minimum time for which an unused group stays joined. It outlasts a hold-down or another node's reboot.
+pub(super) const RETENTION: Duration = Duration::from_mins(10);
 
 /// The needed groups, and the changes that the driver has not received yet.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     /// The number of addresses in each group. Addresses that end in the same three bytes share one.
     needed: BTreeMap<Ipv6Addr, usize>,
+    /// The joined groups that lost their last address since the last [`Self::grant`].
+    released: BTreeSet<Ipv6Addr>,
+    /// The other joined groups without an address, each with the end of its retention.
+    retained: BTreeMap<Ipv6Addr, Instant>,
+    /// Whether a join was queued since the last [`Self::grant`].
+    is_joining: bool,
     changed: BTreeMap<Ipv6Addr, Change>,
     /// How many changes remain in the current batch.
     granted: usize,
@@ -44,8 +56,12 @@ impl Groups {
         for group in groups(address) {
             let needed = self.needed.entry(group).or_default();
             *needed += 1;
-            if *needed == 1 {
-                self.change(group, Change::Join);
+            if *needed == 1 && !self.released.remove(&group) && self.retained.remove(&group).is_none() {
+                self.is_joining = true;
+                // A group whose leave is still pending was never left.
+                if self.changed.remove(&group).is_none() {
+                    self.changed.insert(group, Change::Join);
+                }
             }
         }
     }
@@ -57,13 +73,21 @@ impl Groups {
             *needed -= 1;
             if *needed == 0 {
                 self.needed.remove(&group);
-                self.change(group, Change::Leave);
+                // A group whose join is still pending was never joined.
+                if self.changed.remove(&group).is_none() {
+                    self.released.insert(group);
+                }
             }
         }
     }
 
-    /// Starts a batch if one is due.
+    /// Updates the retained groups, and starts a batch if one is due.
     pub(super) fn grant(&mut self, now: Instant) {
+        self.retained.extend(std::mem::take(&mut self.released).into_iter().map(|group| (group, now + RETENTION)));
+        if std::mem::take(&mut self.is_joining) {
+            let expired = self.retained.extract_if(.., |_, until| *until <= now);
+            self.changed.extend(expired.map(|(group, _)| (group, Change::Leave)));
+        }
         if self.next.is_none_or(|next| next <= now) {
             self.granted = BATCH;
             self.next = (!self.changed.is_empty()).then(|| now + SPACING);
@@ -84,13 +108,6 @@ impl Groups {
             Change::Join => Output::Join { group },
             Change::Leave => Output::Leave { group },
         })
-    }
-
-    fn change(&mut self, group: Ipv6Addr, change: Change) {
-        // A pending change is always the opposite one, so the two cancel out.
-        if self.changed.remove(&group).is_none() {
-            self.changed.insert(group, change);
-        }
     }
 }
 

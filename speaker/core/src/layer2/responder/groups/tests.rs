@@ -7,7 +7,7 @@ const SAME_GROUP: &str = "2001:db8:1::10";
 const GROUP: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 1, 0xff00, 0x10);
 
 #[test]
-fn the_first_address_of_a_group_joins_it_and_the_last_leaves() {
+fn group_is_joined_once_however_often_its_addresses_come_and_go() {
     let mut groups = Groups::default();
     groups.hold(address(ONE));
     assert_eq!(drain(&mut groups), [join(ndp::ALL_NODES), join(GROUP)]);
@@ -15,7 +15,27 @@ fn the_first_address_of_a_group_joins_it_and_the_last_leaves() {
     groups.release(address(ONE));
     assert_eq!(drain(&mut groups), []);
     groups.release(address(SAME_GROUP));
-    assert_eq!(drain(&mut groups), [leave(ndp::ALL_NODES), leave(GROUP)]);
+    assert_eq!(drain(&mut groups), []);
+    groups.hold(address(ONE));
+    assert_eq!(drain(&mut groups), []);
+}
+
+#[test]
+fn unused_group_is_left_with_the_first_join_after_its_retention() {
+    let (mut groups, start) = (Groups::default(), epoch());
+    let changes = |groups: &mut Groups, after| {
+        groups.grant(start + after);
+        Vec::from_iter(std::iter::from_fn(|| groups.pop()))
+    };
+    groups.hold(address(ONE));
+    changes(&mut groups, Duration::ZERO);
+    groups.release(address(ONE));
+    assert_eq!(changes(&mut groups, Duration::ZERO), []);
+    groups.hold(address("2001:db8::11"));
+    assert_eq!(changes(&mut groups, RETENTION / 2), [join("ff02::1:ff00:11".parse().unwrap())]);
+    assert_eq!((changes(&mut groups, RETENTION), groups.next()), (vec![], None), "time alone changes no filter");
+    groups.hold(address("2001:db8::12"));
+    assert_eq!(changes(&mut groups, RETENTION), [leave(GROUP), join("ff02::1:ff00:12".parse().unwrap())]);
 }
 
 #[test]

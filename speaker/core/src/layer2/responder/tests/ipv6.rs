@@ -129,7 +129,7 @@ fn irrelevant_frames_are_dropped_with_a_reason() {
 }
 
 #[test]
-fn groups_are_joined_after_the_first_announcements_and_left_with_the_last_address() {
+fn groups_are_joined_after_the_first_announcements_and_outlast_their_addresses() {
     let mut responder = Responder::new(OURS, 1);
     let now = epoch();
     responder.handle_members(&members(), now);
@@ -141,7 +141,7 @@ fn groups_are_joined_after_the_first_announcements_and_left_with_the_last_addres
     responder.handle_frame(&announces(LOW, SIX.into()), now);
     assert_eq!(drain(&mut responder), [Output::Yielded { address: SIX.into(), to: LOW }]);
     responder.handle_wanted(&want(&[ONE.into()], &[SIX.into()]), now);
-    assert_eq!(drain(&mut responder), [Output::Leave { group: ALL_NODES }, Output::Leave { group: GROUP }]);
+    assert_eq!(drain(&mut responder), []);
 }
 
 #[test]
@@ -150,6 +150,8 @@ fn a_group_is_kept_while_an_address_is_handed_over() {
     responder.handle_wanted(&want(&[], &[SIX.into()]), now);
     assert_eq!(drain(&mut responder), []);
     responder.handle_timeout(now + HAND_OVER_LIMIT);
+    assert_eq!(drain(&mut responder), [Output::HandedOver { address: SIX.into(), to: None }]);
+    responder.handle_wanted(&want(&[SEVEN.into()], &[]), now + HAND_OVER_LIMIT + groups::RETENTION);
     assert!(drain(&mut responder).contains(&Output::Leave { group: GROUP }));
 }
 

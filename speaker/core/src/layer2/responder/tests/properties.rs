@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::layer2::ndp;
 use crate::testing::{advertisement, solicitation};
 
 /// Anything that can happen to a responder. Numbers stand for addresses: see [`address`].
@@ -161,7 +162,13 @@ proptest! {
         for output in drain(&mut responder) {
             model.check(output)?;
         }
-        prop_assert!(model.groups.is_empty(), "{:?}", model.groups);
+        // The next join leaves all unused groups. A leaving responder takes no address, so the test holds one itself.
+        responder.addresses.groups.hold(SEVEN.into());
+        responder.handle_timeout(now + groups::RETENTION);
+        for output in drain(&mut responder) {
+            model.check(output)?;
+        }
+        prop_assert_eq!(model.groups, BTreeSet::from([ndp::ALL_NODES, ndp::solicited_node(SEVEN)]));
     }
 
     #[test]

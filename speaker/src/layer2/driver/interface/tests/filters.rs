@@ -18,13 +18,17 @@ async fn an_ipv6_address_is_announced_and_answered_and_its_group_is_joined() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn group_of_a_released_address_is_left() {
+async fn group_of_a_released_address_is_left_with_a_much_later_join() {
     let mut world = World::start();
     world.want(&["192.0.2.100", "2001:db8::100"]);
     world.settle().await;
     world.want(&["192.0.2.100"]);
     world.settle().await;
-    assert!(world.groups().is_empty());
+    assert_eq!(world.groups(), [ALL_NODES, GROUP]);
+    time::advance(Duration::from_hours(1)).await;
+    world.want(&["192.0.2.100", "2001:db8::101"]);
+    world.settle().await;
+    assert_eq!(world.groups(), [ALL_NODES, Ipv6Addr::new(0xff02, 0, 0, 0, 0, 1, 0xff00, 0x101)]);
 }
 
 #[tokio::test(start_paused = true)]
