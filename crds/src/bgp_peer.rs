@@ -92,7 +92,7 @@ pub struct BGPPeerSpec {
     /// Allows an external router to be more than one hop away. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ebgp_multi_hop: Option<bool>,
-    /// The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none.
+    /// The VRF device that the sessions are bound to. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vrf: Option<String>,
     /// Sends both IPv4 and IPv6 routes over this session. Default: false, which sends only the family of the router's

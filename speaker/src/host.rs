@@ -11,9 +11,10 @@ pub(crate) mod packet_socket;
 pub(crate) mod preflight;
 pub(crate) mod readable;
 pub(crate) mod router_discovery;
-mod routes;
+pub(crate) mod routes;
 pub(crate) mod settings;
 pub(crate) mod socket_options;
+pub(crate) mod vrf;
 
 use std::net::IpAddr;
 use std::sync::Arc;

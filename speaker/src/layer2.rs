@@ -98,6 +98,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
     };
     let channels = membership::Channels {
         input: outputs.membership_config.subscribe(),
+        links: setup.host.links.clone(),
         beats: outputs.beats.subscribe(),
         state: watch::Sender::default(),
         inherited: watch::Sender::default(),

@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::handover::layer2::{Answer, Connection, HandoverState, Listener};
 use crate::host::alarm::{Alarm, now};
+use crate::host::links::{Link, Links};
 use crate::med_counter::SharedCounter;
 
 mod events;
@@ -68,6 +69,7 @@ pub(crate) struct Driver {
 /// The driver's ends of its channels.
 pub(crate) struct Channels {
     pub(crate) input: watch::Receiver<Option<Arc<MembershipInput>>>,
+    pub(crate) links: watch::Receiver<Links>,
     /// When the announcer last showed that it is running.
     pub(crate) beats: watch::Receiver<Instant>,
     pub(crate) state: watch::Sender<MembershipState>,
@@ -146,6 +148,7 @@ impl Driver {
             admitted: false,
             _predecessor: predecessor,
         };
+        running.follow_vrfs();
         running.drain();
         running
     }
@@ -343,6 +346,7 @@ impl Running<'_> {
                         return Ended::Unneeded;
                     }
                 }
+                Ok(()) = self.driver.channels.links.changed() => self.follow_vrfs(),
                 _ = reload_keys.tick() => self.reload_keys(),
                 () = self.alarm.rings() => {
                     self.check_own_stall(timeout);
@@ -404,7 +408,16 @@ impl Running<'_> {
     fn handle_input(&mut self) -> bool {
         let Some(input) = self.driver.channels.input.borrow_and_update().clone() else { return true };
         self.driver.apply(&input, &mut self.membership);
+        self.follow_vrfs();
         input.is_needed
+    }
+
+    /// Opens the port in the VRFs of the interfaces in this node's record. Other members know no other interface.
+    fn follow_vrfs(&mut self) {
+        let Some(input) = self.driver.channels.input.borrow().clone() else { return };
+        let links = Arc::clone(&self.driver.channels.links.borrow_and_update());
+        let is_published = |link: &Link| input.facts.interfaces.iter().any(|it| it.name.as_str() == link.name);
+        self.port.set_links(&Vec::from_iter(links.iter().filter(|link| link.vrf.is_none() || is_published(link))));
     }
 
     fn reload_keys(&mut self) {

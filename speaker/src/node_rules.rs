@@ -272,6 +272,7 @@ fn link(link: &Link) -> policy::Link {
         interface: observe::interface(link),
         index: link.index,
         mtu: link.mtu,
+        vrf: link.vrf.as_deref().map(Into::into),
         default_routes: default_routes.map(|route| Family::of(route.addr())).collect(),
     }
 }

@@ -119,16 +119,17 @@ impl Task {
     }
 
     fn send(&mut self, path: &Path, mut segment: Segment) -> io::Result<()> {
-        let link = self.links.borrow().iter().find(|link| link.name == path.interface.as_str()).map(|link| link.index);
+        let links = Arc::clone(&self.links.borrow());
+        let link = links.iter().find(|link| link.name == path.interface.as_str()).ok_or(io::ErrorKind::NetworkDown)?;
         let family = Family::of(path.source);
         let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::open(family), Ok)?;
         let socket = self.sockets.entry(family).or_insert(socket);
         if segment.kind == Kind::Syn {
-            let (reservation, source) = reserve_port(path.source)?;
+            let (reservation, source) = reserve_port(path.source, link.vrf.as_deref())?;
             self.ports.push_back((Instant::now(), reservation));
             segment.source = source;
         }
-        socket.send(&segment.encode(), link.ok_or(io::ErrorKind::NetworkDown)?, path.mac)
+        socket.send(&segment.encode(), link.index, path.mac)
     }
 }
 

@@ -70,6 +70,8 @@ pub(crate) fn link(byte: u8) -> Link {
         mac: Mac([2, 0, 0, 0, 0, byte]),
         mtu: 1500,
         can_answer: true,
+        is_bond_port: false,
+        vrf: None,
         carrier: true,
         addresses: vec![format!("192.0.2.{byte}/24").parse().unwrap()],
         subnets: vec!["192.0.2.0/24".parse().unwrap()],

@@ -19,7 +19,7 @@ use ipnet::IpNet;
 use crate::bgp::{Family, routes};
 use crate::eligibility::{Holding, Pools, covers, holdings};
 use crate::layer2::election::Announcements;
-use crate::view::{Configuration, Interface, Labels, NodeAddresses, Pool, Service};
+use crate::view::{Configuration, Interface, InterfaceName, Labels, NodeAddresses, Pool, Service};
 
 mod api_server;
 pub mod relay;
@@ -65,9 +65,15 @@ pub struct Link {
     pub mtu: u32,
     /// The families in which a default route of any table leaves through it.
     pub default_routes: Vec<Family>,
+    /// Its VRF device; `None` in the default VRF.
+    pub vrf: Option<InterfaceName>,
 }
 
 impl Link {
+    fn address(&self, family: Family) -> Option<IpAddr> {
+        self.interface.subnets.iter().map(IpNet::addr).find(|address| Family::of(*address) == family)
+    }
+
     fn is_on_link(&self, address: IpAddr) -> bool {
         self.interface.subnets.iter().any(|subnet| subnet.contains(&address))
     }
@@ -130,10 +136,11 @@ impl Input<'_> {
         layer2.max(self.route(address).map(|decision| decision.peers.is_ok() || decision.has_other_node))
     }
 
-    /// An address of this node, to which packets can be redirected.
+    /// An address of this node in the default VRF, to which packets can be redirected.
     fn own_address(&self, family: Family) -> Option<IpAddr> {
         let (first, rest): (Vec<_>, Vec<_>) = self.links.iter().partition(|link| link.interface.default_route);
-        let bound = first.into_iter().chain(rest).flat_map(|link| &link.interface.subnets).map(IpNet::addr);
+        let bound =
+            first.into_iter().chain(rest).filter(|link| link.vrf.is_none()).filter_map(|link| link.address(family));
         self.host_address.into_iter().chain(bound).find(|address| Family::of(*address) == family)
     }
 }
@@ -163,6 +170,13 @@ fn answer_pings(table: &mut Table, input: &Input<'_>) {
         for chain in [Chain::Prerouting, Chain::Output] {
             table.append(chain, Rule::new(ping(silent), Action::HostUnreachable));
         }
+        // An address is local only in its own VRF.
+        for link in input.links.iter().filter(|link| link.vrf.is_some()) {
+            let mut in_vrf = std::iter::once(link).chain(input.links.iter().filter(|it| it.vrf == link.vrf));
+            let Some(own) = in_vrf.find_map(|it| it.address(family)) else { continue };
+            let matches = [[Match::ArrivedOn(link.interface.name.clone())].as_slice(), &ping(held)].concat();
+            table.append(Chain::PreroutingNat, Rule::new(matches, Action::Translate(own)));
+        }
         let Some(own) = input.own_address(family) else { continue };
         for chain in [Chain::PreroutingNat, Chain::OutputNat] {
             table.append(chain, Rule::new(ping(held), Action::Translate(own)));
@@ -184,9 +198,11 @@ fn aggregates_of(input: &Input<'_>, pool: &Pool, holding: &Holding<'_>) -> impl 
 fn refuse_aggregates(table: &mut Table, input: &Input<'_>, aggregates: &BTreeSet<IpNet>) {
     let insert = |aggregate: &IpNet| table.insert(Content::Aggregates(aggregate.prefix_len()), aggregate.addr());
     let sets: BTreeSet<_> = aggregates.iter().map(insert).collect();
+    // At the forward hook, the VRF device has replaced the interface on which a packet arrived.
+    let devices: BTreeSet<_> = input.links.iter().map(|it| it.vrf.as_ref().unwrap_or(&it.interface.name)).collect();
     for set in sets {
-        for link in input.links {
-            let matches = [Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set)];
+        for &device in &devices {
+            let matches = [Match::ArrivedOn(device.clone()), Match::DestinationIn(set)];
             table.append(Chain::Forward, Rule::new(matches, Action::Refuse));
         }
     }

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use super::socket::{self, Datagram, Endpoints, Port};
 use crate::handover::transfer::Sockets;
-use crate::host::readable;
+use crate::host::{readable, vrf};
 
 /// How often missing sockets are opened and unused sessions looked for.
 const MAINTENANCE: Duration = Duration::from_secs(1);
@@ -59,10 +59,13 @@ struct Entry {
     unused_since: Option<Instant>,
 }
 
+/// The receiving sockets by port and VRF. A port that is open in any VRF is open in the default VRF too.
+type Ports = BTreeMap<(Port, Option<String>), AsyncFd<UdpSocket>>;
+
 #[derive(Default)]
 pub(super) struct Sessions {
     entries: BTreeMap<Endpoints, Entry>,
-    ports: BTreeMap<Port, AsyncFd<UdpSocket>>,
+    ports: Ports,
     /// The next speaker may be reading the ports.
     shared: bool,
     maintain_at: Option<Instant>,
@@ -93,7 +96,8 @@ impl Sessions {
     pub(super) fn share(&mut self) -> io::Result<Handover> {
         self.shared = true;
         let mut handover = Handover { ports: Vec::new(), sessions: Vec::new() };
-        for (port, socket) in &self.ports {
+        // Release 0.5.0 expects one socket for each port, so the next speaker opens those of the VRFs itself.
+        for ((port, _), socket) in self.ports.iter().filter(|((_, vrf), _)| vrf.is_none()) {
             handover.ports.push((*port, socket.get_ref().try_clone()?.into()));
         }
         for (endpoints, entry) in &self.entries {
@@ -113,8 +117,10 @@ impl Sessions {
         let now = Instant::now();
         // A port that cannot be registered is opened again by the maintenance.
         let ports = handover.ports.into_iter();
-        self.ports.extend(ports.filter_map(|(port, socket)| Some((port, readable::register(socket.into()).ok()?))));
+        self.ports
+            .extend(ports.filter_map(|(port, socket)| Some(((port, None), readable::register(socket.into()).ok()?))));
         for (frozen, sender) in handover.sessions {
+            let _retried = open_port(&mut self.ports, frozen.endpoints.port(), frozen.endpoints.device.as_deref());
             self.entries
                 .insert(frozen.endpoints, Entry::new(Session::resume(frozen.session, now), Some(sender.into())));
         }
@@ -168,10 +174,12 @@ impl Sessions {
     }
 
     fn receive(&mut self) {
-        for (port, socket) in &self.ports {
+        for ((port, vrf), socket) in &self.ports {
             let datagrams = std::iter::from_fn(|| socket::receive(socket.get_ref()).ok());
             for datagram in datagrams.take(BATCH).flatten() {
-                for (endpoints, entry) in &mut self.entries {
+                // Two VRFs may use the same pair of addresses.
+                let is_claimed = self.entries.keys().any(|it| it.device == *vrf && it.carried(&datagram));
+                for (endpoints, entry) in self.entries.iter_mut().filter(|(it, _)| !is_claimed || it.device == *vrf) {
                     let Some(sighting) = entry.classify(endpoints, *port, &datagram) else { continue };
                     entry.diagnosis.handle_sighting(sighting, Instant::now());
                     if let (Sighting::Accepted(_), Some(packet)) = (sighting, &datagram.packet) {
@@ -187,11 +195,14 @@ impl Sessions {
     fn maintain(&mut self, now: Instant) {
         self.entries.retain(|_, entry| entry.retire_if_unused(now));
         let listening = self.entries.iter().filter(|(_, entry)| entry.diagnosis.listens_for_other_mode(now));
-        let other_ports: Vec<_> = listening.map(|(endpoints, _)| endpoints.other_port()).collect();
-        let is_own = |port: &Port| self.entries.keys().any(|endpoints| endpoints.port() == *port);
-        self.ports.retain(|port, _| is_own(port) || other_ports.contains(port));
-        for port in other_ports {
-            let _only_for_the_diagnosis = open_port(&mut self.ports, port);
+        let other_ports: Vec<_> = listening.map(|(it, _)| (it.other_port(), &it.device)).collect();
+        let needed = self.entries.keys().map(|it| (it.port(), &it.device)).chain(other_ports.iter().copied());
+        self.ports.retain(|(port, vrf), socket| {
+            let is_needed = needed.clone().any(|(it, device)| it == *port && (vrf.is_none() || vrf == device));
+            is_needed && !vrf::is_orphaned(socket.get_ref())
+        });
+        for (port, vrf) in other_ports {
+            let _only_for_the_diagnosis = open_port(&mut self.ports, port, vrf.as_deref());
         }
         for (endpoints, entry) in &mut self.entries {
             let problem = open_sockets(&mut self.ports, endpoints, &mut entry.sender).err();
@@ -202,20 +213,25 @@ impl Sessions {
     }
 }
 
-fn open_port(ports: &mut BTreeMap<Port, AsyncFd<UdpSocket>>, port: Port) -> io::Result<()> {
-    if let MapEntry::Vacant(entry) = ports.entry(port) {
-        entry.insert(readable::register(port.open()?)?);
+fn open_port(ports: &mut Ports, port: Port, vrf: Option<&str>) -> io::Result<()> {
+    let key = (port, vrf.map(str::to_owned));
+    if ports.contains_key(&key) {
+        return Ok(());
+    }
+    let default = match ports.entry((port, None)) {
+        MapEntry::Occupied(entry) => entry.into_mut(),
+        MapEntry::Vacant(entry) => entry.insert(readable::register(port.open()?)?),
+    };
+    if let Some(vrf) = vrf {
+        let socket = readable::register(port.open_in(vrf, default.get_ref())?)?;
+        ports.insert(key, socket);
     }
     Ok(())
 }
 
-fn open_sockets(
-    ports: &mut BTreeMap<Port, AsyncFd<UdpSocket>>,
-    endpoints: &Endpoints,
-    sender: &mut Option<UdpSocket>,
-) -> io::Result<()> {
-    open_port(ports, endpoints.port())?;
-    if sender.is_none() {
+fn open_sockets(ports: &mut Ports, endpoints: &Endpoints, sender: &mut Option<UdpSocket>) -> io::Result<()> {
+    open_port(ports, endpoints.port(), endpoints.device.as_deref())?;
+    if sender.as_ref().is_none_or(vrf::is_orphaned) {
         *sender = Some(endpoints.open_sender()?);
     }
     Ok(())
@@ -270,5 +286,27 @@ impl Entry {
             self.session.handle_admin_down(now);
         }
         unused < UNUSED_DROP
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{cable, in_own_network, netlink};
+
+    #[test]
+    fn handover_has_one_socket_for_each_port_and_the_successor_opens_that_of_the_vrf() {
+        in_own_network(|| async {
+            cable(&netlink(), "red", "peer").await;
+            let (local, peer) = ([192, 0, 2, 2].into(), [192, 0, 2, 1].into());
+            let port = Endpoints { local, peer, scope: 0, multihop: false, device: None }.port();
+            let (mut old, mut new) = (Sessions::default(), Sessions::default());
+            open_port(&mut old.ports, port, Some("red")).unwrap();
+            let handover = old.share().unwrap();
+            assert_eq!((old.ports.len(), handover.ports.len()), (2, 1));
+            new.adopt(handover);
+            open_port(&mut new.ports, port, Some("red")).unwrap();
+            assert!(new.ports.keys().eq(old.ports.keys()));
+        });
     }
 }

@@ -1,4 +1,4 @@
-//! The UDP sockets of BFD: one receiving port for each family and mode, and one sending socket for each session.
+//! The UDP sockets of BFD: one receiving port for each family, mode and VRF, and one sending socket for each session.
 
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -7,11 +7,12 @@ use std::os::fd::AsRawFd;
 
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use serde::{Deserialize, Serialize};
-use socket2::Type;
+use socket2::{Socket, Type};
 use speaker_core::bfd::{self, Packet};
 use speaker_core::bgp::Family;
 
 use crate::host::socket_options::{control_socket, socket_address};
+use crate::host::vrf;
 
 /// RFC 5881 §4.
 const SOURCE_PORTS: RangeInclusive<u16> = 49152..=65535;
@@ -24,7 +25,7 @@ pub(crate) struct Endpoints {
     /// The interface index, if the addresses are link-local.
     pub(crate) scope: u32,
     pub(crate) multihop: bool,
-    /// The device to send from.
+    /// The VRF.
     pub(crate) device: Option<String>,
 }
 
@@ -70,14 +71,16 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Binds without `SO_REUSEADDR` and `SO_REUSEPORT`. With them the bind could succeed beside another BFD daemon, and
-    /// the kernel would give us that daemon's packets.
-    pub(super) fn open(self) -> io::Result<UdpSocket> {
-        let any = match self.family {
+    fn any_address(self) -> IpAddr {
+        match self.family {
             Family::V4 => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
             Family::V6 => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
-        };
-        let socket = control_socket(any, Type::DGRAM, u8::MAX, None)?;
+        }
+    }
+
+    fn socket(self, vrf: Option<&str>) -> io::Result<Socket> {
+        let any = self.any_address();
+        let socket = control_socket(any, Type::DGRAM, u8::MAX, vrf)?;
         if any.is_ipv4() {
             setsockopt(&socket, sockopt::Ipv4RecvTtl, &true)?;
             setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
@@ -86,7 +89,21 @@ impl Port {
             setsockopt(&socket, sockopt::Ipv6RecvHopLimit, &true)?;
             setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
         }
-        socket.bind(&SocketAddr::new(any, self.number).into()).map_err(|error| {
+        Ok(socket)
+    }
+
+    /// Opens the port in a VRF, beside the socket from [`Self::open`].
+    pub(super) fn open_in(self, vrf: &str, default: &UdpSocket) -> io::Result<UdpSocket> {
+        let socket = self.socket(Some(vrf))?;
+        vrf::bind_beside(&socket, default)?;
+        Ok(socket.into())
+    }
+
+    /// Binds without `SO_REUSEADDR` and `SO_REUSEPORT`. With them the bind could succeed beside another BFD daemon, and
+    /// the kernel would give us that daemon's packets.
+    pub(super) fn open(self) -> io::Result<UdpSocket> {
+        let socket = self.socket(None)?;
+        socket.bind(&SocketAddr::new(self.any_address(), self.number).into()).map_err(|error| {
             if error.kind() != io::ErrorKind::AddrInUse {
                 return error;
             }

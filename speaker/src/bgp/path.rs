@@ -18,7 +18,7 @@ use speaker_core::bgp::{Family, InterfaceAddress, LocalAddresses, PeerConfig, Ta
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::host::socket_options::{control_socket, socket_address};
-use crate::host::{links, router_discovery};
+use crate::host::{links, router_discovery, routes, vrf};
 
 /// The two ends of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,8 @@ pub(super) enum PathError {
     NoInterface(String),
     #[error("this node has no {0} default gateway")]
     NoGateway(Family),
+    #[error("vrf {0} has no {1} default gateway; add a default route to its table, or set peerAddress")]
+    NoGatewayInVrf(String, Family),
     #[error("no IPv6 neighbor answers on interface {0}")]
     NoNeighbor(String),
     #[error("interface {0} has {1} IPv6 neighbors; set peerAddress to the router's link-local address")]
@@ -57,15 +59,17 @@ pub(super) enum PathError {
 /// `host`: the node's address as Kubernetes names it.
 pub(super) async fn resolve(config: &PeerConfig, host: Option<IpAddr>) -> Result<Path, PathError> {
     let kernel = Kernel::open()?;
+    let vrf = kernel.vrf(config.vrf.as_deref()).await?;
     let (peer, scope) = match &config.target {
         Target::Address(address) => (*address, 0),
         Target::LinkLocal { address, interface } => ((*address).into(), kernel.link(interface).await?.header.index),
         Target::Unnumbered { interface } => only_neighbor(interface, &kernel.link(interface).await?).await?,
-        Target::DefaultGateway(family) => kernel.default_gateway(*family).await?,
+        Target::DefaultGateway(family) => kernel.default_gateway(*family, vrf.as_ref()).await?,
     };
     let connection = source_address(config, socket_address(peer, config.port, scope), scope)?;
     let assigned = kernel.addresses().await?;
-    let on_link = !matches!(config.target, Target::Address(_)) || assigned.iter().any(|it| it.subnet.contains(&peer));
+    let mut in_vrf = assigned.iter().filter(|it| vrf.as_ref().is_none_or(|vrf| vrf.interfaces.contains(&it.interface)));
+    let on_link = !matches!(config.target, Target::Address(_)) || in_vrf.any(|it| it.subnet.contains(&peer));
     Ok(Path { peer, scope, local: LocalAddresses::choose(&assigned, connection, scope, host), on_link })
 }
 
@@ -105,6 +109,13 @@ fn interface_address(message: &AddressMessage) -> Option<InterfaceAddress> {
     })
 }
 
+/// The VRF of a session.
+struct Vrf<'a> {
+    name: &'a str,
+    table: u32,
+    interfaces: Vec<u32>,
+}
+
 /// A netlink connection.
 struct Kernel {
     handle: Handle,
@@ -122,13 +133,23 @@ impl Kernel {
         found.ok().flatten().ok_or_else(|| PathError::NoInterface(name.to_owned()))
     }
 
+    /// `None` without a name, and for a device that is no VRF. Binding a socket reports a missing device.
+    async fn vrf<'a>(&self, name: Option<&'a str>) -> Result<Option<Vrf<'a>>, PathError> {
+        let Some(name) = name else { return Ok(None) };
+        let Some(table) = self.link(name).await.ok().as_ref().and_then(vrf::table) else { return Ok(None) };
+        let all: Vec<_> = self.handle.link().get().execute().try_collect().await?;
+        let members = all.iter().filter(|link| vrf::of(link, &all).and_then(vrf::table) == Some(table));
+        Ok(Some(Vrf { name, table, interfaces: members.map(|link| link.header.index).collect() }))
+    }
+
     async fn addresses(&self) -> Result<Vec<InterfaceAddress>, PathError> {
         let messages = self.handle.address().get().execute();
         Ok(messages.try_filter_map(|message| std::future::ready(Ok(interface_address(&message)))).try_collect().await?)
     }
 
-    /// The next hop of the default route with the lowest metric in the main table, and its interface.
-    async fn default_gateway(&self, family: Family) -> Result<(IpAddr, u32), PathError> {
+    /// The next hop of the default route with the lowest metric in the VRF's or the main table, and its interface.
+    async fn default_gateway(&self, family: Family, vrf: Option<&Vrf<'_>>) -> Result<(IpAddr, u32), PathError> {
+        let table = vrf.map_or(RouteHeader::RT_TABLE_MAIN.into(), |vrf| vrf.table);
         let request = match family {
             Family::V4 => RouteMessageBuilder::<Ipv4Addr>::new().build(),
             Family::V6 => RouteMessageBuilder::<Ipv6Addr>::new().build(),
@@ -136,11 +157,14 @@ impl Kernel {
         let mut routes = pin!(self.handle.route().get(request).execute());
         let mut found = Vec::new();
         while let Some(route) = routes.try_next().await? {
-            if route.header.destination_prefix_length == 0 && route.header.table == RouteHeader::RT_TABLE_MAIN {
+            if routes::is_default(&route) && routes::table(&route) == table {
                 let gateways = links::gateways(&route).into_iter();
                 found.extend(gateways.map(|(interface, address)| (links::metric(&route), (address, interface))));
             }
         }
-        found.into_iter().min().map(|(_, gateway)| gateway).ok_or(PathError::NoGateway(family))
+        found.into_iter().min().map(|(_, gateway)| gateway).ok_or_else(|| match vrf {
+            Some(vrf) => PathError::NoGatewayInVrf(vrf.name.to_owned(), family),
+            None => PathError::NoGateway(family),
+        })
     }
 }

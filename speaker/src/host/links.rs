@@ -26,7 +26,7 @@ use tokio::sync::watch;
 use tokio::time;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::routes;
+use super::{routes, vrf};
 
 /// How long to collect notifications before rereading. Bringing an interface up sends a dozen.
 const DEBOUNCE: Duration = Duration::from_millis(20);
@@ -55,6 +55,9 @@ pub(crate) struct Link {
     /// Whether it is up, supports broadcast and ARP, and is not a port of a bond, team or bridge (whose master
     /// answers).
     pub(crate) can_answer: bool,
+    pub(crate) is_bond_port: bool,
+    /// The name of its VRF; `None` in the default VRF.
+    pub(crate) vrf: Option<String>,
     pub(crate) carrier: bool,
     /// One address with its prefix for each of `subnets`. IPv4 comes first, and within a family the node address does.
     pub(crate) addresses: Vec<IpNet>,
@@ -177,6 +180,8 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
             mac,
             mtu: mtu(message),
             can_answer: can_answer(message),
+            is_bond_port: details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Bond)),
+            vrf: vrf::of(message, &links).and_then(name_of).cloned(),
             carrier: message.header.flags.contains(LinkFlags::LowerUp),
             subnets: addresses.iter().map(IpNet::trunc).collect(),
             addresses,
@@ -343,10 +348,13 @@ fn can_answer(message: &LinkMessage) -> bool {
 
 /// Whether the interface is a port of a bond, team or bridge. An interface in a VRF is not: it answers for itself.
 fn is_port(message: &LinkMessage) -> bool {
-    let vrf = LinkInfo::PortKind(InfoPortKind::Vrf);
     let has_master = message.attributes.iter().any(|it| matches!(it, LinkAttribute::Controller(1..)));
-    let in_vrf = message.attributes.iter().any(|it| matches!(it, LinkAttribute::LinkInfo(all) if all.contains(&vrf)));
-    has_master && !in_vrf
+    has_master && !details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Vrf))
+}
+
+/// The attributes that depend on the kind of the interface or of its master.
+pub(super) fn details(message: &LinkMessage) -> impl Iterator<Item = &LinkInfo> {
+    message.attributes.iter().flat_map(|it| if let LinkAttribute::LinkInfo(all) = it { all.as_slice() } else { &[] })
 }
 
 /// The address that determines the subnet. On a point-to-point link it is the remote end, and elsewhere the local one.

@@ -183,7 +183,9 @@ fn reverse_path(host: &Host, links: &[&Link], announcements: &Announcements) -> 
     }
     let strict = |link: &Link| filter(link) == 1;
     let elsewhere = links.iter().find(|link| link.default_route)?;
-    let link = links.iter().find(|link| !link.default_route && strict(link) && answering(link))?;
+    let link = links
+        .iter()
+        .find(|link| !link.default_route && link.vrf == elsewhere.vrf && strict(link) && answering(link))?;
     let (name, elsewhere) = (&link.name, &elsewhere.name);
     let problem = format!(
         "net/ipv4/conf/{name}/rp_filter is 1, and the default route leaves through {elsewhere}, so the kernel drops \

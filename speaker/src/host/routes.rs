@@ -6,7 +6,13 @@ use ipnet::IpNet;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteType};
 
-pub(super) fn is_default(route: &RouteMessage) -> bool {
+/// The table of a route. The header has room only for numbers below 256.
+pub(crate) fn table(route: &RouteMessage) -> u32 {
+    let table = |it: &RouteAttribute| if let RouteAttribute::Table(table) = it { Some(*table) } else { None };
+    route.attributes.iter().find_map(table).unwrap_or(route.header.table.into())
+}
+
+pub(crate) fn is_default(route: &RouteMessage) -> bool {
     route.header.destination_prefix_length == 0
 }
 

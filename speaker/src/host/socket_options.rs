@@ -20,17 +20,13 @@ pub(crate) fn socket_address(address: IpAddr, port: u16, scope: u32) -> SocketAd
 
 /// A non-blocking socket of this address's family that sends network control traffic with this TTL.
 pub(crate) fn control_socket(address: IpAddr, kind: Type, ttl: u8, device: Option<&str>) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(SocketAddr::new(address, 0)), kind.nonblocking(), None)?;
+    let socket = super::vrf::socket(Domain::for_address(SocketAddr::new(address, 0)), kind, device)?;
     if address.is_ipv4() {
         socket.set_ttl_v4(ttl.into())?;
         socket.set_tos_v4(NETWORK_CONTROL)?;
     } else {
         socket.set_unicast_hops_v6(ttl.into())?;
         socket.set_tclass_v6(NETWORK_CONTROL)?;
-    }
-    if let Some(device) = device {
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("cannot bind to vrf {device}: {error}"));
-        socket.bind_device(Some(device.as_bytes())).map_err(named)?;
     }
     Ok(socket)
 }

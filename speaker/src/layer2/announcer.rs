@@ -251,7 +251,12 @@ impl Announcer {
 }
 
 fn link(link: &Link) -> policy::Link {
-    policy::Link { interface: observe::interface(link), index: link.index, can_answer: link.can_answer }
+    policy::Link {
+        interface: observe::interface(link),
+        index: link.index,
+        can_answer: link.can_answer,
+        is_bond_port: link.is_bond_port,
+    }
 }
 
 /// Resolves when the value has changed, but not before `earliest`. The change stays marked as unseen.

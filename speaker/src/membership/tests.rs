@@ -98,6 +98,7 @@ fn start_with<F: Future<Output = ()> + Send + 'static>(
         metrics: Arc::new(MembershipMetrics::new(&mut registry)),
         channels: Channels {
             input: input_out,
+            links: watch::channel([].into()).1,
             beats: beats_out,
             state: state_in,
             inherited: watch::channel([].into()).0,

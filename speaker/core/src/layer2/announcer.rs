@@ -307,6 +307,7 @@ impl Announcer {
             api_server_not_ready: observation.api_server_not_ready,
             configuration: configuration.number,
             election_rule: ELECTION_RULE,
+            port_macs: links::port_macs(links, configuration),
         };
         let mut segments = member_table::heartbeat_segments(&facts, configuration);
         member_table::sort_interfaces(&mut facts, &segments);

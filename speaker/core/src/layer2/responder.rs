@@ -406,7 +406,7 @@ impl Responder {
     }
 
     fn parse(&self, frame: &[u8]) -> Result<Received, DropReason> {
-        let received = Received::parse(frame, self.mac)?;
+        let received = Received::parse(frame, |mac| self.is_ours(mac))?;
         let mac = received.claim.mac;
         if self.is_ours(mac) {
             return Err(DropReason::OwnFrame);

@@ -14,6 +14,7 @@
 //!   8 confirmed      segments on which a member acknowledged this incarnation, 8 each
 //!   9 held           segments that the hold-down covers, 8 each; without this section it covers all
 //!  10 MED counter    4; only with `fastFailover.routes`
+//!  11 port MACs      6 each; only if the ports of a bond have their own
 //! ```
 //!
 //! Releases are compatible in both directions. A reader skips unknown sections, ignores bytes after a section's known
@@ -56,6 +57,7 @@ const INTERFACE: u8 = 7;
 const CONFIRMED: u8 = 8;
 const HELD: u8 = 9;
 const MED_COUNTER: u8 = 10;
+const PORT_MACS: u8 = 11;
 
 const DRAINING: u8 = 1;
 const HOLDING: u8 = 2;
@@ -155,6 +157,8 @@ pub struct Omitted {
     pub interfaces: usize,
     /// Subnets that are left out of the remaining interfaces.
     pub subnets: usize,
+    /// MAC addresses of ports that are left out.
+    pub port_macs: usize,
 }
 
 /// Why a record cannot be encoded.
@@ -180,7 +184,7 @@ impl Record {
     /// Interfaces get room in this order of priority: with addresses, with carrier, with a default route, listed first.
     /// One that does not fit whole keeps as many subnets as fit, IPv4 first, and at least one. An interface with an
     /// invalid name or MAC is left out, and only the first address of each subnet is kept. The written interfaces keep
-    /// their order.
+    /// their order. The ports' MAC addresses get the room that remains.
     ///
     /// # Errors
     /// If the node name is invalid or there are more than [`MAX_KEYS`] keys.
@@ -193,8 +197,14 @@ impl Record {
             return Err(EncodeError::Keys { count: self.keys.len() });
         }
         let mut bytes = self.fixed_part();
-        let (sections, omitted) = fit(&self.facts.interfaces, MAX_RECORD - bytes.len());
+        let (sections, mut omitted) = fit(&self.facts.interfaces, MAX_RECORD - bytes.len());
         bytes.extend(sections);
+        let room = (MAX_RECORD - bytes.len()).saturating_sub(SECTION) / size_of::<Mac>();
+        let ports: Vec<_> = self.facts.port_macs.iter().take(room).map(|mac| mac.0).collect();
+        omitted.port_macs = self.facts.port_macs.len() - ports.len();
+        if !ports.is_empty() {
+            put_section(&mut bytes, PORT_MACS, ports.as_flattened());
+        }
         Ok(Encoded { bytes, omitted })
     }
 
@@ -335,6 +345,7 @@ pub enum Section {
     Confirmed,
     Held,
     MedCounter,
+    PortMacs,
 }
 
 /// Why bytes are not a valid record.
@@ -395,6 +406,7 @@ struct Sections {
     confirmed_on: Option<BTreeSet<SegmentId>>,
     held_on: Option<BTreeSet<SegmentId>>,
     med_counter: Option<MedCounter>,
+    port_macs: Option<BTreeSet<Mac>>,
 }
 
 impl Record {
@@ -429,6 +441,7 @@ impl Sections {
             CONFIRMED => put(&mut self.confirmed_on, Section::Confirmed, segments(contents)),
             HELD => put(&mut self.held_on, Section::Held, segments(contents)),
             MED_COUNTER => put(&mut self.med_counter, Section::MedCounter, bytes.u32().map(MedCounter)),
+            PORT_MACS => put(&mut self.port_macs, Section::PortMacs, macs(contents)),
             INTERFACE => {
                 let read = interface(&mut bytes).ok_or(RecordError::Malformed(Section::Interface))?;
                 self.interfaces.push(read);
@@ -443,6 +456,7 @@ impl Sections {
         let (incarnation, version, boot) = self.revision.ok_or(RecordError::Missing(Section::Revision))?;
         let (hold_down, status) = self.status.unwrap_or_default();
         let (configuration, election_rule) = self.configuration.unwrap_or_default();
+        let port_macs = self.port_macs.unwrap_or_default();
         Ok(Record {
             node,
             incarnation,
@@ -454,7 +468,7 @@ impl Sections {
             held_on: self.held_on.unwrap_or_default(),
             confirmed_on: self.confirmed_on.unwrap_or_default(),
             med_counter: self.med_counter,
-            facts: MemberRecord { interfaces: self.interfaces, configuration, election_rule, ..status },
+            facts: MemberRecord { interfaces: self.interfaces, configuration, election_rule, port_macs, ..status },
         })
     }
 }
@@ -488,6 +502,11 @@ fn segments(contents: &[u8]) -> Option<BTreeSet<SegmentId>> {
     let (ids, rest) = contents.as_chunks();
     let ids = ids.iter().take(MAX_SEGMENTS).map(|id| SegmentId(u64::from_be_bytes(*id)));
     rest.is_empty().then(|| ids.collect())
+}
+
+fn macs(contents: &[u8]) -> Option<BTreeSet<Mac>> {
+    let (macs, rest) = contents.as_chunks();
+    rest.is_empty().then(|| macs.iter().copied().map(Mac).collect())
 }
 
 fn status(bytes: &mut Reader<'_>) -> Option<(HoldDown, MemberRecord)> {

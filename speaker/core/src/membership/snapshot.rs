@@ -125,7 +125,7 @@ impl MembershipSnapshot {
 }
 
 fn macs_on(member: &RemoteMember, on: SegmentId) -> impl Iterator<Item = Mac> {
-    member.facts.interfaces.iter().filter(move |it| segment(it) == Some(on)).map(|interface| interface.mac)
+    member.facts.macs_of(move |it| segment(it) == Some(on))
 }
 
 /// Another member.

@@ -20,6 +20,7 @@ fn link(name: &str, index: u8, subnet: &str, default_route: bool) -> Link {
         interface: Interface { name: name.into(), mac, subnets, carrier: true, default_route },
         index: index.into(),
         mtu: 1400,
+        vrf: None,
         default_routes: default_route.then_some(Family::V4).into_iter().collect(),
     }
 }
@@ -157,6 +158,19 @@ fn aggregate_is_refused_only_for_packets_from_outside() {
     let from: Vec<_> =
         rules.iter().filter(|rule| rule.matches.contains(&aggregates)).map(|it| it.matches[0].clone()).collect();
     assert_eq!(from, [Match::ArrivedOn("eth0".into()), Match::ArrivedOn("eth1".into())]);
+    world.links[1].vrf = Some("red".into());
+    let from_vrf = Rule::new([Match::ArrivedOn("red".into()), aggregates], Action::Refuse);
+    assert!(world.rules().inet.chains[&Chain::Forward].contains(&from_vrf));
+}
+
+#[test]
+fn ping_that_arrives_in_a_vrf_goes_to_an_address_of_that_vrf() {
+    let mut world = World::new();
+    world.links[1].vrf = Some("red".into());
+    let rules = world.rules().inet.chains.remove(&Chain::PreroutingNat).unwrap();
+    assert_eq!(rules[0].matches[0], Match::ArrivedOn("eth1".into()));
+    let actions = Vec::from_iter(rules.iter().map(|rule| rule.action));
+    assert_eq!(actions, ["198.51.100.21", "192.0.2.21"].map(|own| Action::Translate(ip(own))));
 }
 
 #[test]
@@ -175,6 +189,20 @@ fn replies_go_to_the_gateway_on_every_node() {
 }
 
 #[test]
+fn gateway_is_found_among_the_interfaces_that_a_pattern_matches() {
+    let rules = |selector| {
+        let mut world = World::new();
+        world.configuration.l2_advertisements[0].gateways = vec![ip(GATEWAY)];
+        world.configuration.l2_advertisements[0].interfaces = selector;
+        world.announce_on(&["eth1"]);
+        world.rules().netdev
+    };
+    let matching = |pattern| rules(resolved::InterfaceSelector::default().with_patterns([pattern]).unwrap());
+    assert_eq!(matching("^eth"), rules(resolved::InterfaceSelector::named(["eth1"])));
+    assert_ne!(matching("^eth"), matching("^enp"));
+}
+
+#[test]
 fn owner_reports_a_gateway_that_it_cannot_use() {
     let advertisement = || "dmz".to_owned();
     let typo = "198.51.101.1";
@@ -184,7 +212,7 @@ fn owner_reports_a_gateway_that_it_cannot_use() {
     ] {
         let mut world = World::new();
         world.configuration.l2_advertisements[0].gateways = vec![ip(gateway)];
-        world.configuration.l2_advertisements[0].interfaces = interfaces.iter().map(|it| (*it).into()).collect();
+        world.configuration.l2_advertisements[0].interfaces = resolved::InterfaceSelector::named(interfaces);
         world.announce_on(interfaces);
         let rules = world.rules();
         assert_eq!((rules.netdev, rules.unused_gateways), (Table::default(), [(why, vec![ip(ADDRESS)])].into()));

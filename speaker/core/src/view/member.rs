@@ -23,7 +23,7 @@ pub struct Member {
 impl Member {
     /// The MAC addresses in its record.
     pub(crate) fn macs(&self) -> impl Iterator<Item = Mac> {
-        self.record.iter().flat_map(|record| &record.interfaces).map(|interface| interface.mac)
+        self.record.iter().flat_map(|record| record.macs())
     }
 }
 
@@ -79,6 +79,22 @@ pub struct MemberRecord {
     pub configuration: u64,
     /// The election rule that it implements ([`crate::layer2::election::ELECTION_RULE`]).
     pub election_rule: u32,
+    /// The MAC addresses of its bonds' ports that no interface has. A bond in the mode balance-tlb sends frames from them,
+    /// and one in balance-alb also writes them into ARP replies.
+    pub port_macs: BTreeSet<Mac>,
+}
+
+impl MemberRecord {
+    /// All MAC addresses that identify the node.
+    pub(crate) fn macs(&self) -> impl Iterator<Item = Mac> {
+        self.macs_of(|_| true)
+    }
+
+    /// The MAC addresses that the frames of the selected interfaces may carry. Any of them may be on top of a bond.
+    pub(crate) fn macs_of(&self, is_selected: impl Fn(&Interface) -> bool) -> impl Iterator<Item = Mac> {
+        let ports = self.interfaces.iter().any(&is_selected).then_some(&self.port_macs).into_iter().flatten();
+        self.interfaces.iter().filter(move |it| is_selected(it)).map(|it| it.mac).chain(ports.copied())
+    }
 }
 
 /// An interface in a [`MemberRecord`].

@@ -52,6 +52,8 @@ pub(crate) fn record(written: &Written, configuration: Option<u64>) -> MemberRec
         api_server_not_ready: written.api_server_not_ready,
         configuration: configuration.unwrap_or_default(),
         election_rule: written.rule,
+        // Only gossip carries them.
+        port_macs: [].into(),
     }
 }
 

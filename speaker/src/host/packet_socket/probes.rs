@@ -12,8 +12,8 @@ use tokio::io::unix::AsyncFd;
 
 use super::filter;
 use super::tap::link_layer_address;
-use crate::host::readable;
 use crate::host::socket_options::set_minimum_ttl;
+use crate::host::{readable, vrf};
 
 /// The longest IPv4 header, and a TCP header without its options.
 const CAPACITY: usize = 80;
@@ -56,9 +56,9 @@ impl ProbeSocket {
 ///
 /// The socket listens, and discards the answers by their TTL. The kernel would otherwise answer a SYN-ACK with an RST of
 /// its own, and route that to another node than the probed one. On new kernels, a filter here would need `NET_ADMIN`.
-pub(crate) fn reserve_port(address: IpAddr) -> io::Result<(Socket, SocketAddr)> {
+pub(crate) fn reserve_port(address: IpAddr, vrf: Option<&str>) -> io::Result<(Socket, SocketAddr)> {
     let any_port = SocketAddr::new(address, 0);
-    let socket = Socket::new(Domain::for_address(any_port), Type::STREAM, None)?;
+    let socket = vrf::socket(Domain::for_address(any_port), Type::STREAM, vrf)?;
     set_minimum_ttl(&socket, address, u8::MAX)?;
     socket.bind(&any_port.into())?;
     socket.listen(0)?;

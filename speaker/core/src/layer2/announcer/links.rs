@@ -8,6 +8,7 @@ use ipnet::IpNet;
 
 use crate::eligibility::Withheld;
 use crate::layer2::election::Announcements;
+use crate::mac::Mac;
 use crate::membership::segments::segment;
 use crate::view::{Configuration, Interface, InterfaceName, SegmentId, View};
 
@@ -25,12 +26,20 @@ pub struct Link {
     pub index: u32,
     /// Whether it is up, can broadcast, uses ARP and is not a port of a bond, team or bridge.
     pub can_answer: bool,
+    /// Whether it is a port of a bond.
+    pub is_bond_port: bool,
 }
 
 /// The links that can answer and are not excluded by name.
 pub(super) fn admitted<'a>(links: &'a [Link], configuration: &'a Configuration) -> impl Iterator<Item = &'a Link> {
     let filter = &configuration.settings.interface_filter;
     links.iter().filter(|link| link.can_answer && filter.admits(link.interface.name.as_str()))
+}
+
+/// Computes [`crate::view::MemberRecord::port_macs`].
+pub(super) fn port_macs(links: &[Link], configuration: &Configuration) -> BTreeSet<Mac> {
+    let ports = links.iter().filter(|link| link.is_bond_port).map(|link| link.interface.mac);
+    ports.filter(|mac| admitted(links, configuration).all(|link| link.interface.mac != *mac)).collect()
 }
 
 /// The links that get a responder. Without a layer-2 advertisement there are none, so no packet socket is opened.

@@ -33,10 +33,10 @@ impl Members {
     pub fn of(ours: BTreeSet<Mac>, view: &View, membership: Option<&MembershipSnapshot>) -> Self {
         let others = view.members.iter().filter(|(node, _)| **node != view.node);
         let records: Vec<_> = others.filter_map(|(_, member)| member.record.as_ref()).collect();
-        let others = records.iter().flat_map(|record| &record.interfaces).map(|interface| interface.mac).collect();
+        let others = records.iter().flat_map(|record| record.macs()).collect();
         let minority = membership.map(|membership| membership.minority_macs(&view.node)).unwrap_or_default();
         let holding = membership.iter().flat_map(|it| it.members.values()).filter(|member| member.holding.is_some());
-        let returned = holding.flat_map(|member| &member.facts.interfaces).map(|interface| interface.mac).collect();
+        let returned = holding.flat_map(|member| member.facts.macs()).collect();
         let is_isolated = membership.is_none_or(MembershipSnapshot::is_isolated);
         let probers = if is_isolated { u32::try_from(records.len()).unwrap_or(u32::MAX) } else { 0 };
         Self { ours, others, minority, returned, probers }

@@ -279,6 +279,17 @@ fn first_announcement_goes_before_pending_repeats() {
 }
 
 #[test]
+fn request_to_another_port_of_the_bond_is_answered() {
+    for [address, _] in FAMILIES {
+        let (mut responder, now) = holding(&[address]);
+        let mut request = asks(HOST, address);
+        request[..6].copy_from_slice(&OTHER_OF_OURS.0);
+        responder.handle_frame(&request, now);
+        assert_eq!(kinds(&drain(&mut responder)), [FrameKind::Reply]);
+    }
+}
+
+#[test]
 fn full_output_queue_drops_frames_and_reports_it() {
     let (mut responder, now) = answering(&[ONE]);
     for _ in 0..2 * QUEUE_LIMIT {

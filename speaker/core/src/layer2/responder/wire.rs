@@ -28,22 +28,22 @@ pub(super) enum Request {
 }
 
 impl Received {
-    /// Parses a frame that arrived on the interface with the MAC address `ours`.
-    pub(super) fn parse(frame: &[u8], ours: Mac) -> Result<Self, DropReason> {
+    /// Parses a frame. It may be sent to any of this node's MAC addresses, because each port of a bond can have its own.
+    pub(super) fn parse(frame: &[u8], is_ours: impl Fn(Mac) -> bool) -> Result<Self, DropReason> {
         let (header, payload) = Header::parse(frame).ok_or(DropReason::Truncated)?;
         if header.is_tagged() {
             return Err(DropReason::VlanTagged);
         }
         match header.ethertype {
-            ethernet::ARP => Self::parse_arp(header, payload, ours),
-            ethernet::IPV6 => Self::parse_ndp(header, payload, ours),
+            ethernet::ARP => Self::parse_arp(header, payload, is_ours),
+            ethernet::IPV6 => Self::parse_ndp(header, payload, is_ours),
             _ => Err(DropReason::OtherProtocol),
         }
     }
 
     /// The sender is the packet's sender hardware address (RFC 826), not the Ethernet source.
-    fn parse_arp(header: Header, payload: &[u8], ours: Mac) -> Result<Self, DropReason> {
-        if header.destination != Mac::BROADCAST && header.destination != ours {
+    fn parse_arp(header: Header, payload: &[u8], is_ours: impl Fn(Mac) -> bool) -> Result<Self, DropReason> {
+        if header.destination != Mac::BROADCAST && !is_ours(header.destination) {
             return Err(DropReason::NotForUs);
         }
         let packet = arp::Packet::parse(payload)?;
@@ -57,10 +57,10 @@ impl Received {
     }
 
     /// The sender is the link-layer address option if there is one, and otherwise the Ethernet source.
-    fn parse_ndp(header: Header, payload: &[u8], ours: Mac) -> Result<Self, DropReason> {
+    fn parse_ndp(header: Header, payload: &[u8], is_ours: impl Fn(Mac) -> bool) -> Result<Self, DropReason> {
         // The MAC address of an IPv6 multicast group starts with 33:33 (RFC 2464 §7).
         let to_group = header.destination.0.starts_with(&[0x33, 0x33]);
-        if !to_group && header.destination != ours {
+        if !to_group && !is_ours(header.destination) {
             return Err(DropReason::NotForUs);
         }
         let is_invalid = |source: Ipv6Addr| source.is_multicast() || source.is_loopback();

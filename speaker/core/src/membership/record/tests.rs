@@ -49,6 +49,7 @@ fn record() -> Record {
             api_server_not_ready: false,
             configuration: 1234,
             election_rule: 1,
+            port_macs: [].into(),
         },
     }
 }
@@ -109,6 +110,17 @@ fn med_counter_is_a_section_of_its_own() {
     let written = bytes(&Record { med_counter: Some(MedCounter(258)), ..record() });
     let (section, start) = ([10, 0, 4, 0, 0, 1, 2], record().fixed_part().len());
     assert_eq!(written, [&RELEASE_1[..start], &section, &RELEASE_1[start..]].concat());
+}
+
+#[test]
+fn port_macs_are_a_section_of_their_own_and_identify_the_node() {
+    let (mut record, port) = (record(), Mac([2, 0, 0, 0, 1, 1]));
+    record.facts.port_macs.insert(port);
+    assert_eq!(bytes(&record), [RELEASE_1, &[11, 0, 6], &port.0].concat());
+    let read = Record::decode(&bytes(&record)).unwrap().facts;
+    assert_eq!(Vec::from_iter(read.macs()), [read.interfaces[0].mac, read.interfaces[1].mac, port]);
+    assert_eq!(read.macs_of(|_| false).count(), 0);
+    assert_eq!(with(11, &[2; 7]), Err(RecordError::Malformed(Section::PortMacs)));
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn name(node: u8) -> NodeName {
 fn link(node: u8) -> Link {
     let (mac, subnets) = (Mac([2, 0, 0, 0, 0, node]), vec![format!("{}/24", ip(node)).parse().unwrap()]);
     let interface = Interface { name: "eth0".into(), mac, subnets, carrier: true, default_route: true };
-    Link { interface, index: 2, mtu: 1500, default_routes: Vec::new() }
+    Link { interface, index: 2, mtu: 1500, vrf: None, default_routes: Vec::new() }
 }
 
 /// Running speakers, and one `Local` Service whose pods decide which nodes announce it.

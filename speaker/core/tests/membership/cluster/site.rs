@@ -156,5 +156,6 @@ fn record(node: usize) -> MemberRecord {
         api_server_not_ready: false,
         configuration: 1,
         election_rule: ELECTION_RULE,
+        port_macs: [].into(),
     }
 }

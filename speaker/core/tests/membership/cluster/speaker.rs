@@ -57,7 +57,7 @@ impl Speaker {
             seed: boot,
         };
         let mut speaker = Self {
-            link: Link { interface: site::interface(number), index: 1, can_answer: true },
+            link: Link { interface: site::interface(number), index: 1, can_answer: true, is_bond_port: false },
             membership: Membership::new(start, site.keyring.clone(), now),
             announcer: Announcer::new(node.clone(), now),
             responder: Responder::new(site::mac(number), boot),

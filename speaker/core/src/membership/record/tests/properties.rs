@@ -53,6 +53,7 @@ fn any_record() -> impl Strategy<Value = Record> {
                 api_server_not_ready: facts.3 % 2 == 1,
                 configuration: facts.3,
                 election_rule: facts.4,
+                port_macs: (0..revision.3.0 % 4).map(|port| Mac([2, 0, 0, 0, 1, port])).collect(),
             },
         }
     })

@@ -42,7 +42,7 @@ fn oversized_record_prefers_interfaces_with_addresses_then_with_carrier() {
     expected.sort();
     assert_eq!(names, expected);
     assert!(names.len() > 20, "{} of 200", names.len());
-    assert_eq!(omitted, Omitted { interfaces: 200 - names.len(), subnets: 0 });
+    assert_eq!(omitted, Omitted { interfaces: 200 - names.len(), subnets: 0, port_macs: 0 });
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn an_interface_with_more_subnets_than_there_is_room_for_keeps_the_first() {
     let read = Record::decode(&record.encode().unwrap().bytes).unwrap().facts.interfaces.remove(0).subnets;
     assert_eq!(read[0], "192.0.2.11/24".parse().unwrap(), "IPv4 comes first");
     assert_eq!(read[1], "2001:db8::1/64".parse().unwrap());
-    assert_eq!(omitted, Omitted { interfaces: 1, subnets: 101 - read.len() });
+    assert_eq!(omitted, Omitted { interfaces: 1, subnets: 101 - read.len(), port_macs: 0 });
     assert!(read.len() > 30);
 }
 
@@ -91,5 +91,8 @@ fn invalid_interface_is_omitted_and_counted() {
     let long = interface("an-interface-name", 2, &[]);
     let nameless = interface("", 3, &[]);
     let interfaces = vec![group, long, interface("eth0", 4, &[]), nameless];
-    assert_eq!(read(&long_named(interfaces)), (vec!["eth0".to_owned()], Omitted { interfaces: 3, subnets: 0 }));
+    assert_eq!(
+        read(&long_named(interfaces)),
+        (vec!["eth0".to_owned()], Omitted { interfaces: 3, subnets: 0, port_macs: 0 })
+    );
 }
