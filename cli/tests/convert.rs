@@ -126,7 +126,9 @@ fn check_pools(spec: &Value, expect: &Value) {
 
         let mut view = pool.clone();
         view.as_object_mut().unwrap().extend(pool["serviceAllocation"].as_object().cloned().unwrap_or_default());
-        view["interfaces"] = l2.first().map_or(Value::Null, |advertisement| advertisement["interfaces"].clone());
+        for field in ["interfaces", "interfacePatterns"] {
+            view[field] = l2.first().map_or(Value::Null, |advertisement| advertisement[field].clone());
+        }
         let fields = &expect["pool_fields"][name];
         assert!(fields.is_null() || fits(&view, fields), "{fields} is not in {view}");
 

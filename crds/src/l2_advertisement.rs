@@ -34,6 +34,11 @@ pub struct L2AdvertisementSpec {
     /// The exact names of the interfaces to answer on. Default: the speaker chooses suitable interfaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interfaces: Vec<String>,
+    /// Regular expressions of interface names, such as `^enp`, for nodes that have none of `interfaces`. One matching
+    /// interface of a node answers: the one in the address's subnet, or else the one with the default route, or else
+    /// the first by name. Speakers before 0.6.0 ignore this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interface_patterns: Vec<String>,
     /// A Service is announced if it matches any of these selectors. Default: all Services.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub service_selectors: Vec<LabelSelector>,
@@ -43,7 +48,8 @@ pub struct L2AdvertisementSpec {
     pub preferred_node_selectors: Vec<PreferredNodeSelector>,
     /// The router on the announcing interface: one address, or one of each family. Replies that would leave through the
     /// interface of the default route go to this router instead. It needs the stack's `nodeRules` and Linux 5.16. For a
-    /// link-local router, `interfaces` must name one interface of each node. Default: replies follow the node's routes.
+    /// link-local router, the advertisement must select exactly one interface of each node. Default: replies
+    /// follow the node's routes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gateways: Vec<String>,
 }

@@ -11,7 +11,15 @@ pub use bgp::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 pub use pool::{PoolError, pool, range, ranges};
-use resolved::{Operator, Requirement, Selector};
+use resolved::{InterfaceSelector, Operator, PatternError, Requirement, Selector};
+
+/// Translates the `interfaces` and `interfacePatterns` of a layer-2 advertisement.
+///
+/// # Errors
+/// The first pattern that is not a regular expression.
+pub fn interfaces(spec: &crate::L2AdvertisementSpec) -> Result<InterfaceSelector, PatternError> {
+    InterfaceSelector::named(&spec.interfaces).with_patterns(&spec.interface_patterns)
+}
 
 /// Translates a label selector.
 ///

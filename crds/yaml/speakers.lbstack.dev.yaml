@@ -365,7 +365,7 @@ spec:
                 description: >-
                   The number of clients' TCP connections that still pass through this node while
                   it is drained. It needs `nodeRules`. It is absent instead of 0 for as long as the
-                  node announces an address.
+                  node announces an address whose connections are kept.
                 format: int64
                 minimum: 0.0
                 type: integer

@@ -259,7 +259,7 @@ spec:
                 minimum: 1.0
                 type: integer
               vrf:
-                description: "The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none."
+                description: "The VRF device that the sessions are bound to. Default: none."
                 maxLength: 127
                 type: string
             required:

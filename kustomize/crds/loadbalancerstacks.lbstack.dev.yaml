@@ -630,7 +630,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     vrf:
-                      description: "The VRF device that the sessions are bound to. BFD in a VRF needs `net.ipv4.udp_l3mdev_accept=1`. Default: none."
+                      description: "The VRF device that the sessions are bound to. Default: none."
                       maxLength: 127
                       type: string
                   required:
@@ -747,7 +747,7 @@ spec:
                   description: An L2Advertisement that is defined in the stack.
                   properties:
                     gateways:
-                      description: "The router on the announcing interface: one address, or one of each family. Replies that would leave through the interface of the default route go to this router instead. It needs the stack's `nodeRules` and Linux 5.16. For a link-local router, `interfaces` must name one interface of each node. Default: replies follow the node's routes."
+                      description: "The router on the announcing interface: one address, or one of each family. Replies that would leave through the interface of the default route go to this router instead. It needs the stack's `nodeRules` and Linux 5.16. For a link-local router, the advertisement must select exactly one interface of each node. Default: replies follow the node's routes."
                       items:
                         maxLength: 39
                         type: string
@@ -763,6 +763,17 @@ spec:
                         rule: >-
                           self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() !=
                           ip(self[1]).family()
+                    interfacePatterns:
+                      description: "Regular expressions of interface names, such as `^enp`, for nodes that have none of `interfaces`. One matching interface of a node answers: the one in the address's subnet, or else the one with the default route, or else the first by name. Speakers before 0.6.0 ignore this field."
+                      items:
+                        maxLength: 256
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a regular expression, such as ^tun[0-9]+$
+                          reason: FieldValueInvalid
+                          rule: "''.matches(self) ? true : true"
+                      maxItems: 32
+                      type: array
                     interfaces:
                       description: "The exact names of the interfaces to answer on. Default: the speaker chooses suitable interfaces."
                       items:

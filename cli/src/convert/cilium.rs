@@ -105,8 +105,10 @@ fn l2_policy(object: &Object, pools: &[String], draft: &mut Draft) {
     if !spec.get("loadBalancerIPs").is_on(false) {
         return object.warn("spec.loadBalancerIPs is not true, so the policy announces no pool and is left out");
     }
+    let (names, patterns) = selector::interfaces(&spec.get("interfaces").items());
     let fields = json!({
-        "interfaces": selector::interfaces(&spec.get("interfaces").items()),
+        "interfaces": names,
+        "interfacePatterns": patterns,
         "nodeSelectors": selector::any_of(vec![selector::read(&spec.get("nodeSelector"))]),
         "serviceSelectors": service_selectors(&spec.get("serviceSelector")),
     });

@@ -91,18 +91,18 @@ fn node_agent(spec: &Field<'_>) -> Value {
     let mut patterns = local.get("interfaces").items();
     let main = local.any(&["localInterface", "localint"]);
     // `default` is the interface of the default route, whose name is unknown; lbstack then finds all by their subnets.
-    let interfaces = if main.text().is_some_and(|pattern| pattern != "default") {
+    let (names, patterns) = if main.text().is_some_and(|pattern| pattern != "default") {
         patterns.push(main);
         selector::interfaces(&patterns)
     } else {
         local.get("interfaces").skip();
-        Vec::new()
+        Default::default()
     };
     // lbstack binds no address to an interface, and always announces a move.
     local.skip_all(&["extlbint", "dummyInterface", "sendgarp", "garpConfig.enabled"]);
     let nodes = selector::any_of(vec![selector::read(&spec.get("nodeSelector"))]);
     spec.skip_disabled();
-    json!({"interfaces": interfaces, "nodeSelectors": nodes})
+    json!({"interfaces": names, "interfacePatterns": patterns, "nodeSelectors": nodes})
 }
 
 fn neighbors(spec: &Field<'_>, draft: &mut Draft) {

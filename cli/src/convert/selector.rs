@@ -84,20 +84,26 @@ pub(super) fn remove_key(selector: &mut LabelSelector, key: &str) -> Vec<LabelSe
     removed
 }
 
-/// Turns regular expressions into interface names. If one is a real pattern, the result is empty: lbstack chooses.
-pub(super) fn interfaces(patterns: &[Field<'_>]) -> Vec<String> {
-    let name = |field: &Field<'_>| {
-        let name = field.text().and_then(|pattern| literal(&pattern));
-        if name.is_none() {
-            field.warn(
-                "lbstack takes interface names, not patterns; it answers on the interface whose subnet has the \
-                 address, unless you list names in l2Advertisements[].interfaces",
-            );
-        }
-        name
+/// Turns regular expressions into `interfaces` if each stands for one name, or else into `interfacePatterns`.
+///
+/// The result never has both, because a name would take precedence over the patterns.
+pub(super) fn interfaces(fields: &[Field<'_>]) -> (Vec<String>, Vec<String>) {
+    let (fields, patterns): (Vec<_>, Vec<_>) = fields.iter().filter_map(|field| Some((field, field.text()?))).unzip();
+    let Some(first) = patterns.iter().position(|pattern| literal(pattern).is_none()) else {
+        return (patterns.iter().filter_map(|pattern| literal(pattern)).collect(), Vec::new());
     };
-    let names: Vec<_> = patterns.iter().map(name).collect();
-    names.into_iter().collect::<Option<_>>().unwrap_or_default()
+    if let Err(error) = resolved::InterfaceSelector::default().with_patterns(&patterns) {
+        fields[error.index].warn(
+            "lbstack cannot read this pattern; it answers on the interface whose subnet has the address, unless you \
+             set l2Advertisements[].interfacePatterns",
+        );
+        return Default::default();
+    }
+    fields[first].warn(
+        "one matching interface of a node answers, preferably the one whose subnet has the address; to answer on \
+         several, list their names in l2Advertisements[].interfaces",
+    );
+    (Vec::new(), patterns)
 }
 
 /// The one name that a pattern such as `^eth0$`, `eth0` or `^bond0\.10$` is written for.

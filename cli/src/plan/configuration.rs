@@ -43,7 +43,7 @@ pub(super) struct FieldEdit {
 
 impl FieldEdit {
     pub(super) fn selects_nodes(&self) -> bool {
-        ["nodeSelectors", "interfaces"].contains(&self.field.as_str()) && !self.after.is_null()
+        ["nodeSelectors", "interfaces", "interfacePatterns"].contains(&self.field.as_str()) && !self.after.is_null()
     }
 }
 

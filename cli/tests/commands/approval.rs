@@ -67,6 +67,12 @@ fn withdrawal_by_the_speakers_settings_needs_approval() {
         assert_eq!(checkout.plan(&arguments), "3: withdraw 192.0.2.1 layer 2", "{speakers}");
         checkout.run(&format!("plan {arguments}")).expect(3, &["lets fewer nodes", "`approved: change-"]);
     }
+    for (pattern, withdraws) in [("^enp", true), ("^eth", false)] {
+        let advertisement = format!("l2Advertisements: [{{name: lan, interfacePatterns: ['{pattern}']}}]");
+        checkout.write("stack.yaml", &guarded(1, &advertisement));
+        let plan = checkout.plan(&format!("--services {}", file.display()));
+        assert_eq!(plan.contains("withdraw 192.0.2.1 layer 2"), withdraws, "{pattern}: {plan}");
+    }
 }
 
 #[test]

@@ -117,6 +117,8 @@ fn l2_advertisement() -> Vec<(&'static str, Bound)> {
         ("ipAddressPools[]", Length(NAME_LENGTH)),
         ("interfaces", Count(256)),
         ("interfaces[]", Length(INTERFACE_LENGTH)),
+        ("interfacePatterns", Count(32)),
+        ("interfacePatterns[]", Length(256)),
         ("gateways", Count(2)),
         ("gateways[]", Length(ADDRESS_LENGTH)),
         ("preferredNodeSelectors[].weight", Number(1.0, 100.0)),

@@ -70,6 +70,11 @@ fn object_name() -> ValidationRule {
     )
 }
 
+/// The result of the match is irrelevant: a malformed expression raises an error, which rejects the object.
+fn regular_expression() -> ValidationRule {
+    rule("''.matches(self) ? true : true", "must be a regular expression, such as ^tun[0-9]+$")
+}
+
 /// A single address of either family.
 fn address() -> ValidationRule {
     rule("isIP(self)", "must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10")

@@ -101,6 +101,7 @@ const L2_ADVERTISEMENT: &[Row] = &[
     ("ipAddressPoolSelectors[].*", Proven("operator-core: an_advertisement_selects_pools_by_label_too")),
     ("nodeSelectors[].*", Proven("speaker-core: a_node_that_no_advertisement_selects_is_no_candidate")),
     ("interfaces[]", Proven("speaker-core: named_interfaces_answer_on_link_or_not")),
+    ("interfacePatterns[]", Proven("speaker-core: pattern_makes_one_interface_of_a_node_answer")),
     ("gateways[]", Proven("speaker-core: replies_go_to_the_gateway_on_every_node")),
     ("serviceSelectors[].*", Proven("speaker-core: an_advertisement_for_other_services_does_not_cover")),
     ("preferredNodeSelectors[].weight", Proven("speaker-core: weights_of_all_matching_preferences_are_summed")),

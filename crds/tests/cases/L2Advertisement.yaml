@@ -6,6 +6,7 @@
     ipAddressPoolSelectors: [{matchLabels: {zone: a}}]
     nodeSelectors: [{matchLabels: {kubernetes.io/hostname: node-a}}, {matchExpressions: [{key: rack, operator: Exists}]}]
     interfaces: [eth0, bond0.12]
+    interfacePatterns: ["^enp.*"]
     gateways: [192.0.2.1, "fe80::1"]
     serviceSelectors: [{matchLabels: {tier: front}}]
     preferredNodeSelectors: [{weight: 100, preference: {matchLabels: {rack: r1}}}]
@@ -36,3 +37,6 @@
 - name: two gateways of one family are refused
   spec: {gateways: [192.0.2.1, 192.0.2.2]}
   refused: {field: gateways, message: at most one IPv4 and one IPv6 gateway}
+- name: a malformed interface pattern is refused
+  spec: {interfacePatterns: ["^enp[0-9"]}
+  refused: {field: "interfacePatterns[0]", message: must be a regular expression}

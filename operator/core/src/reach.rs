@@ -14,7 +14,7 @@ use crds::configuration::{Accepted, AcceptedPool, Content, Origin};
 use crds::speaker::Protocol;
 use crds::{BGPPeerSpec, resolve};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use resolved::{ConfiguredPeer, Family, Labels, Pool, PoolIndex, PoolName, Selector, any_matches};
+use resolved::{ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolIndex, PoolName, Selector, any_matches};
 
 mod announcers;
 pub mod compare;
@@ -51,9 +51,9 @@ pub struct Advertisement<'a> {
 }
 
 /// Where an advertisement sends its addresses. An empty list is no limit.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 enum Medium<'a> {
-    Layer2 { interfaces: &'a [String] },
+    Layer2 { interfaces: InterfaceSelector },
     Bgp { peers: &'a [String] },
 }
 
@@ -176,7 +176,7 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
     let layer2 = content.l2_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
         let (name, origin, implicit, listed_pools) = (&it.name, it.origin, &it.implicit, &it.spec.ip_address_pools);
-        let medium = Medium::Layer2 { interfaces: &it.spec.interfaces };
+        let medium = Medium::Layer2 { interfaces: resolve::interfaces(&it.spec).ok()? };
         Some(Advertisement { name, origin, implicit, listed_pools, pools: pools(&it.pools), services, nodes, medium })
     });
     let bgp = content.bgp_advertisements.iter().filter_map(|it| {
@@ -235,11 +235,11 @@ impl<'r, 'a> Path<'r, 'a> {
         [&self.advertisement.nodes, self.peer.map_or(&[], |peer| &peer.resolved.node_selectors)]
     }
 
-    /// The interfaces to which the path is limited, if it names any.
-    const fn interfaces(self) -> &'a [String] {
-        match self.advertisement.medium {
+    /// The interfaces to which the path is limited.
+    const fn interfaces(self) -> &'r InterfaceSelector {
+        match &self.advertisement.medium {
             Medium::Layer2 { interfaces } => interfaces,
-            Medium::Bgp { .. } => &[],
+            Medium::Bgp { .. } => InterfaceSelector::ANY,
         }
     }
 }

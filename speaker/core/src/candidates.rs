@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use resolved::{ConfiguredPeer, Family, PeerConfig};
+use resolved::{ConfiguredPeer, Family, PeerConfig, SelectedBy, select_interfaces};
 
 use crate::bgp::routes::Established;
 use crate::eligibility::{Holding, covers, is_excluded};
@@ -37,8 +37,8 @@ pub(crate) struct Coverage {
 /// A node that may announce an address, if its endpoints allow it.
 pub(crate) struct Candidate<'a> {
     pub(crate) node: &'a NodeName,
-    /// The interfaces that the layer-2 advertisements name, or else those of the sessions; empty for any.
-    pub(crate) interfaces: Vec<&'a InterfaceName>,
+    /// The interfaces that the layer-2 advertisements select, or else those of the sessions; `None` for any.
+    pub(crate) interfaces: Option<Vec<&'a InterfaceName>>,
     pub(crate) has_session: bool,
     /// Other checks already report a node that drains or is unhealthy.
     pub(crate) is_fit: bool,
@@ -46,7 +46,7 @@ pub(crate) struct Candidate<'a> {
 
 impl<'a> Candidate<'a> {
     pub(crate) fn new(node: &'a NodeName, interfaces: Vec<&'a InterfaceName>) -> Self {
-        Self { node, interfaces, has_session: false, is_fit: true }
+        Self { node, interfaces: Some(interfaces).filter(|it| !it.is_empty()), has_session: false, is_fit: true }
     }
 }
 
@@ -80,11 +80,13 @@ impl Coverage {
             let is_unfit = members.get(name)?.availability == Availability::Draining
                 || !fitness::is_fit(node, record)
                 || (self.is_api_server && record.api_server_not_ready);
-            let is_restricted = layer2.iter().all(|it| !it.interfaces.is_empty());
-            let mut interfaces = Vec::from_iter(layer2.iter().filter(|_| is_restricted).flat_map(|it| &it.interfaces));
+            let selectors = Vec::from_iter(layer2.iter().map(|it| &it.interfaces));
             let peers = input.peers.iter().filter(|peer| layer2.is_empty() && sessions.contains(&&peer.config.name));
             let facing = record.interfaces.iter().filter(|it| peers.clone().any(|peer| faces(it, &peer.config)));
-            interfaces.extend(facing.map(|it| &it.name));
+            let interfaces = match select_interfaces(&selectors, &record.interfaces, |it| it.name.as_str()) {
+                (SelectedBy::Default, _) => Some(Vec::from_iter(facing.map(|it| &it.name))).filter(|it| !it.is_empty()),
+                (_, selected) => Some(selected.into_iter().map(|it| &it.name).collect()),
+            };
             (has_session || !layer2.is_empty()).then_some(Candidate {
                 node: name,
                 interfaces,

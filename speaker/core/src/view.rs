@@ -30,8 +30,8 @@ pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use probing::{Port, Probing};
 pub use resolved::{
-    AddressRange, AddressRangeError, BgpAdvertisement, Labels, Operator, Pool, PoolName, Requirement, Selector,
-    any_matches,
+    AddressRange, AddressRangeError, BgpAdvertisement, InterfaceSelector, Labels, Operator, PatternError, Pool,
+    PoolName, Requirement, Selector, any_matches,
 };
 pub use speakers::{Failures, SAME_OUTAGE, SpeakerEndpoint, Speakers};
 
@@ -101,8 +101,8 @@ pub struct L2Advertisement {
     pub name: String,
     /// The pools that it covers, names and selectors resolved.
     pub pools: Vec<PoolName>,
-    /// The interfaces to answer on. If empty, those that have the address on-link.
-    pub interfaces: Vec<InterfaceName>,
+    /// The interfaces to answer on.
+    pub interfaces: InterfaceSelector,
     /// A node may announce if it matches one of these selectors. If empty, every node may.
     pub node_selectors: Vec<Selector>,
     /// A Service is covered if it matches one of these selectors. If empty, every Service is.

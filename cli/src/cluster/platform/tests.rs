@@ -142,6 +142,13 @@ fn ciliums_devices_must_match_the_interface_of_an_advertisement() {
 }
 
 #[test]
+fn ciliums_devices_must_match_the_interface_that_a_pattern_selects() {
+    let usage = running(stack(json!({"l2Advertisements": [{"name": "lan", "interfacePatterns": ["^bond"]}]})));
+    only(&cilium_with("devices: eth+"), &usage, Reason::NotForwarded, "arrives on bond0.7");
+    none(&cilium_with("devices: bond+"), &usage);
+}
+
+#[test]
 fn unnamed_interface_is_the_one_towards_the_pool_or_the_peer() {
     let cilium = cilium_with("devices: eth0");
     only(&cilium, &running(usual()), Reason::NotForwarded, "arrives on eth1;");

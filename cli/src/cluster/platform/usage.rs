@@ -14,7 +14,7 @@ use operator_core::address::input::notation;
 use operator_core::simulation::{Commit, Inputs, Simulation};
 use operator_core::stack::children::daemonset;
 use operator_core::stack::input::manifests::Stack;
-use resolved::{Family, bits};
+use resolved::{Family, InterfaceSelector, bits, select_interfaces};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -88,12 +88,10 @@ impl Usage {
     pub(super) fn interfaces(&self) -> BTreeSet<&str> {
         let mut interfaces = BTreeSet::new();
         for advertisement in &self.content.l2_advertisements {
-            let named = &advertisement.spec.interfaces;
+            let Ok(selector) = crds::resolve::interfaces(&advertisement.spec) else { continue };
             for range in self.announced(&advertisement.pools).flat_map(ranges) {
-                if named.is_empty() {
-                    interfaces.extend(self.interfaces_towards(range.first()));
-                }
-                interfaces.extend(named.iter().map(String::as_str));
+                interfaces.extend(self.interfaces_towards(range.first(), &selector));
+                interfaces.extend(advertisement.spec.interfaces.iter().map(String::as_str));
             }
         }
         let routed = self.content.bgp_advertisements.iter().filter(|it| self.announced(&it.pools).next().is_some());
@@ -102,7 +100,9 @@ impl Usage {
             for peer in peers.filter(|peer| resolved::reaches(&advertisement.spec.peers, &peer.name)) {
                 match (&peer.spec.interface, peer.spec.peer_address.as_ref().and_then(|text| text.parse().ok())) {
                     (Some(interface), _) => _ = interfaces.insert(interface.as_str()),
-                    (None, Some(address)) => interfaces.extend(self.interfaces_towards(address)),
+                    (None, Some(address)) => {
+                        interfaces.extend(self.interfaces_towards(address, InterfaceSelector::ANY))
+                    }
                     (None, None) => {}
                 }
             }
@@ -119,18 +119,23 @@ impl Usage {
     }
 
     /// On each node, the interface whose address shares the longest prefix with `target`. Speakers report no prefix
-    /// lengths, so an address counts only within the largest subnet that is usual: a /16 or a /64.
-    fn interfaces_towards(&self, target: IpAddr) -> impl Iterator<Item = &str> {
+    /// lengths, so an address counts only within the largest subnet that is usual: a /16 or a /64. Only selected
+    /// interfaces count, and the only match of a pattern needs no such address.
+    fn interfaces_towards(&self, target: IpAddr, selector: &InterfaceSelector) -> Vec<&str> {
         let host_bits = if target.is_ipv4() { 16 } else { 64 };
         let distance = move |own: &NodeAddress| {
             let address = own.address.parse().ok().filter(|address| Family::of(*address) == Family::of(target))?;
             Some(bits(address) ^ bits(target)).filter(|distance| distance >> host_bits == 0)
         };
-        self.nodes.iter().filter_map(move |addresses| {
+        let each = self.nodes.iter().filter_map(move |addresses| {
             let own = addresses.iter().filter(|address| address.role == NodeAddressRole::Interface);
-            let (_, interface) = own.filter_map(|own| Some((distance(own)?, own.interface.as_str()))).min()?;
-            Some(interface)
-        })
+            let (_, own) = select_interfaces(&[selector], own, |it| it.interface.as_str());
+            let first = own.first()?.interface.as_str();
+            let is_only = !selector.is_any() && own.iter().all(|it| it.interface == first);
+            let nearest = own.into_iter().filter_map(|own| Some((distance(own)?, own.interface.as_str()))).min();
+            nearest.map(|(_, interface)| interface).or(is_only.then_some(first))
+        });
+        each.collect()
     }
 }
 

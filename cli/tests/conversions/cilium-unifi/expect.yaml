@@ -1,7 +1,7 @@
 pools:
   everything: [192.168.88.1-192.168.89.254]
 pool_fields:
-  everything: {unset: [interfaces]}
+  everything: {interfacePatterns: ["^enp[0-9]+s0$"], unset: [interfaces]}
 l2: [everything]
 bgp: [everything]
 peers:

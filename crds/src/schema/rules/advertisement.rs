@@ -1,9 +1,10 @@
 //! Rules of advertisements and of communities (RFC 1997, RFC 8092).
 
-use super::{add_rules, address, one_per_family, rule, rule_on};
+use super::{add_rules, address, one_per_family, regular_expression, rule, rule_on};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, ValidationRule};
 
 pub(super) fn add_layer2(spec: &mut JSONSchemaProps) {
+    add_rules(spec, "interfacePatterns[]", [regular_expression()]);
     add_rules(spec, "gateways[]", [address()]);
     let message = Some("must have at most one IPv4 and one IPv6 gateway".to_owned());
     add_rules(spec, "gateways", [ValidationRule { message, ..one_per_family() }]);

@@ -1,6 +1,6 @@
 //! Rules of the stack's own fields.
 
-use super::{add_rules, address, duration, is_duration, object_name, one_per_family, rule};
+use super::{add_rules, address, duration, is_duration, object_name, one_per_family, regular_expression, rule};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, ValidationRule};
 
 /// The pattern that Flux uses for durations.
@@ -23,12 +23,7 @@ pub(super) fn add(spec: &mut JSONSchemaProps) {
         )],
     );
     add_rules(spec, "speakers.drainOn.taints[]", [taint_key()]);
-    // The result of the match is irrelevant: a malformed expression raises an error, which rejects the object.
-    add_rules(
-        spec,
-        "speakers.excludeInterfaces[]",
-        [rule("''.matches(self) ? true : true", "must be a regular expression, such as ^tun[0-9]+$")],
-    );
+    add_rules(spec, "speakers.excludeInterfaces[]", [regular_expression()]);
 }
 
 /// A key cannot contain `=` or `:`, so this rejects `key=value:effect`.

@@ -11,7 +11,7 @@ use crds::speaker::{MemberInterface, Protocol};
 use crds::stack::SpeakersSpec;
 use ipnet::IpNet;
 use regex::RegexSet;
-use resolved::{Family, Labels, any_matches};
+use resolved::{Family, InterfaceSelector, Labels, SelectedBy, any_matches, select_interfaces};
 use serde_json::{Value, json};
 
 use super::{Path, Reach, Way};
@@ -138,7 +138,7 @@ impl<'r, 'a> Announcers<'r, 'a> {
         let paths = advertisements.into_iter().flat_map(|it| reach.paths(it, Family::of(address)));
         let Some(speakers) = &self.speakers else { return paths.map(Path::way).collect() };
         let ignores_label = self.ignores_exclude_label(holders);
-        // The interfaces that each layer-2 path names, by the position of the speaker.
+        // The interfaces that each layer-2 path selects, by the position of the speaker.
         let (mut ways, mut layer2) = (BTreeSet::new(), BTreeMap::<usize, Vec<_>>::new());
         for path in paths {
             let selects = |at: &usize| path.node_selectors().iter().all(|it| any_matches(it, &speakers[*at].labels));
@@ -166,15 +166,13 @@ impl<'r, 'a> Announcers<'r, 'a> {
 }
 
 impl Speaker<'_> {
-    /// Whether the node has an interface that a path names. If one of its paths names none, the speaker ignores the names
-    /// of the others, and needs an interface that leads to the address.
-    fn can_answer(&self, address: IpAddr, named: &[&[String]]) -> bool {
-        let is_free = named.iter().any(|names| names.is_empty());
-        let answers = |interface: &Interface<'_>| match is_free {
-            true => interface.has_default_route || interface.subnets.iter().any(|subnet| subnet.contains(&address)),
-            false => named.iter().copied().flatten().any(|name| name == interface.name),
-        };
-        self.interfaces.as_ref().is_none_or(|interfaces| interfaces.iter().any(answers))
+    /// Whether the node has an interface that its paths select. If they set no limit, it must lead to the address.
+    fn can_answer(&self, address: IpAddr, selectors: &[&InterfaceSelector]) -> bool {
+        let Some(interfaces) = &self.interfaces else { return true };
+        let (by, selected) = select_interfaces(selectors, interfaces, |it| it.name);
+        let leads_there =
+            |it: &Interface<'_>| it.has_default_route || it.subnets.iter().any(|subnet| subnet.contains(&address));
+        selected.into_iter().any(|it| by != SelectedBy::Default || leads_there(it))
     }
 }
 

@@ -25,9 +25,12 @@ pub fn lost_ways<'a>(
     // the address is on-link, or else on its default route, and that may be another segment.
     let is_new = |now: &Path<'_, 'a>| !before.iter().any(|path| path.way() == Way::Layer2 && covers(*path, *now));
     let drops_names =
-        remaining.get(&Way::Layer2).into_iter().flatten().any(|it| it.interfaces().is_empty() && is_new(it));
+        remaining.get(&Way::Layer2).into_iter().flatten().any(|it| it.interfaces().is_any() && is_new(it));
+    // Only one matching interface answers, so any further name or pattern can take its place.
+    let displaces_matches = remaining.get(&Way::Layer2).into_iter().flatten().any(is_new);
     let is_lost = |path: &Path<'_, 'a>| {
-        (drops_names && !path.interfaces().is_empty())
+        (drops_names && !path.interfaces().is_any())
+            || (displaces_matches && path.interfaces().patterns().next().is_some())
             || !remaining.get(&path.way()).into_iter().flatten().any(|now| covers(*now, *path))
     };
     before.iter().copied().filter(is_lost).map(Path::way).collect()
@@ -38,7 +41,7 @@ fn covers(wider: Path<'_, '_>, narrower: Path<'_, '_>) -> bool {
     let mut nodes = wider.node_selectors().into_iter().zip(narrower.node_selectors());
     includes(&wider.advertisement.services, &narrower.advertisement.services)
         && nodes.all(|(wider, narrower)| includes(wider, narrower))
-        && includes(wider.interfaces(), narrower.interfaces())
+        && wider.interfaces().includes(narrower.interfaces())
 }
 
 /// Whether every session with a peer survives a change, or returns without a change on the router.

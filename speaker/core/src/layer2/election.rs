@@ -27,6 +27,7 @@ pub use unserved::{Cause, Unserved, unserved};
 
 use address::Ballot;
 use candidates::{Cluster, Rules};
+pub(crate) use interfaces::may_answer_off_subnet;
 use interfaces::{Placements, Subnets};
 
 /// The version of the election rule, which each member's record carries. There has only been one, so nothing reads it

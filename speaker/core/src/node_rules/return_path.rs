@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use resolved::{InterfaceSelector, select_interfaces};
+
 use super::{Action, Chain, Content, Input, Link, Match, Rule, Rules, Set, Table};
 use crate::bgp::Family;
 use crate::eligibility::{Holding, covers};
@@ -109,15 +111,15 @@ impl<'a> ReturnPaths<'a> {
     }
 }
 
-/// The interface that has the gateway in one of its subnets. Failing that, the only one that the advertisement names,
+/// The interface that has the gateway in one of its subnets. Failing that, the only one that the advertisement selects,
 /// because a gateway may be link-local.
-fn link_to<'a>(gateway: IpAddr, names: &[InterfaceName], links: &'a [Link]) -> Option<&'a Link> {
-    let named: Vec<_> = links.iter().filter(|link| names.is_empty() || names.contains(&link.interface.name)).collect();
+fn link_to<'a>(gateway: IpAddr, selector: &InterfaceSelector, links: &'a [Link]) -> Option<&'a Link> {
+    let (_, selected) = select_interfaces(&[selector], links, |link| link.interface.name.as_str());
     let has_subnet = |link: &Link| link.interface.subnets.iter().any(|it| Family::of(it.addr()) == Family::of(gateway));
     let is_link_local = matches!(gateway, IpAddr::V6(address) if address.is_unicast_link_local());
-    match named[..] {
-        [only] if !names.is_empty() && (is_link_local || !has_subnet(only)) => Some(only),
-        _ => named.into_iter().find(|link| link.is_on_link(gateway)),
+    match selected[..] {
+        [only] if !selector.is_any() && (is_link_local || !has_subnet(only)) => Some(only),
+        _ => selected.into_iter().find(|link| link.is_on_link(gateway)),
     }
 }
 

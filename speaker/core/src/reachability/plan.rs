@@ -216,7 +216,7 @@ impl<'a> Planner<'a> {
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.
     fn ingress(&self, through: &Candidate<'_>, address: IpAddr) -> Option<(Mac, IpNet)> {
         let record = self.input.cluster.view.members.get(through.node)?.record.as_deref()?;
-        let is_named = |it: &&Interface| through.interfaces.is_empty() || through.interfaces.contains(&&it.name);
+        let is_named = |it: &&Interface| through.interfaces.as_ref().is_none_or(|names| names.contains(&&it.name));
         let is_on_link = |it: &Interface| it.subnets.iter().any(|subnet| subnet.contains(&address));
         let usable = record.interfaces.iter().filter(|it| it.carrier).filter(is_named);
         let interface = usable.min_by_key(|it| (!is_on_link(it), !it.default_route, &it.name))?;

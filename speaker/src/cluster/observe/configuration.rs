@@ -11,7 +11,7 @@ use crds::names::object::API_SERVER;
 use crds::resolve;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use speaker_core::view::{
-    Configuration, FastFailover, InterfaceFilter, InterfaceName, InterfacePatternError, L2Advertisement, PoolName,
+    Configuration, FastFailover, InterfaceFilter, InterfacePatternError, L2Advertisement, PatternError, PoolName,
     PreferredNodes, ServiceName, Settings,
 };
 
@@ -29,6 +29,8 @@ pub(crate) enum ConfigurationError {
         "L2Advertisement {advertisement}: {operator:?} is not a selector operator; use In, NotIn, Exists or DoesNotExist"
     )]
     Operator { advertisement: String, operator: String },
+    #[error("L2Advertisement {advertisement}: an entry of interfacePatterns {error}")]
+    Pattern { advertisement: String, error: PatternError },
     /// A field of a peer, BFD profile or BGP advertisement.
     #[error(transparent)]
     Bgp(#[from] resolve::FieldError),
@@ -93,7 +95,8 @@ fn l2_advertisement(accepted: &AcceptedL2Advertisement) -> Result<L2Advertisemen
     Ok(L2Advertisement {
         name: accepted.name.clone(),
         pools: accepted.pools.iter().map(|name| PoolName::from(name.as_str())).collect(),
-        interfaces: spec.interfaces.iter().map(|name| InterfaceName::from(name.as_str())).collect(),
+        interfaces: resolve::interfaces(spec)
+            .map_err(|error| ConfigurationError::Pattern { advertisement: accepted.name.clone(), error })?,
         node_selectors: spec.node_selectors.iter().map(read).collect::<Result<_, _>>()?,
         service_selectors: spec.service_selectors.iter().map(read).collect::<Result<_, _>>()?,
         preferred_nodes: preferred.collect::<Result<_, ConfigurationError>>()?,

@@ -55,7 +55,7 @@ spec:
               interfaces that announce them.
             properties:
               gateways:
-                description: "The router on the announcing interface: one address, or one of each family. Replies that would leave through the interface of the default route go to this router instead. It needs the stack's `nodeRules` and Linux 5.16. For a link-local router, `interfaces` must name one interface of each node. Default: replies follow the node's routes."
+                description: "The router on the announcing interface: one address, or one of each family. Replies that would leave through the interface of the default route go to this router instead. It needs the stack's `nodeRules` and Linux 5.16. For a link-local router, the advertisement must select exactly one interface of each node. Default: replies follow the node's routes."
                 items:
                   maxLength: 39
                   type: string
@@ -71,6 +71,17 @@ spec:
                   rule: >-
                     self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() !=
                     ip(self[1]).family()
+              interfacePatterns:
+                description: "Regular expressions of interface names, such as `^enp`, for nodes that have none of `interfaces`. One matching interface of a node answers: the one in the address's subnet, or else the one with the default route, or else the first by name. Speakers before 0.6.0 ignore this field."
+                items:
+                  maxLength: 256
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must be a regular expression, such as ^tun[0-9]+$
+                    reason: FieldValueInvalid
+                    rule: "''.matches(self) ? true : true"
+                maxItems: 32
+                type: array
               interfaces:
                 description: "The exact names of the interfaces to answer on. Default: the speaker chooses suitable interfaces."
                 items:

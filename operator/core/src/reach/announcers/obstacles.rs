@@ -108,11 +108,22 @@ fn unfit_nodes(path: Path<'_, '_>, address: IpAddr, admitted: &[&Speaker<'_>]) -
         return None;
     }
     let present = admitted.iter().flat_map(|it| it.interfaces.iter().flatten()).map(|it| it.name);
-    let missing = match wanted.first() {
-        Some(first) => named("interface", wanted) + &nearest(first, present),
+    let names = wanted.names();
+    let parts = names.first().map(|_| named("interface", names)).into_iter().chain(wanted.describe_patterns());
+    let missing = match names.iter().map(String::as_str).chain(wanted.patterns()).next() {
+        Some(first) => {
+            let hint = if names.is_empty() { among(present) } else { nearest(first, present) };
+            Vec::from_iter(parts).join(" or ") + &hint
+        }
         None => "an interface for the address that speakers.excludeInterfaces leaves".to_owned(),
     };
     Some(format!("no node that {advertisement} selects has {missing}"))
+}
+
+/// A pattern has no nearest match, so its hint lists the interfaces.
+fn among<'a>(present: impl Iterator<Item = &'a str>) -> String {
+    let names = Vec::from_iter(BTreeSet::from_iter(present).into_iter().map(str::to_owned));
+    if names.is_empty() { String::new() } else { format!("; those nodes have {}", listed(&names)) }
 }
 
 fn nearest(written: &str, present: impl Iterator<Item = impl AsRef<str> + Ord>) -> String {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Announcements;
 use crate::eligibility::{Pools, Withheld, explain_node_address};
-use crate::view::{Interface, InterfaceName, L2Advertisement, Pool, View, any_matches};
+use crate::view::{Interface, L2Advertisement, Pool, View, any_matches};
 
 /// Specific messages for addresses that no node answers for. Addresses without an entry have their reason's message.
 #[must_use]
@@ -49,11 +49,12 @@ fn no_interface(view: &View, pool: &Pool) -> String {
 }
 
 fn wanted_interfaces(advertisement: &L2Advertisement) -> String {
-    let names: Vec<_> = advertisement.interfaces.iter().map(InterfaceName::as_str).collect();
-    let wanted = if names.is_empty() {
+    let selector = &advertisement.interfaces;
+    let wanted = if selector.is_any() {
         "an interface in the address's subnet or with the default route".to_owned()
     } else {
-        format!("interface {}", names.join(" or "))
+        let names = (!selector.names().is_empty()).then(|| format!("interface {}", selector.names().join(" or ")));
+        Vec::from_iter(names.into_iter().chain(selector.describe_patterns())).join(" or ")
     };
     format!("L2Advertisement {} needs {wanted}", advertisement.name)
 }

@@ -2,6 +2,8 @@
 //!
 //! - If an advertisement names interfaces, those answer. If another advertisement selects the same node and names none,
 //!   the names do not restrict that node.
+//! - On a node without a named interface, patterns limit the interfaces that the next rule considers. Exactly one of
+//!   them answers, and it needs no default route.
 //! - Otherwise, if any candidate has the address on-link, only on-link interfaces answer. If none has, the interface
 //!   with the default route answers, off subnet. A single-address subnet is not a segment, so nothing is on-link there.
 //! - An interface without carrier does not answer. If the address is on-link there, the node does not fall back to
@@ -16,12 +18,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use resolved::{SelectedBy, select_interfaces};
 
 use super::Outcome;
 use super::candidates::{Cluster, Rules};
 use super::node_set::NodeSet;
 use crate::eligibility::Withheld;
-use crate::view::{Interface, InterfaceName};
+use crate::view::Interface;
+
+/// Some interfaces of one node, and how they were selected.
+type Selection<'a> = (SelectedBy, Vec<&'a Interface>);
 
 /// The combined effect of a set of advertisements on the nodes.
 #[derive(Debug)]
@@ -30,26 +36,24 @@ pub(super) struct Coverage<'a> {
     pub(super) nodes: NodeSet,
     /// The preference weight of each node, by number, summed over the advertisements.
     pub(super) weights: Vec<u32>,
-    // The interfaces named for each node, by number; `None`: any.
-    named: Vec<Option<BTreeSet<&'a InterfaceName>>>,
+    // The interfaces selected on each node, by number.
+    selected: Vec<Selection<'a>>,
 }
 
 impl<'a> Coverage<'a> {
     pub(super) fn new(covering: &[usize], rules: &Rules<'a>, cluster: &Cluster<'a>) -> Self {
         let count = cluster.names.len();
-        let mut coverage = Self { nodes: NodeSet::default(), weights: vec![0; count], named: Vec::new() };
+        let mut coverage = Self { nodes: NodeSet::default(), weights: vec![0; count], selected: Vec::new() };
         let covering: Vec<_> = covering.iter().filter_map(|index| rules.rules.get(*index)).collect();
         for rule in &covering {
             coverage.nodes = coverage.nodes.or(&rule.nodes);
             let weights = coverage.weights.iter_mut().zip(&rule.weights);
             weights.for_each(|(sum, weight)| *sum = sum.saturating_add(*weight));
         }
-        for node in 0..count {
-            let mut selecting = covering.iter().filter(|rule| rule.nodes.contains(node)).peekable();
-            let free = selecting.clone().any(|rule| rule.advertisement.interfaces.is_empty());
-            let named = selecting.peek().is_some() && !free;
-            let names = selecting.flat_map(|rule| &rule.advertisement.interfaces);
-            coverage.named.push(named.then(|| names.collect()));
+        for (node, interfaces) in cluster.interfaces.iter().enumerate() {
+            let selecting = covering.iter().filter(|rule| rule.nodes.contains(node));
+            let selectors = Vec::from_iter(selecting.map(|rule| &rule.advertisement.interfaces));
+            coverage.selected.push(select_interfaces(&selectors, interfaces.iter().copied(), |it| it.name.as_str()));
         }
         coverage
     }
@@ -60,7 +64,7 @@ impl<'a> Coverage<'a> {
 pub(super) struct Placement {
     /// The nodes with an interface that is named or has the addresses on-link.
     pub(super) near: Answering,
-    /// Those nodes and the ones with a default route. Used if no near node is a candidate.
+    /// Those nodes and the ones with a default route or a matching interface. Used if no near node is a candidate.
     pub(super) far: Answering,
 }
 
@@ -77,22 +81,26 @@ impl Placement {
     pub(super) fn new(subnets: &BTreeSet<IpNet>, coverage: &Coverage<'_>, cluster: &Cluster<'_>) -> Self {
         let mut placement = Self { near: Answering::default(), far: Answering::default() };
         let on_link = |interface: &Interface| interface.subnets.iter().any(|subnet| subnets.contains(&subnet.trunc()));
-        for (node, interfaces) in cluster.interfaces.iter().enumerate() {
-            let named = coverage.named.get(node).and_then(Option::as_ref);
-            let may = |interface: &&Interface| named.is_none_or(|named| named.contains(&interface.name));
-            let fitting: Vec<_> = interfaces.iter().copied().filter(may).collect();
+        for (node, (by, selected)) in coverage.selected.iter().enumerate() {
             let is_me = node == cluster.me;
-            let near = fitting.iter().copied().filter(|interface| named.is_some() || on_link(interface));
-            placement.near.add(node, is_me, near.collect(), &on_link);
-            let may_be_far = |interface: &&Interface| named.is_some() || on_link(interface) || interface.default_route;
-            placement.far.add(node, is_me, fitting.into_iter().filter(may_be_far).collect(), &on_link);
+            let near = selected.iter().copied().filter(|it| *by == SelectedBy::Name || on_link(it));
+            placement.near.add(node, is_me, (*by, near.collect()), &on_link);
+            let far = selected.iter().copied().filter(|it| on_link(it) || may_answer_off_subnet(it, *by, selected));
+            placement.far.add(node, is_me, (*by, far.collect()), &on_link);
         }
         placement
     }
 }
 
+/// Whether one of a node's selected interfaces may answer for an address outside its subnets.
+pub(crate) fn may_answer_off_subnet(interface: &Interface, by: SelectedBy, selected: &[&Interface]) -> bool {
+    interface.default_route
+        || by == SelectedBy::Name
+        || (by == SelectedBy::Pattern && !selected.iter().any(|it| it.default_route))
+}
+
 impl Answering {
-    fn add(&mut self, node: usize, is_me: bool, fitting: Vec<&Interface>, on_link: &dyn Fn(&Interface) -> bool) {
+    fn add(&mut self, node: usize, is_me: bool, (by, fitting): Selection<'_>, on_link: &dyn Fn(&Interface) -> bool) {
         let mut up: Vec<_> = fitting.iter().copied().filter(|interface| interface.carrier).collect();
         if fitting.iter().any(|interface| on_link(interface)) && !up.iter().any(|interface| on_link(interface)) {
             up.clear();
@@ -106,13 +114,16 @@ impl Answering {
         self.mine = Some(match (fitting.is_empty(), up.is_empty()) {
             (true, _) => Outcome::Withheld(Withheld::NoInterface),
             (false, true) => Outcome::Withheld(Withheld::NoCarrier),
-            (false, false) => one_per_segment(up, on_link),
+            (false, false) => one_per_segment(up, by, on_link),
         });
     }
 }
 
-fn one_per_segment(mut up: Vec<&Interface>, on_link: &dyn Fn(&Interface) -> bool) -> Outcome {
+fn one_per_segment(mut up: Vec<&Interface>, by: SelectedBy, on_link: &dyn Fn(&Interface) -> bool) -> Outcome {
     up.sort_by_key(|interface| (!on_link(interface), !interface.default_route, &interface.name));
+    if by == SelectedBy::Pattern {
+        up.truncate(1);
+    }
     let off_subnet = !up.first().is_some_and(|first| on_link(first));
     let mut served = BTreeSet::new();
     let mut chosen = BTreeSet::new();

@@ -287,7 +287,7 @@ fn no_node_answers_for_a_gateway_and_the_message_names_it() {
 #[test]
 fn no_interface_names_the_interfaces_wanted_and_present() {
     let mut facts = Facts::new(&["a"]);
-    facts.advertisement().interfaces = vec!["ens18".into()];
+    facts.advertisement().interfaces = resolved::InterfaceSelector::named(["ens18"]);
     let message = &explain(&facts.view("a"), &facts.announce("a"))[&ip(ADDRESS)];
     let expected = "L2Advertisement lan needs interface ens18, but node a has eth0 (192.0.2.0/24)";
     assert!(message.starts_with(expected), "{message}");

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use resolved::{SelectedBy, select_interfaces};
+
+use crate::layer2::election::may_answer_off_subnet;
 use crate::membership::segments::segment;
 use crate::view::{AddressRange, Configuration, Interface, InterfaceName, MemberRecord, SegmentId};
 
 /// The segments on which a node may announce addresses, and therefore sends heartbeats.
 ///
 /// An interface counts if a pool is on-link there, if an advertisement names it, or if it has the default route and
-/// some range is on-link nowhere.
+/// some range is on-link nowhere. A pattern adds interfaces only for a range that is on-link on none of its matches.
 #[must_use]
 pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) -> BTreeSet<SegmentId> {
     if configuration.l2_advertisements.is_empty() {
@@ -18,9 +21,17 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
     let ranges = || configuration.pools.iter().flat_map(|pool| &pool.ranges);
     let on_link = |interface: &Interface, address| interface.subnets.iter().any(|subnet| subnet.contains(&address));
     let has_off_subnet = ranges().any(|range| !record.interfaces.iter().any(|it| on_link(it, range.first())));
-    let is_named = |name: &InterfaceName| {
-        configuration.l2_advertisements.iter().any(|advertisement| advertisement.interfaces.contains(name))
-    };
+    let mut advertised = BTreeSet::new();
+    for advertisement in &configuration.l2_advertisements {
+        let (by, selected) = select_interfaces(&[&advertisement.interfaces], &record.interfaces, |it| it.name.as_str());
+        let pools = configuration.pools.iter().filter(|pool| advertisement.pools.contains(&pool.name));
+        let is_off_subnet = |range: &AddressRange| !selected.iter().any(|it| on_link(it, range.first()));
+        if by == SelectedBy::Name
+            || (by == SelectedBy::Pattern && pools.flat_map(|pool| &pool.ranges).any(is_off_subnet))
+        {
+            advertised.extend(selected.iter().filter(|it| may_answer_off_subnet(it, by, &selected)).map(|it| &it.name));
+        }
+    }
     let overlaps = |interface: &Interface, range: &AddressRange| {
         on_link(interface, range.first())
             || on_link(interface, range.last())
@@ -28,7 +39,7 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
     };
     let may_announce = |interface: &&Interface| {
         ranges().any(|range| overlaps(interface, range))
-            || is_named(&interface.name)
+            || advertised.contains(&interface.name)
             || (has_off_subnet && interface.default_route)
     };
     record.interfaces.iter().filter(may_announce).filter_map(segment).collect()

@@ -229,7 +229,8 @@ impl World {
 
     /// The number of nodes that the table reports as unreachable.
     fn unreachable(&self, table: &mut MemberTable, segments: &BTreeSet<SegmentId>, now: Instant) -> Option<usize> {
-        let advertisement = L2Advertisement { interfaces: vec!["eth0".into()], ..L2Advertisement::default() };
+        let advertisement =
+            L2Advertisement { interfaces: resolved::InterfaceSelector::named(["eth0"]), ..L2Advertisement::default() };
         let configuration = Configuration { l2_advertisements: vec![advertisement], ..Configuration::default() };
         table.unreachable(&self.observation(), &configuration, segments, now).map(|nodes| nodes.len())
     }

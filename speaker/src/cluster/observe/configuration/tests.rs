@@ -57,7 +57,7 @@ fn selectors_keep_their_meaning() {
     let services = |pairs| any_matches(&rule.service_selectors, &labels(pairs));
     assert!(services(&[("app", "x")]) && !services(&[("app", "x"), ("tier", "back")]) && !services(&[]));
     assert_eq!(rule.preferred_nodes[0].weight, 40);
-    assert_eq!(rule.interfaces, [InterfaceName::from("eth1")]);
+    assert_eq!(rule.interfaces.names(), ["eth1"]);
     assert!(!rule.implicit);
 }
 

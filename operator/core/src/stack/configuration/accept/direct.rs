@@ -10,22 +10,30 @@ use super::{AcceptInput, DirectResult, pool};
 use crate::address::input::notation::canonical;
 use crate::stack::error::{ErrorCollector, Scope, ValidationError};
 use crate::stack::input::manifests::{Direct, DirectObjects};
-use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
 use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, Content, Origin};
+use crds::{IPAddressPoolSpec, L2AdvertisementSpec};
 
-/// Adds the valid direct pools and all direct layer-2 advertisements to `content`, which holds the stack's part.
+/// Adds the valid direct pools and layer-2 advertisements to `content`, which holds the stack's part.
 pub(super) fn accept(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
     let results = accept_pools(input, content);
     let direct = input.direct;
     let origin = Origin::Direct;
-    content.l2_advertisements.extend(direct.l2_advertisements.iter().map(|a| AcceptedL2Advertisement {
-        name: a.name.clone(),
-        origin,
-        spec: a.spec.clone(),
-        ..AcceptedL2Advertisement::default()
+    content.l2_advertisements.extend(direct.l2_advertisements.iter().filter_map(|wanted| {
+        let active = input.present.l2_advertisements.iter().find(|it| it.origin == origin && it.name == wanted.name);
+        // After an invalid edit, the last valid version stays active.
+        let spec = if pattern_error(wanted).is_none() { &wanted.spec } else { &active?.spec };
+        Some(AcceptedL2Advertisement { name: wanted.name.clone(), origin, spec: spec.clone(), ..Default::default() })
     }));
     results
+}
+
+/// The API server checks patterns too, but with Go's syntax, which allows a few more.
+fn pattern_error(advertisement: &Direct<L2AdvertisementSpec>) -> Option<ValidationError> {
+    let error = crds::resolve::interfaces(&advertisement.spec).err()?;
+    let object = format!("L2Advertisement {}", advertisement.name);
+    let field = format!("spec.interfacePatterns[{}]", error.index);
+    Some(ValidationError::new(object, field, Reason::InvalidValue, &error).with_value(&error.pattern))
 }
 
 fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
@@ -80,10 +88,11 @@ fn validate(name: &str, spec: &IPAddressPoolSpec, others: &[Claim], errors: &mut
     own
 }
 
-/// Reports direct advertisements that name a missing pool. A BGP advertisement keeps an error that it already has.
+/// Reports direct advertisements that name a missing pool. An advertisement keeps an error that it already has.
 pub(super) fn validate_references(direct: &DirectObjects, content: &Content, results: &mut Vec<DirectResult>) {
     for adv in &direct.l2_advertisements {
-        results.push(reference("L2Advertisement", &adv.name, &adv.spec.ip_address_pools, content));
+        let found = reference("L2Advertisement", &adv.name, &adv.spec.ip_address_pools, content);
+        results.push(DirectResult { error: pattern_error(adv).or(found.error), ..found });
     }
     for adv in &direct.bgp_advertisements {
         let is_valid = |v: &&mut DirectResult| v.kind == "BGPAdvertisement" && v.name == adv.name && v.error.is_none();

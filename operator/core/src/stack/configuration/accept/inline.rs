@@ -132,6 +132,10 @@ fn validate_settings(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'
         }
     }
     for advertisement in &spec.l2_advertisements {
+        if let Err(error) = crds::resolve::interfaces(&advertisement.spec) {
+            let field = format!("spec.l2Advertisements[{}].interfacePatterns[{}]", advertisement.name, error.index);
+            errors.within(field, &error.pattern, Reason::InvalidValue, &error);
+        }
         let selectors = advertisement.spec.node_selectors.iter().chain(&advertisement.spec.service_selectors);
         for why in selectors.filter_map(crds::selector::validation_error) {
             let field = format!("spec.l2Advertisements[{}]", advertisement.name);

@@ -402,3 +402,22 @@ fn the_content_survives_its_json_form() {
     let text = serde_json::to_string(&configuration).unwrap();
     assert_eq!(serde_json::from_str::<Configuration>(&text).unwrap(), configuration);
 }
+
+#[test]
+fn malformed_interface_pattern_is_refused_in_the_stack() {
+    let accepted =
+        World::stack(json!({"l2Advertisements": [{"name": "lan", "interfacePatterns": ["^en", "*"]}]})).accept();
+    let error = only_fault(&accepted).to_string();
+    assert!(error.contains("[lan].interfacePatterns[1]") && error.contains("not a regular expression"), "{error}");
+}
+
+#[test]
+fn direct_advertisement_with_a_malformed_pattern_keeps_its_last_valid_version() {
+    let mut world = World::stack(one_pool()).direct_l2("old", &["a"]).then_stack(one_pool()).direct_l2("new", &["a"]);
+    for advertisement in &mut world.direct.l2_advertisements {
+        advertisement.spec.interface_patterns = vec!["*".into()];
+    }
+    let accepted = world.accept();
+    assert_eq!(accepted.content.l2_advertisements, world.present.l2_advertisements);
+    assert_eq!(accepted.direct.iter().filter(|it| it.error.is_some()).count(), 2);
+}

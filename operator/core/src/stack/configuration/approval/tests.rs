@@ -147,6 +147,12 @@ fn each_kind_of_loss_is_named() {
         (&plain, json!({"loadBalancerClass": "example.com/other"}), "changes loadBalancerClass"),
         (&plain, main("advertise", json!("None")), layer2),
         (&plain, json!({"l2Advertisements": [{"name": "lan", "interfaces": ["eth1"]}]}), layer2),
+        (&plain, json!({"l2Advertisements": [{"name": "lan", "interfacePatterns": ["^en"]}]}), layer2),
+        (
+            &json!({"l2Advertisements": [{"name": "lan", "interfacePatterns": ["^en"]}]}),
+            json!({"l2Advertisements": [{"name": "lan", "interfacePatterns": ["^en", "^br"]}]}),
+            layer2,
+        ),
         (&json!({"l2Advertisements": [{"name": "lan", "interfaces": ["eth1"]}]}), plain.clone(), layer2),
         (&plain, to_all.clone(), layer2),
         (&plain, json!({"speakers": {"excludeInterfaces": ["^eth"]}}), "lets fewer nodes or interfaces announce"),

@@ -77,6 +77,7 @@ fn mistake_is_held_back_and_named_with_its_nearest_match() {
             layer2("nodeSelectors", rack("lefft")),
             "of L2Advertisement lan (rack=lefft) match no node with a speaker; the nearest match is rack=left",
         ),
+        (&plain, layer2("interfacePatterns", json!(["^enp"])), "that matches ^enp; those nodes have eth0"),
         (&plain, layer2("interfaces", json!(["eht0"])), "has interface eht0; the nearest match is eth0"),
         (&plain, json!({"speakers": {"excludeInterfaces": ["eth.*"]}}), "speakers.excludeInterfaces"),
         (&plain, json!({"speakers": {"nodeSelector": {"rack": "lefft"}}}), "speakers.nodeSelector"),

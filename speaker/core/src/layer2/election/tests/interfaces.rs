@@ -2,6 +2,7 @@
 
 use super::cluster::interface;
 use super::*;
+use crate::view::InterfaceSelector;
 
 /// In no subnet of any node.
 const AWAY: &str = "198.51.100.7";
@@ -68,16 +69,16 @@ fn named_interfaces_answer_on_link_or_not() {
     let mut facts = Facts::new(&["a"]);
     let storage = interface("eth1", 2, &["203.0.113.1/24"], false);
     facts.record("a").interfaces.push(storage);
-    facts.advertisement().interfaces = vec!["eth1".into(), "eth9".into()];
+    facts.advertisement().interfaces = InterfaceSelector::named(["eth1", "eth9"]);
     assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth1".into()], true)));
-    facts.advertisement().interfaces = vec!["eth1".into(), "eth0".into()];
+    facts.advertisement().interfaces = InterfaceSelector::named(["eth1", "eth0"]);
     assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth0".into(), "eth1".into()], false)));
 }
 
 #[test]
 fn a_node_that_lacks_the_named_interface_is_no_candidate() {
     let mut facts = Facts::new(&["a", "b"]);
-    facts.advertisement().interfaces = vec!["eth5".into()];
+    facts.advertisement().interfaces = InterfaceSelector::named(["eth5"]);
     assert_eq!((facts.withheld("a"), facts.owner()), (Some(Withheld::NoInterface), None));
     facts.record("b").interfaces.push(interface("eth5", 5, &[], false));
     assert_eq!(facts.owner().as_deref(), Some("b"));
@@ -87,7 +88,7 @@ fn a_node_that_lacks_the_named_interface_is_no_candidate() {
 fn advertisement_without_interfaces_lifts_the_restriction_of_another() {
     let mut facts = Facts::new(&["a"]);
     let free = facts.advertisement().clone();
-    facts.advertisement().interfaces = vec!["eth5".into()];
+    facts.advertisement().interfaces = InterfaceSelector::named(["eth5"]);
     assert_eq!(facts.withheld("a"), Some(Withheld::NoInterface));
     facts.configuration.l2_advertisements.push(free);
     assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth0".into()], false)));
@@ -101,7 +102,7 @@ fn a_node_off_the_segment_stays_out_while_another_answers_on_a_named_interface()
     facts.interfaces("b", off_segment());
     let named = L2Advertisement {
         node_selectors: vec![hostname("b")],
-        interfaces: vec!["eth1".into()],
+        interfaces: InterfaceSelector::named(["eth1"]),
         ..facts.advertisement().clone()
     };
     facts.advertisement().node_selectors = vec![hostname("a"), hostname("c")];
@@ -120,7 +121,7 @@ fn interfaces_named_for_another_node_do_not_bind_this_one() {
     let mut facts = Facts::new(&["a", "b"]);
     let named = L2Advertisement {
         node_selectors: vec![hostname("b")],
-        interfaces: vec!["eth5".into()],
+        interfaces: InterfaceSelector::named(["eth5"]),
         ..facts.advertisement().clone()
     };
     facts.advertisement().node_selectors = vec![hostname("a")];
@@ -197,12 +198,67 @@ fn node_whose_on_link_interface_is_down_answers_nowhere_else() {
         facts.record(node).interfaces[0].default_route = false;
         facts.record(node).interfaces.push(interface("eth1", 9, &["203.0.113.9/24"], true));
     }
-    for named in [vec![], vec!["eth0".into(), "eth1".into()]] {
+    for named in [InterfaceSelector::default(), InterfaceSelector::named(["eth0", "eth1"]), matching("^eth")] {
         facts.advertisement().interfaces = named;
         facts.record("a").interfaces[0].carrier = false;
         facts.record("b").interfaces[0].carrier = true;
         assert_eq!((facts.owner().as_deref(), facts.withheld("a")), (Some("b"), Some(Withheld::NoCarrier)));
         facts.record("b").interfaces[0].carrier = false;
         assert_eq!((facts.owner(), facts.withheld("b")), (None, Some(Withheld::NoCarrier)));
+    }
+}
+
+fn matching(pattern: &str) -> InterfaceSelector {
+    InterfaceSelector::default().with_patterns([pattern]).unwrap()
+}
+
+#[test]
+fn pattern_makes_one_interface_of_a_node_answer() {
+    let mut facts = Facts::new(&["a"]);
+    facts.advertisement().interfaces = matching("^enp");
+    assert_eq!(facts.withheld("a"), Some(Withheld::NoInterface));
+    for (added, answering, off_subnet) in [
+        (interface("enp1", 2, &[], false), "enp1", true),
+        (interface("enp2", 3, &[], false), "enp1", true),
+        (interface("enp3", 4, &["203.0.113.1/24"], true), "enp3", true),
+        (interface("enp4", 5, &["192.0.2.98/24"], false), "enp4", false),
+        (interface("enp5", 6, &["192.0.2.99/23"], false), "enp4", false),
+    ] {
+        facts.record("a").interfaces.push(added);
+        assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec![answering.into()], off_subnet)));
+    }
+    facts.record("a").interfaces[4].carrier = false;
+    assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["enp5".into()], false)));
+}
+
+#[test]
+fn pattern_applies_only_to_a_node_without_a_named_interface() {
+    let mut facts = Facts::new(&["a"]);
+    facts.advertisement().interfaces = InterfaceSelector::named(["lan"]).with_patterns(["^eth"]).unwrap();
+    assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth0".into()], false)));
+    facts.record("a").interfaces.push(interface("lan", 2, &[], false));
+    assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["lan".into()], true)));
+}
+
+#[test]
+fn matching_interface_off_the_segment_stays_out_while_another_node_is_on_it() {
+    let mut facts = Facts::new(&["a", "b"]);
+    facts.advertisement().interfaces = matching("^e");
+    facts.interfaces("a", vec![interface("enp1", 1, &["203.0.113.1/24"], true)]);
+    assert_eq!((facts.owner().as_deref(), facts.withheld("a")), (Some("b"), Some(Withheld::NoInterface)));
+}
+
+#[test]
+fn pattern_adds_heartbeats_only_where_it_can_answer() {
+    let mut facts = Facts::new(&["a"]);
+    facts.record("a").interfaces.push(interface("eth1", 2, &["10.99.0.1/24"], false));
+    let record = facts.record("a").clone();
+    for (pattern, count) in [("^eth", 1), ("1$", 2)] {
+        facts.advertisement().interfaces = matching(pattern);
+        assert_eq!(
+            crate::membership::member_table::heartbeat_segments(&record, &facts.configuration).len(),
+            count,
+            "{pattern}"
+        );
     }
 }

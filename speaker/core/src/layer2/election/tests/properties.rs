@@ -86,7 +86,7 @@ fn draw(nodes: &[Drawn], services: Vec<(Vec<usize>, bool, Vec<usize>)>, named: b
         .collect();
     let mut second = facts.advertisement().clone();
     if named {
-        second.interfaces = vec!["eth1".into()];
+        second.interfaces = resolved::InterfaceSelector::named(["eth1"]);
         second.node_selectors = vec![hostname("c"), hostname("d")];
         second.preferred_nodes = vec![PreferredNodes { weight: 3, preference: hostname("d") }];
     }

@@ -70,6 +70,12 @@ fn stack() -> impl Strategy<Value = Value> {
     let placement = select(vec![json!({}), json!({}), json!({"rack": "a"})]);
     let speakers = (any::<bool>(), some_of(&["^eth0$", "1$"]), placement);
     let (layer2, bgp) = (advertisements("interfaces", &["eth0", "eth1"]), advertisements("peers", &["left", "right"]));
+    let layer2 = (layer2, vec(some_of(&["^eth", "1$", "^enp"]), 2)).prop_map(|(mut all, patterns)| {
+        for (advertisement, patterns) in all.as_array_mut().unwrap().iter_mut().zip(patterns) {
+            advertisement["interfacePatterns"] = json!(patterns);
+        }
+        all
+    });
     (layer2, bgp, peers, speakers, select(vec!["Auto", "Auto", "None"])).prop_map(
         |(layer2, bgp, (left, right), (ignores_label, excluded, selector), advertise)| {
             json!({
@@ -218,9 +224,10 @@ fn member(node: &Node) -> Member {
 }
 
 /// The fields that one edit takes from a second stack. An edit of several fields would nearly always need approval.
-const EDITS: [&str; 12] = [
+const EDITS: [&str; 13] = [
     "/l2Advertisements",
     "/l2Advertisements/0/interfaces",
+    "/l2Advertisements/0/interfacePatterns",
     "/l2Advertisements/0/nodeSelectors",
     "/bgpAdvertisements",
     "/bgpAdvertisements/0/peers",
