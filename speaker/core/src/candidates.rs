@@ -83,8 +83,12 @@ impl Coverage {
             let selectors = Vec::from_iter(layer2.iter().map(|it| &it.interfaces));
             let peers = input.peers.iter().filter(|peer| layer2.is_empty() && sessions.contains(&&peer.config.name));
             let facing = record.interfaces.iter().filter(|it| peers.clone().any(|peer| faces(it, &peer.config)));
+            // A record does not show VRFs, and the interface of the main default route is in none.
+            let is_in_vrf = peers.clone().any(|peer| peer.config.vrf.is_some());
             let interfaces = match select_interfaces(&selectors, &record.interfaces, |it| it.name.as_str()) {
-                (SelectedBy::Default, _) => Some(Vec::from_iter(facing.map(|it| &it.name))).filter(|it| !it.is_empty()),
+                (SelectedBy::Default, _) => {
+                    Some(Vec::from_iter(facing.map(|it| &it.name))).filter(|it| !it.is_empty() || is_in_vrf)
+                }
                 (_, selected) => Some(selected.into_iter().map(|it| &it.name).collect()),
             };
             (has_session || !layer2.is_empty()).then_some(Candidate {
@@ -108,7 +112,7 @@ fn faces(interface: &Interface, peer: &PeerConfig) -> bool {
         resolved::Target::LinkLocal { interface: name, .. } | resolved::Target::Unnumbered { interface: name } => {
             interface.name.as_str() == name
         }
-        resolved::Target::DefaultGateway(_) => interface.default_route,
+        resolved::Target::DefaultGateway(_) => interface.default_route && peer.vrf.is_none(),
     }
 }
 

@@ -153,7 +153,9 @@ pub fn asymmetric<'a>(
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for address in layer2.announced().filter(|address| !has_gateway(address)) {
         let names = answering(layer2, address);
-        let mut exits = links.iter().filter(|link| link.default_routes.contains(&Family::of(address))).peekable();
+        // A pod's reply is routed outside every VRF.
+        let is_exit = |link: &&Link| link.vrf.is_none() && link.default_routes.contains(&Family::of(address));
+        let mut exits = links.iter().filter(is_exit).peekable();
         if exits.peek().is_some()
             && !exits.any(|link| names.contains(&link.interface.name))
             && let Some(name) = names.first()

@@ -92,11 +92,12 @@ impl Placement {
     }
 }
 
-/// Whether one of a node's selected interfaces may answer for an address outside its subnets.
+/// Whether one of a node's selected interfaces may answer for an address outside its subnets. Other matches of a pattern
+/// may be on other networks, so none replaces one that loses carrier.
 pub(crate) fn may_answer_off_subnet(interface: &Interface, by: SelectedBy, selected: &[&Interface]) -> bool {
     interface.default_route
         || by == SelectedBy::Name
-        || (by == SelectedBy::Pattern && !selected.iter().any(|it| it.default_route))
+        || (by == SelectedBy::Pattern && selected.iter().all(|it| !it.default_route && interface.name <= it.name))
 }
 
 impl Answering {

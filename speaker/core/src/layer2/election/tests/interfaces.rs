@@ -262,3 +262,12 @@ fn pattern_adds_heartbeats_only_where_it_can_answer() {
         );
     }
 }
+
+#[test]
+fn match_off_the_subnet_that_loses_carrier_is_not_replaced_by_another_card() {
+    let mut facts = Facts::new(&["a"]);
+    facts.advertisement().interfaces = matching("^enp");
+    facts.record("a").interfaces.extend([interface("enp1", 2, &[], false), interface("enp2", 3, &[], false)]);
+    facts.record("a").interfaces[1].carrier = false;
+    assert_eq!(facts.withheld("a"), Some(Withheld::NoCarrier));
+}
