@@ -55,7 +55,7 @@ CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_rem
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-hosts e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
@@ -183,9 +183,9 @@ cross-tools: ## Install the Rust target, the cross compiler and qemu-user for th
 test-install: ## Install the last commit with `cargo install --git`, and run it outside the checkout
 	@.ci/cargo-install
 
-test-arm64: setup tools cross-tools ## Build for arm64 without optimization, and run validate, plan and the operator under qemu-user
-	@$(BUILD) --bin lab
-	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"
+test-arm64: setup tools cross-tools debug-image ## Build for arm64; run validate, plan and the operator under qemu-user, and a speaker in a guest
+	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"; \
+	  LBSTACK_ARM64=$${binary#*=} $(LAB_TESTS) arm64::guest::
 
 e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
 	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)
@@ -193,9 +193,12 @@ e2e: debug-image ## Run the lab tests except those marked long; or those whose n
 e2e-busy: image debug-image ## Run the lab test that saturates every CPU, alone
 	@$(RELEASE_IMAGE) $(LAB_TESTS) bgp::busy::
 
+e2e-hosts: image debug-image ## Run speakers in QEMU guests with Debian's kernel, bonds, VLANs, IPVS and a VRF, one lab at a time
+	@$(RELEASE_IMAGE) $(LAB_TESTS) --test-threads 1 hosts::setups::
+
 e2e-all: image debug-image ## Run all other lab tests on the release image
 	@tests/e2e/tools/setup chromium:chromium
-	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy:: --skip conformance::
+	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy:: --skip hosts::setups:: --skip conformance::
 
 e2e-no-preemption: image debug-image ## Run the layer-2 tests with `speakers.preempt: false`
 	@$(RELEASE_IMAGE) LBSTACK_PREEMPT=false $(LAB_TESTS) layer2:: --skip api_server::

@@ -3,7 +3,7 @@
 //!
 //! The operator and the speakers use the shipped service accounts, so RBAC and the admission policies apply.
 
-mod node;
+pub(crate) mod node;
 mod services;
 mod traffic;
 
@@ -54,7 +54,7 @@ pub struct Cluster<'lab> {
     pub nodes: Vec<Node>,
     protocol: Protocol,
     /// The `lbstack` binary of the lab's image.
-    binary: PathBuf,
+    pub(crate) binary: PathBuf,
     /// The host numbers that no node has, the longest unused first.
     free: VecDeque<u8>,
     /// How many nodes there have been. Names are never used twice.
@@ -107,10 +107,7 @@ impl<'lab> Cluster<'lab> {
     pub fn configure(&mut self) -> Result<()> {
         self.configured = (self.configured + 1) % 100;
         let spare = json!({"name": "spare", "addresses": [format!("172.30.{}.0/24", 100 + self.configured)], "autoAssign": false});
-        let mut spec = json!({
-            "pools": [{"name": "main", "addresses": [POOL]}, spare],
-            "speakers": {"image": "lab.local/unused:1"},
-        });
+        let mut spec = json!({"pools": [{"name": "main", "addresses": [POOL]}, spare]});
         if self.protocol == Protocol::Bgp {
             let router = network::Host::router(ROUTER)?.ipv4();
             spec["bfdProfiles"] =
@@ -118,6 +115,11 @@ impl<'lab> Cluster<'lab> {
             spec["bgpPeers"] = json!([{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": router, "bfdProfile": "fast"}]);
             spec["bgpAdvertisements"] = json!([{"name": "all"}]);
         }
+        self.apply_stack(spec)
+    }
+
+    pub(crate) fn apply_stack(&self, mut spec: Value) -> Result<()> {
+        spec["speakers"] = json!({"image": "lab.local/unused:1"});
         let metadata = json!({"name": "lbstack", "namespace": NAMESPACE});
         let stack = json!({"apiVersion": "lbstack.dev/v1alpha1", "kind": "LoadBalancerStack", "metadata": metadata, "spec": spec});
         self.lab.apply(&stack.to_string())

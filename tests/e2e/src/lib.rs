@@ -7,6 +7,7 @@ pub mod cluster;
 pub mod faults;
 pub mod gitops;
 pub mod harness;
+pub mod hosts;
 pub mod lab;
 pub mod large;
 pub mod network;

@@ -9,6 +9,7 @@ mod bgp;
 mod cilium;
 mod conformance;
 mod fitness;
+mod hosts;
 mod install;
 mod lab;
 mod large;
@@ -27,6 +28,7 @@ fn main() {
         bgp::SUITE,
         conformance::SUITE,
         fitness::SUITE,
+        hosts::SUITE,
         install::SUITE,
         lab::SUITE,
         large::SUITE,
@@ -40,6 +42,9 @@ fn main() {
     suites.extend(upgrade::SUITES);
     if PodNetwork::selected().is_ok_and(PodNetwork::is_cilium) {
         suites.push(cilium::SUITE);
+    }
+    if std::env::var_os(e2e::hosts::ARM64_BINARY).is_some() {
+        suites.push(hosts::ARM64_SUITE);
     }
     e2e::harness::main(&suites);
 }

@@ -57,16 +57,7 @@ impl Node {
         lab.observers().declare(|declared| declared.hosts.extend(addresses));
         network::batch(Some(name), settings(plug.host(), number, cluster.protocol))?;
         let _responder = responder::listen(plug.netns(), POOL)?;
-        let node = serde_json::from_value(json!({
-            "metadata": {"name": name, "labels": {"kubernetes.io/os": "linux", "kubernetes.io/hostname": name}},
-            "status": {
-                "addresses": [{"type": "InternalIP", "address": plug.host().ipv4()}],
-                "allocatable": {"cpu": "8", "memory": "8Gi", "pods": "110"},
-                "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": Timestamp::now()}],
-            },
-        }))?;
-        let node = lab.block_on(Api::<NodeObject>::all(lab.kube()).create(&PostParams::default(), &node))?;
-        let uid = node.uid().unwrap_or_default();
+        let uid = register(lab, name, plug.host().ipv4())?;
         let speaker = Speaker::start(cluster, &plug, &uid, 1)?;
         Ok(Self { number, uid, generation: 1, speaker, is_frozen: Cell::new(false), plug, _responder })
     }
@@ -120,37 +111,57 @@ impl Speaker {
     fn start(cluster: &Cluster<'_>, plug: &Plug, node_uid: &str, generation: u32) -> Result<Self> {
         let (lab, node, address) = (cluster.lab, &plug.host().name, plug.host().ipv4().to_string());
         let pod = format!("speaker-{node}-{generation}");
-        // With the Node as its controller, the DaemonSet leaves the pod alone. The DaemonSet's own pods stay pending.
-        let metadata = json!({
-            "name": pod,
-            "namespace": NAMESPACE,
-            "labels": {label::COMPONENT: label::COMPONENT_SPEAKER},
-            "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": node, "uid": node_uid, "controller": true}],
-        });
-        create_pod(
-            lab,
-            &metadata,
-            json!({"nodeName": node, "hostNetwork": true, "serviceAccountName": object::SPEAKER}),
-        )?;
-        set_running(lab, (NAMESPACE, &pod), &address, false)?;
+        let (kubeconfig, arguments) = prepare_speaker(cluster, &pod, (node, node_uid), &address)?;
         let directory = lab.site().directory.join("nodes").join(&pod);
         std::fs::create_dir_all(&directory)?;
         let probe_socket = directory.join("probe.sock");
         // Without time slices, no thread waits for a hundred others while it holds a lock that the heartbeats need.
         let mut command = lab.site().command("chrt");
-        command.args(["--fifo", "1"]).arg(&cluster.binary);
-        command.args(["speaker", "--gossip-port=7945", "--namespace", NAMESPACE, "--node-name", node]);
-        command
-            .args(["--pod-name", &pod, "--host-ip", &address])
-            .arg("--membership-keys")
-            .arg(cluster.membership_keys());
+        command.args(["--fifo", "1"]).arg(&cluster.binary).args(arguments);
         command.arg("--probe-socket").arg(&probe_socket).arg("--state-dir").arg(&directory);
-        command.env("KUBECONFIG", kubeconfig(lab, &pod, &token(lab, &pod)?)?);
+        command.env("KUBECONFIG", kubeconfig);
         plug.netns().enter(&mut command);
         let process = lab.spawn(&pod, &mut command)?;
         PUNCTUAL_THREADS.iter().try_for_each(|thread| give_priority(&process, thread))?;
         Ok(Self { process, pod, probe_socket })
     }
+}
+
+/// Creates a Node that is Ready, and returns its UID.
+pub(crate) fn register(lab: &Lab, name: &str, address: Ipv4Addr) -> Result<String> {
+    let node = serde_json::from_value(json!({
+        "metadata": {"name": name, "labels": {"kubernetes.io/os": "linux", "kubernetes.io/hostname": name}},
+        "status": {
+            "addresses": [{"type": "InternalIP", "address": address}],
+            "allocatable": {"cpu": "8", "memory": "8Gi", "pods": "110"},
+            "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": Timestamp::now()}],
+        },
+    }))?;
+    let node = lab.block_on(Api::<NodeObject>::all(lab.kube()).create(&PostParams::default(), &node))?;
+    Ok(node.uid().unwrap_or_default())
+}
+
+/// Creates a speaker's pod, which is not ready yet. Returns the kubeconfig and the arguments for its process.
+pub(crate) fn prepare_speaker(
+    cluster: &Cluster<'_>,
+    pod: &str,
+    (node, node_uid): (&str, &str),
+    address: &str,
+) -> Result<(PathBuf, Vec<String>)> {
+    let lab = cluster.lab;
+    // With the Node as its controller, the DaemonSet leaves the pod alone. The DaemonSet's own pods stay pending.
+    let metadata = json!({
+        "name": pod,
+        "namespace": NAMESPACE,
+        "labels": {label::COMPONENT: label::COMPONENT_SPEAKER},
+        "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": node, "uid": node_uid, "controller": true}],
+    });
+    create_pod(lab, &metadata, json!({"nodeName": node, "hostNetwork": true, "serviceAccountName": object::SPEAKER}))?;
+    set_running(lab, (NAMESPACE, pod), address, false)?;
+    let keys = format!("--membership-keys={}", cluster.membership_keys().display());
+    let identity = ["--namespace", NAMESPACE, "--node-name", node, "--pod-name", pod, "--host-ip", address];
+    let arguments = ["speaker", "--gossip-port=7945", &keys].into_iter().chain(identity).map(str::to_owned).collect();
+    Ok((kubeconfig(lab, pod, &token(lab, pod)?)?, arguments))
 }
 
 /// Lets a thread preempt the other work of all speakers.
@@ -209,7 +220,7 @@ pub(super) fn create_pod(lab: &Lab, metadata: &Value, mut spec: Value) -> Result
 }
 
 /// Writes the status that a kubelet would.
-pub(super) fn set_running(lab: &Lab, (namespace, pod): (&str, &str), address: &str, is_ready: bool) -> Result<()> {
+pub(crate) fn set_running(lab: &Lab, (namespace, pod): (&str, &str), address: &str, is_ready: bool) -> Result<()> {
     let ready = json!({"type": "Ready", "status": if is_ready { "True" } else { "False" }});
     let status =
         json!({"status": {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "conditions": [ready]}});

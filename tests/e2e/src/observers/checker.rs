@@ -99,6 +99,8 @@ pub struct Declared {
     pub changes_everywhere: bool,
     /// The own addresses of further hosts that the test has added, which rule 1 ignores.
     pub hosts: Vec<IpAddr>,
+    /// The further MACs of hosts with several cards, each with the host's first MAC. The rules count them as that one.
+    pub cards: BTreeMap<Mac, Mac>,
 }
 
 /// A broken rule.
@@ -165,7 +167,7 @@ impl fmt::Display for Violation {
 /// Returns every violation in the evidence.
 #[must_use]
 pub fn check(evidence: &Evidence<'_>, declared: &Declared) -> Vec<Violation> {
-    let claims = claims(evidence);
+    let claims = claims(evidence, declared);
     let mut violations = unallocated_claims(&claims, evidence.history, &declared.api_outages);
     violations.extend(duplicate_owners(&claims, &declared.partitions));
     violations.extend(addresses_lost(evidence, declared));
@@ -173,12 +175,13 @@ pub fn check(evidence: &Evidence<'_>, declared: &Declared) -> Vec<Violation> {
     violations
 }
 
-fn claims(evidence: &Evidence<'_>) -> Vec<(Timestamp, Claim)> {
+fn claims(evidence: &Evidence<'_>, declared: &Declared) -> Vec<(Timestamp, Claim)> {
     let own = |address: IpAddr| link_local(address) || evidence.hosts.iter().any(|host| host.contains(&address));
     let within = evidence.captures.iter().filter(|capture| evidence.span.contains(capture.at));
     within
         .filter_map(|capture| Some((capture.at, capture.parsed.claim()?)))
         .filter(|(_, claim)| !own(claim.address))
+        .map(|(at, claim)| (at, Claim { mac: *declared.cards.get(&claim.mac).unwrap_or(&claim.mac), ..claim }))
         .collect()
 }
 

@@ -50,11 +50,8 @@ impl Solicitor {
         interface: &str,
         held: impl Fn() -> BTreeSet<IpAddr> + Send + 'static,
     ) -> Result<Self> {
-        let address = link_address(interface)?;
+        let socket = sender(interface)?;
         requester(interface)?;
-        // With protocol 0, the socket receives nothing.
-        let socket = Socket::new(Domain::PACKET, Type::RAW, None).context("opening a packet socket")?;
-        bind(socket.as_raw_fd(), &address)?;
         let (stop, stopped) = mpsc::channel::<()>();
         let interface = interface.to_owned();
         let thread = std::thread::Builder::new().name("solicitor".into()).spawn(move || {
@@ -80,6 +77,25 @@ impl Drop for Solicitor {
             let _ = thread.join();
         }
     }
+}
+
+/// Sends one request on an interface in the calling thread's network namespace, to all hosts or to one MAC address.
+///
+/// # Errors
+/// As [`Solicitor::start`].
+pub fn solicit_once(interface: &str, target: IpAddr, destination: Option<Mac>) -> Result<()> {
+    let mut frame = requester(interface)?.request(target);
+    if let Some(mac) = destination {
+        frame[..6].copy_from_slice(&mac.0);
+    }
+    sender(interface)?.send(&frame).map(drop).context("sending a request")
+}
+
+fn sender(interface: &str) -> Result<Socket> {
+    // With protocol 0, the socket receives nothing.
+    let socket = Socket::new(Domain::PACKET, Type::RAW, None).context("opening a packet socket")?;
+    bind(socket.as_raw_fd(), &link_address(interface)?)?;
+    Ok(socket)
 }
 
 fn requester(interface: &str) -> Result<Requester> {
