@@ -32,7 +32,15 @@ struct Exception {
     covers: fn(&Edit, &Change, &Loss) -> bool,
 }
 
-const EXCEPTIONS: [Exception; 8] = [
+const EXCEPTIONS: [Exception; 9] = [
+    Exception {
+        change: "A wrong AS number, in a commit that deletes the peer of the only other node that announces an address",
+        reason: "The remaining node must reset its session to try the number.",
+        covers: |_, change, loss| {
+            let deletes = change.0.iter().any(|it| it.kind == Kind::Remove && is(it, &["bgpPeers"]));
+            matches!(loss, Loss::Route(_)) && deletes && change.0.iter().any(|it| is(it, &["myASN", "peerASN"]))
+        },
+    },
     Exception {
         change: "Deleting a peer or an advertisement, or a name from an advertisement's list",
         reason: "The commit says so outright. `requireApproval` holds it back.",
