@@ -148,6 +148,7 @@ fn owner_of_an_address_that_has_not_moved_has_no_table_and_standby_nodes_point_a
 #[test]
 fn former_owners_stay_for_an_hour_also_through_a_rollout() {
     let mut world = World::new(30);
+    let start = world.now;
     world.move_to(&[20]).move_to(&[3]).now += Duration::from_mins(10);
     world.move_to(&[11]);
     for (lists, _) in world.speakers.values_mut() {
@@ -156,8 +157,8 @@ fn former_owners_stay_for_an_hour_also_through_a_rollout() {
         *lists = Lists::restore(serde_json::from_str(&json).unwrap(), world.now);
     }
     assert_eq!(world.observe().reached_from(11), [3, 20]);
-    assert_eq!(world.speakers[&11].0.poll_timeout(), Some(epoch() + RETENTION));
-    world.now = epoch() + RETENTION;
+    assert_eq!(world.speakers[&11].0.poll_timeout(), Some(start + RETENTION));
+    world.now = start + RETENTION;
     assert_eq!(world.observe().reached_from(11), [3]);
     world.now += RETENTION;
     assert_eq!(world.observe().speakers[&11].1, Table::default());
