@@ -125,12 +125,14 @@ impl Client {
         Ok(entries.pop())
     }
 
-    /// Flushes the neighbor table, so that the next packet triggers address resolution.
+    /// Flushes the neighbor table, so that the next packet triggers address resolution. An incomplete entry stays,
+    /// because the kernel would drop the packets that wait for it.
     ///
     /// # Errors
     /// `ip` fails.
     pub fn flush_neighbors(&self) -> Result<()> {
-        self.run("ip", &["neigh", "flush", "dev", INTERFACE]).map(drop)
+        let states = ["reachable", "stale", "delay", "probe", "failed"].map(|state| ["nud", state]);
+        self.run("ip", &[&["neigh", "flush", "dev", INTERFACE], states.as_flattened()].concat()).map(drop)
     }
 
     /// Starts a [`Probe`] of a URL from this client.
