@@ -48,8 +48,8 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
-/// Twice the longest pause.
-const LINGER: Duration = Duration::from_millis(500);
+/// The other speakers may be in a pause when this one leaves, and must then still write their rules.
+const LINGER: Duration = LONGEST_PAUSE.saturating_mul(2);
 
 /// Each table with its content, the oldest kernel that has all that it needs, and its modules. The kernel loads them on
 /// demand, but SELinux does not let a container cause that.
@@ -185,9 +185,14 @@ impl Task {
 
     /// Updates the relay's lists, and returns its tables.
     fn relay(&self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> [Table; 2] {
+        if is_bypassed(links) {
+            // Lists from before the proxy's start would otherwise keep a timeout that nothing handles.
+            self.lists.send_replace(Lists::default());
+            return Default::default();
+        }
         let (cluster, mut lists) = (observe::cluster(snapshot, view, layer2), self.lists.borrow().clone());
         lists.handle_cluster(&cluster, now());
-        let links = if is_bypassed(links) { Vec::new() } else { real_links(links) };
+        let links = real_links(links);
         let tables = Family::ALL.map(|family| relay::table(&cluster, &lists, &links, family));
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {
@@ -204,8 +209,7 @@ impl Task {
         let accepted = snapshot.configuration.as_ref()?;
         let all_links = Arc::clone(&self.inputs.links.borrow());
         let links = real_links(&all_links);
-        let view = || View { members: decision.members.clone(), ..observe::view(&snapshot, &self.node, &all_links) };
-        let view = self.tables.is_some().then(view);
+        let view = self.tables.is_some().then(|| decision.view(&snapshot, &all_links));
         let relay = |view| self.relay(&snapshot, view, &decision.announcements, &all_links);
         let [ip, ip6] = view.as_ref().map(relay).unwrap_or_default();
         let rules = view.as_ref().map(|view| {

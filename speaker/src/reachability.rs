@@ -11,7 +11,6 @@ use socket2::Socket;
 use speaker_core::Mac;
 use speaker_core::bgp::Family;
 use speaker_core::reachability::{Input, Kind, Outcome, Output, Path, Prober, Report, Segment, plan};
-use speaker_core::view::View;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -90,7 +89,7 @@ impl Task {
             return;
         };
         let links = Arc::clone(&self.links.borrow());
-        let view = View { members: decision.members.clone(), ..observe::view(&snapshot, &decision.node, &links) };
+        let view = decision.view(&snapshot, &links);
         let plan = plan(&Input {
             cluster: &observe::cluster(&snapshot, &view, &decision.announcements),
             reroutes: has_calico_ebpf(&links),

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 
 use super::{Action, Chain, Content, Link, Match, Rule, Set, Table};
 use crate::bgp::Family;
-use crate::candidates::Cluster;
+use crate::candidates::{Cluster, live};
 use crate::eligibility::holdings;
 use crate::view::{Availability, Liveness, Member, NodeName, NodeRole, Speakers, View};
 
@@ -73,6 +73,9 @@ pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Famil
 /// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.
 fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link, family: Family) {
     let neighbors = neighbors(cluster, link, family);
+    if neighbors.is_empty() {
+        return;
+    }
     let mut next_hops = BTreeSet::new();
     for (address, list) in lists.iter().filter(|(address, _)| Family::of(*address) == family) {
         if let Some(next) = list.after(&cluster.view.node).find_map(|node| neighbors.get(node)) {
@@ -98,13 +101,14 @@ fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link
 /// because its connections would hang.
 fn neighbors<'a>(cluster: &Cluster<'a>, link: &Link, family: Family) -> BTreeMap<&'a NodeName, IpAddr> {
     let view = cluster.view;
-    let mut neighbors = BTreeMap::new();
-    for (&address, bound) in view.node_addresses.iter().filter(|(_, it)| it.role != NodeRole::Gateway) {
-        let is_neighbor = bound.node != view.node && Family::of(address) == family && link.is_on_link(address);
-        let member = view.members.get(&bound.node).filter(|it| is_neighbor && it.liveness.counts());
-        let record = member.and_then(|it| it.record.as_ref()).filter(|_| !cluster.taken_out.contains(&bound.node));
+    let others = live(view).filter(|(node, _)| **node != view.node && !cluster.taken_out.contains(*node));
+    let (others, mut neighbors) = (BTreeMap::from_iter(others), BTreeMap::new());
+    for (&address, bound) in &view.node_addresses {
+        let Some(record) = others.get(&bound.node) else { continue };
+        if bound.role == NodeRole::Gateway || Family::of(address) != family || !link.is_on_link(address) {
+            continue;
+        }
         // A record omits the interfaces of `speakers.excludeInterfaces`, which may still carry routed traffic.
-        let Some(record) = record else { continue };
         let interface = record.interfaces.iter().find(|it| it.name == bound.interface);
         if interface.is_some_and(|it| !it.carrier) {
             continue;

@@ -8,10 +8,12 @@ use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::{Announcements, Unserved};
-use speaker_core::view::{InterfaceName, Member, NodeName};
+use speaker_core::view::{InterfaceName, Member, NodeName, View};
 
+use crate::cluster::observe;
 use crate::cluster::rank::Rank;
-use crate::cluster::snapshot::PublishedSpeaker;
+use crate::cluster::snapshot::{PublishedSpeaker, Snapshot};
+use crate::host::links::Link;
 use crate::host::preflight::Finding;
 
 /// The input of the status, the metrics and the `/announcements` endpoint.
@@ -68,5 +70,10 @@ impl Decision {
     /// The value before the first snapshot.
     pub(crate) fn nothing(node: NodeName) -> Self {
         Self { node, ..Self::default() }
+    }
+
+    /// The view of a snapshot, with the members that this decision used.
+    pub(crate) fn view(&self, snapshot: &Snapshot, links: &[Link]) -> View {
+        View { members: self.members.clone(), ..observe::view(snapshot, &self.node, links) }
     }
 }
