@@ -164,7 +164,7 @@ fn no_relaying(lab: &Lab) -> Result<()> {
     for (is_draining, owner) in [(true, "b"), (false, "c")] {
         let mut held = open()?;
         held.check().ensure_all(State::Working)?;
-        platform.set_draining("c", is_draining)?;
+        lab.set_draining("c", is_draining)?;
         served.wait_owner_is(owner, DEFAULT_TIMEOUT)?;
         lab.log(format_args!("move to node {owner}: {}", held.check()));
         for (address, node) in served.addresses().iter().flat_map(|address| [(*address, "a"), (*address, "b")]) {

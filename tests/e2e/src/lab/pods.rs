@@ -7,6 +7,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
+use crds::names::annotation::DRAIN;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -91,6 +92,15 @@ impl Lab {
             netns.clone().delete().map(|()| netns)
         };
         names.split_whitespace().map(attach).collect()
+    }
+
+    /// Starts or ends the drain of a node, without waiting for its effect.
+    ///
+    /// # Errors
+    /// kubectl fails.
+    pub fn set_draining(&self, node: &str, is_draining: bool) -> Result<()> {
+        let change = format!("{DRAIN}{}", if is_draining { "=true" } else { "-" });
+        self.kubectl(&["annotate", "node", node, &change]).map(drop)
     }
 
     /// Sends a signal to a node component, such as `kube-proxy`, on every running node.

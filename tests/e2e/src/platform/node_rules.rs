@@ -1,9 +1,9 @@
-//! Helpers for `spec.nodeRules`: allow it in the install, wait for the nodes' tables, and drain a node.
+//! Helpers for `spec.nodeRules`: allow it in the install, and wait for the nodes' tables and counts.
 
 use std::net::IpAddr;
 
 use anyhow::{Context, Result, ensure};
-use crds::names::annotation::{DRAIN, KEEP_CONNECTIONS};
+use crds::names::annotation::KEEP_CONNECTIONS;
 use serde_json::json;
 
 use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
@@ -75,15 +75,6 @@ impl Platform<'_> {
     pub fn keep_connections(&self, (namespace, service): (&str, &str), are_kept: bool) -> Result<()> {
         let change = format!("{KEEP_CONNECTIONS}{}", if are_kept { "-" } else { "=false" });
         self.lab.kubectl(&["annotate", "service", "-n", namespace, service, &change]).map(drop)
-    }
-
-    /// Starts or ends the drain of a node, without waiting for its effect.
-    ///
-    /// # Errors
-    /// kubectl fails.
-    pub fn set_draining(&self, node: &str, is_draining: bool) -> Result<()> {
-        let change = format!("{DRAIN}{}", if is_draining { "=true" } else { "-" });
-        self.lab.kubectl(&["annotate", "node", node, &change]).map(drop)
     }
 
     /// Waits until a node's `Speaker` has this `status.openConnections`.

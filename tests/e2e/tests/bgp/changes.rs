@@ -121,13 +121,13 @@ fn rollout_and_drain(lab: &Lab) -> Result<()> {
     let url = format!("http://{address}/");
     until("a page", TIMEOUT, || client.pod_behind(&url))?;
     let (probe, since) = (client.probe(&url, HUNDRED_A_SECOND * 5)?, Timestamp::now());
-    lab.kubectl(&["annotate", "node", "a", &format!("{}=true", annotation::DRAIN)])?;
+    lab.set_draining("a", true)?;
     wait_path_of_a(&frr.daemon, &address, Some("graceful-shutdown"))?;
     routed_over(&address, &["b", "c"])?;
     wait_path_of_a(&frr.daemon, &address, None)?;
     only_rehashed_failed(&probe.stop()?, &frr.route_changes(&address, since)?)?;
 
-    lab.kubectl(&["annotate", "node", "a", &format!("{}-", annotation::DRAIN)])?;
+    lab.set_draining("a", false)?;
     routed_over(&address, NODES)?;
     no_reset_since(&frr.daemon, before[0])?;
     no_reset_since(&graceful.daemon, before[1])

@@ -5,7 +5,6 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use crds::names::annotation;
 use e2e::faults::firewall::Firewall;
 use e2e::faults::status;
 use e2e::harness::Test;
@@ -47,7 +46,7 @@ fn drain_without_session(lab: &Lab) -> Result<()> {
     router.wait_route(&address, &["a"])?;
 
     let since = Timestamp::now();
-    lab.kubectl(&["annotate", "node", "a", &format!("{}=true", annotation::DRAIN)])?;
+    lab.set_draining("a", true)?;
     let drained = || {
         let signalled = [("/0/community/string", json!("graceful-shutdown"))];
         until("the drain to start", TIMEOUT, || expect(&json!(router.daemon.paths(&address)?), &signalled))?;
@@ -59,7 +58,7 @@ fn drain_without_session(lab: &Lab) -> Result<()> {
         })
     };
     let outcome = drained();
-    lab.kubectl(&["annotate", "node", "a", &format!("{}-", annotation::DRAIN)])?;
+    lab.set_draining("a", false)?;
     outcome?;
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the route was gone: {changes:?}");

@@ -5,7 +5,6 @@ use std::time::Duration;
 use std::{io, thread};
 
 use anyhow::{Context, Result, ensure};
-use crds::names::annotation::DRAIN;
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use e2e::hosts::{Guest, Hosts, NATIVE, Setup};
 use e2e::lab::Lab;
@@ -156,7 +155,7 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
     segment.only_answer_from(first)?;
     let mut through_first = served(client.netns(), addresses)?;
 
-    set_draining(lab, first, true)?;
+    lab.set_draining(&first.host.name, true)?;
     segment.only_answer_from(second)?;
     segment.client_uses(second)?;
     expect(lab, "drain", &mut through_first, State::Working)?;
@@ -167,7 +166,7 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
     })?;
     let mut through_second = served(client.netns(), addresses)?;
 
-    set_draining(lab, first, false)?;
+    lab.set_draining(&first.host.name, false)?;
     segment.only_answer_from(first)?;
     segment.client_uses(first)?;
     expect(lab, "return, own connections", &mut through_first, State::Working)?;
@@ -218,10 +217,10 @@ fn bgp(hosts: &Hosts<'_>, router: &mut Router<'_, Frr>, is_probed: bool) -> Resu
     }
     let mut held = served(client.netns(), addresses)?;
     for (drained, other) in [(a, b), (b, a)] {
-        set_draining(lab, drained, true)?;
+        lab.set_draining(&drained.host.name, true)?;
         wait_routes(&[other])?;
         expect(lab, "drain with BGP", &mut held, State::Working)?;
-        set_draining(lab, drained, false)?;
+        lab.set_draining(&drained.host.name, false)?;
         wait_routes(&[a, b])?;
     }
     Ok(())
@@ -350,11 +349,6 @@ fn expect(lab: &Lab, what: &str, connections: &mut Connections, state: State) ->
     counts
         .ensure_all(state)
         .with_context(|| format!("{what} (IPv4: {})", connections.counts(|it| it.address.is_ipv4())))
-}
-
-fn set_draining(lab: &Lab, guest: &Guest, is_draining: bool) -> Result<()> {
-    let change = format!("{DRAIN}{}", if is_draining { "=true" } else { "-" });
-    lab.kubectl(&["annotate", "node", &guest.host.name, &change]).map(drop)
 }
 
 fn speaker_status(lab: &Lab, node: &str) -> Result<Value> {

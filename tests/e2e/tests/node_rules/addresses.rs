@@ -60,7 +60,7 @@ fn layer2(lab: &Lab) -> Result<()> {
         return Ok(());
     }
     let (owner, mut held) = (served.wait_owner()?, Connections::open(lab.client().netns(), served.addresses(), 5)?);
-    platform.set_draining(&owner, true)?;
+    lab.set_draining(&owner, true)?;
     served.wait_other_owner(&owner)?;
     held.check().ensure_all(State::Working)
 }

@@ -72,8 +72,8 @@ impl Event {
             lab.kubectl(&["label", "node", node, &format!("{EXCLUDE_FROM_LOAD_BALANCERS}{change}")]).map(drop)
         };
         match self {
-            Self::Drain(node) => platform.set_draining(node, true),
-            Self::EndDrain(node) => platform.set_draining(node, false),
+            Self::Drain(node) => lab.set_draining(node, true),
+            Self::EndDrain(node) => lab.set_draining(node, false),
             Self::Exclude(node) => label(node, "="),
             Self::Include(node) => label(node, "-"),
             Self::PodUnready(node) => post_to_pod(platform, node, "/readyz/disable"),

@@ -53,7 +53,7 @@ fn uploads(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Resul
         upload.megabits_per_second()
     };
     let through = |owner: &str| {
-        platform.set_draining("c", owner != "c")?;
+        platform.lab.set_draining("c", owner != "c")?;
         served.wait_owner_is(owner, DEFAULT_TIMEOUT)?;
         platform.wait_relaying(owner, served.addresses())?;
         upload.megabits_per_second()
@@ -82,7 +82,8 @@ impl Upload {
         let listen = |pod: &Netns| pod.within(|| Ok(TcpListener::bind(("::", PORT))?));
         let servers = lab.workload_netns(NAMESPACE)?.iter().map(listen).collect::<Result<Vec<_>>>()?;
         servers.iter().try_for_each(|server| server.set_nonblocking(true))?;
-        let patch = json!({"spec": {"ports": [{"port": PORT}]}}).to_string();
+        // Under its old name, the port would lead to podinfo until the EndpointSlices have followed.
+        let patch = json!({"spec": {"ports": [{"name": "upload", "port": PORT}]}}).to_string();
         lab.kubectl(&["patch", "service", "-n", NAMESPACE, "web", "--type=merge", "--patch", &patch])?;
         // With segmentation offload, a whole block would pass the rule as one packet.
         lab.client().run("ip", &["link", "set", "eth0", "gso_max_segs", "1"])?;
