@@ -57,6 +57,7 @@ const NF_INET_FORWARD: u32 = 2;
 const NF_INET_LOCAL_OUT: u32 = 3;
 const NF_NETDEV_EGRESS: u32 = 1;
 
+const BEFORE_CONNTRACK: i32 = -300;
 /// kube-proxy translates at priority -100, and filters forwarded packets at 0 or earlier.
 const BEFORE_DNAT: i32 = -150;
 const BEFORE_PROXY_DNAT: i32 = -120;
@@ -172,6 +173,7 @@ impl<'a> Batch<'a> {
     fn add_chain(&mut self, chain: &Chain) {
         let hook = match chain {
             Chain::Prerouting => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_DNAT)),
+            Chain::OutputRaw => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_CONNTRACK)),
             Chain::Output => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_DNAT)),
             Chain::PreroutingNat => Some(("nat", NF_INET_PRE_ROUTING, BEFORE_PROXY_DNAT)),
             Chain::OutputNat => Some(("nat", NF_INET_LOCAL_OUT, BEFORE_PROXY_DNAT)),

@@ -174,6 +174,7 @@ impl Program<'_> {
             Action::PassTo(neighbor) => {
                 self.meta(NFT_META_IIF).constant(NFT_REG_2, &address_bytes(neighbor)).duplicate().verdict(NF_DROP, None)
             }
+            Action::Untrack => self.add("notrack", |it| it),
             Action::Reset => self.reject(NFT_REJECT_TCP_RST, 0),
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
             Action::HostUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_HOST_UNREACH),

@@ -94,6 +94,11 @@ fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link
             let matches = [Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set), hop_limit];
             table.append(Chain::Relay, Rule::new(matches, action));
         }
+        // A VRF device clears the copy's mark "untracked", so the service proxy would translate it on its way out.
+        if link.vrf.is_some() {
+            let matches = [Match::DestinationIn(set), Match::HopLimitIn(family, RELAYED)];
+            table.append(Chain::OutputRaw, Rule::new(matches, Action::Untrack));
+        }
     }
 }
 

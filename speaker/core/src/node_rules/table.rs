@@ -43,6 +43,8 @@ impl Table {
 pub enum Chain {
     /// Filters arriving packets before DNAT.
     Prerouting,
+    /// Sees the node's own packets before connection tracking does.
+    OutputRaw,
     /// Filters the node's own packets before DNAT.
     Output,
     /// Translates arriving connections before the service proxy does.
@@ -65,6 +67,7 @@ impl fmt::Display for Chain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Prerouting => f.write_str("filter_prerouting"),
+            Self::OutputRaw => f.write_str("raw_output"),
             Self::Output => f.write_str("filter_output"),
             Self::PreroutingNat => f.write_str("nat_prerouting"),
             Self::OutputNat => f.write_str("nat_output"),
@@ -198,4 +201,6 @@ pub enum Action {
     SetHopLimit(Family, u8),
     /// Sends the packet to this neighbor on the interface where it arrived, and lowers its TTL or hop limit by one.
     PassTo(IpAddr),
+    /// Hides the packet from connection tracking, and so from NAT.
+    Untrack,
 }
