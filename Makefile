@@ -183,9 +183,9 @@ cross-tools: ## Install the Rust target, the cross compiler and qemu-user for th
 test-install: ## Install the last commit with `cargo install --git`, and run it outside the checkout
 	@.ci/cargo-install
 
-test-arm64: setup tools cross-tools debug-image ## Build for arm64; run validate, plan and the operator under qemu-user, and a speaker in a guest
-	@binary=$$(release/build --dev arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"; \
-	  LBSTACK_ARM64=$${binary#*=} $(LAB_TESTS) arm64::guest::
+test-arm64: setup tools cross-tools image debug-image ## Build for arm64; run validate, plan and the operator under qemu-user, and a speaker in a guest
+	@binary=$$(release/build arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"; \
+	  $(RELEASE_IMAGE) LBSTACK_ARM64=$${binary#*=} $(LAB_TESTS) arm64::guest::
 
 e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
 	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)

@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        recipe: [ci, test-arm64]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
@@ -28,19 +32,22 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - uses: actions/cache@v4
         with:
-          key: ${{ runner.arch }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}
+          key: ${{ matrix.recipe }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}
           path: |
             ~/.cache/lbstack
             ~/.cargo/registry
             target/debug
-            target/*-linux-gnu/debug
+            target/*-linux-gnu/release
+            target/release
       # The lab needs root for its network namespaces.
-      - run: sudo --preserve-env env "PATH=$PATH" make ci
-      - run: sudo --preserve-env env "PATH=$PATH" make test-arm64
+      - if: matrix.recipe == 'ci'
+        run: sudo --preserve-env env "PATH=$PATH" make ci
+      - if: matrix.recipe == 'test-arm64'
+        run: sudo --preserve-env env "PATH=$PATH" make test-arm64
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs
+          name: logs-${{ matrix.recipe }}
           path: |
             target/steps
             target/lab
