@@ -14,7 +14,9 @@ use crate::system::process::Process;
 use crate::wait::{DEFAULT_TIMEOUT, until};
 
 /// Under emulation, programs start seven times faster with `norandmaps`, because QEMU reuses their translated code.
-const KERNEL_OPTIONS: &str = "quiet panic=-1 norandmaps mitigations=off cryptomgr.notests tsc=reliable no_timer_check";
+/// With `preempt=full`, heartbeats do not wait for long system calls, such as the loading of a module.
+const KERNEL_OPTIONS: &str =
+    "quiet panic=-1 norandmaps preempt=full mitigations=off cryptomgr.notests tsc=reliable no_timer_check";
 /// Precedes a script's exit code in the shell's output.
 const EXIT_CODE: &str = "lab-exit-code=";
 
