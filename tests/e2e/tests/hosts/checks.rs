@@ -11,6 +11,7 @@ use e2e::lab::Lab;
 use e2e::network::Plug;
 use e2e::network::netns::Netns;
 use e2e::network::router::{Frr, Router};
+use e2e::observers::checker::Span;
 use e2e::observers::connections::{Connections, State};
 use e2e::observers::recorder::frame::Mac;
 use e2e::observers::recorder::solicitor::{Solicitor, solicit_once};
@@ -144,6 +145,8 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
     wait_reachable(hosts, ON_LINK, addresses)?;
     if setup.card == "e1000" {
         thread::sleep(FIRST_JOINS);
+        // A card that only sends is a one-way partition: its node cannot hear that another has taken over.
+        lab.observers().declare(|declared| declared.partitions.push(Span { from: began, to: Timestamp::now() }));
         wait_members(lab, hosts)?;
         thread::sleep(FIRST_JOINS);
         let all = disturbances(hosts)?;
