@@ -84,7 +84,10 @@ fn layers(config: Config, dead: Duration, endpoints: Endpoints) -> kube::Result<
     tcp.enforce_http(false);
     tcp.set_keepalive(Some(KEEPALIVE));
     tcp.set_keepalive_interval(Some(KEEPALIVE));
+    #[cfg(target_os = "linux")]
     tcp.set_tcp_user_timeout(Some(dead));
+    #[cfg(not(target_os = "linux"))]
+    tcp.set_keepalive_retries(u32::try_from(dead.as_secs() / KEEPALIVE.as_secs()).ok());
     let proxy = proxy::of(&config, |name| std::env::var(name).ok())?;
     let tcp = tower::service_fn(move |server: Uri| {
         let (tcp, proxy, endpoints) = (tcp.clone(), proxy.clone(), endpoints.borrow().clone());
