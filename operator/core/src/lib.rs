@@ -9,6 +9,7 @@
 //! 5. [`dead_pods`] decides which pods of a dead node leave their Services early, and [`paths`] which nodes give up
 //!    their addresses because they do not forward.
 //! 6. [`simulation`] runs [`stack`] and [`address`] without a cluster.
+//! 7. [`problems`] decides which states need attention, for the metrics and for `lbstack status`.
 
 pub mod address;
 pub mod cluster;
@@ -16,6 +17,7 @@ pub mod dead_pods;
 pub mod digest;
 pub mod json;
 pub mod paths;
+pub mod problems;
 pub mod reach;
 pub mod simulation;
 pub mod stack;

@@ -14,9 +14,10 @@ use crate::text::named;
 use crds::SpeakerStatus;
 use crds::announcement::{AnnouncementReason, Severity};
 use crds::configuration::AcceptedPool;
+use crds::reachability::ReachableReason;
 use crds::speaker::{Protocol, UnservedService};
 use crds::status::{LIST_CAP, NAMED_NODES};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
@@ -36,6 +37,8 @@ pub struct Announcements {
     void: Vec<Group>,
     /// The reason why a Service gets no traffic on an address, and the message.
     unserved: BTreeMap<(ServiceKey, IpAddr), Why>,
+    /// The Services that have pods, of which none is ready.
+    unready: BTreeSet<ServiceKey>,
     probes: Probes,
 }
 
@@ -98,7 +101,10 @@ impl Announcements {
         let liveness = Liveness::of(speakers.clone(), is_serving);
         let live = speakers.clone().filter(|(node, _)| liveness.is_live(node));
         let mut all = Self::of(live.clone());
-        all.unserved = live.flat_map(|(_, it)| &it.unserved).filter_map(|it| unserved(it, &liveness)).collect();
+        let is_unready = |it: &&UnservedService| it.reason == ReachableReason::NoReadyEndpoints.as_str();
+        let (unready, others): (Vec<_>, Vec<_>) = live.flat_map(|(_, it)| &it.unserved).partition(is_unready);
+        all.unready = unready.into_iter().filter_map(|it| it.service.parse().ok()).collect();
+        all.unserved = others.into_iter().filter_map(|it| unserved(it, &liveness)).collect();
         let dead = speakers.clone().filter(|(node, _)| liveness.dead().contains(*node));
         all.void = dead.flat_map(|(node, status)| groups(node, status)).collect();
         all.warnings.extend(warnings::of_pools(pools, speakers.map(|(_, status)| status)));
@@ -121,6 +127,12 @@ impl Announcements {
     #[must_use]
     pub fn unserved(&self, service: &ServiceKey, address: IpAddr) -> Option<(&str, &str)> {
         self.unserved.get(&(service.clone(), address)).map(|why| (why.reason.as_str(), why.message.as_str()))
+    }
+
+    /// Whether a Service has pods, of which none is ready. A Service that is scaled to zero has no pods.
+    #[must_use]
+    pub fn has_only_unready_pods(&self, service: &ServiceKey) -> bool {
+        self.unready.contains(service)
     }
 
     /// What the probes have found for a Service whose condition has the message `shown`; `None` while they have no result.
