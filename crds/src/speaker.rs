@@ -60,7 +60,8 @@ pub struct SpeakerStatus {
     /// The first 200 addresses that this node announces in layer 2, in ascending order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announcing: Vec<AnnouncedAddress>,
-    /// The number of addresses that this node withholds in layer 2. It may lag, because a change of it causes no write.
+    /// The number of addresses that this node withholds in layer 2, including those that another node announces. It may
+    /// lag, because a change of it causes no write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withheld_count: Option<i64>,
     /// The number of withheld addresses for each reason. The numbers may lag like `withheldCount`.
@@ -113,6 +114,9 @@ pub struct SpeakerStatus {
     /// `nodeRules`. It is absent instead of 0 for as long as the node announces an address whose connections are kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_connections: Option<u32>,
+    /// The number of addresses in `withheld`, including those beyond the first 200. `kubectl get` shows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unannounced_count: Option<i64>,
 }
 
 /// A Service that gets no traffic on one of its addresses.

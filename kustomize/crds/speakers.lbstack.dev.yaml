@@ -21,7 +21,7 @@ spec:
     - jsonPath: .status.announcingCount
       name: Announcing
       type: integer
-    - jsonPath: .status.withheldCount
+    - jsonPath: .status.unannouncedCount
       name: Withheld
       type: integer
     - jsonPath: .status.sessions
@@ -426,6 +426,12 @@ spec:
                 items:
                   type: string
                 type: array
+              unannouncedCount:
+                description: >-
+                  The number of addresses in `withheld`, including those beyond the first 200.
+                  `kubectl get` shows it.
+                format: int64
+                type: integer
               unserved:
                 description: >-
                   The first 200 Services that get no traffic on an address even if it is
@@ -514,8 +520,8 @@ spec:
                 type: array
               withheldCount:
                 description: >-
-                  The number of addresses that this node withholds in layer 2. It may lag,
-                  because a change of it causes no write.
+                  The number of addresses that this node withholds in layer 2, including those
+                  that another node announces. It may lag, because a change of it causes no write.
                 format: int64
                 type: integer
               withheldReasons:

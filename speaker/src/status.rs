@@ -77,6 +77,7 @@ pub(crate) fn status(
         withheld_count: Some(count(announcements.addresses.len() - announcing)),
         withheld_reasons: withheld_counts(announcements),
         withheld: withheld(decision).take(LIST_CAP).collect(),
+        unannounced_count: Some(count(unanswered(decision).count())),
         sessions: None,
         bgp: None,
         address_groups: overflow(decision),

@@ -79,7 +79,7 @@ fn own(kind: &str) -> &'static [Column] {
         "Community" => &[("Communities", "string", ".spec.communities[*].name")],
         "Speaker" => &[
             ("Announcing", "integer", ".status.announcingCount"),
-            ("Withheld", "integer", ".status.withheldCount"),
+            ("Withheld", "integer", ".status.unannouncedCount"),
             ("Sessions", "string", ".status.sessions"),
             ("Routed", "integer", ".status.bgp.announcingCount"),
             ("Configuration*", "integer", ".status.configuration"),

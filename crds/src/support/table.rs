@@ -303,6 +303,7 @@ const SPEAKER_STATUS: &[Row] = &[
     ("announcingCount", ANNOUNCED),
     ("announcing[].*", ANNOUNCED),
     ("withheldCount", WITHHELD),
+    ("unannouncedCount", WITHHELD),
     ("withheldReasons[].*", WITHHELD),
     ("withheld[].*", WITHHELD),
     ("sessions", BGP_STATUS),

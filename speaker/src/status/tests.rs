@@ -42,6 +42,7 @@ fn only_addresses_without_an_owner_are_listed_as_withheld_but_all_are_counted() 
     decision.insert(addr(3), withheld_for(Withheld::NoEndpoints, None));
     let status = of(&decision);
     assert_eq!((status.announcing_count, status.withheld_count), (Some(0), Some(3)));
+    assert_eq!(status.unannounced_count, Some(2));
     let counts: Vec<_> = status.withheld_reasons.iter().map(|one| (one.reason.as_str(), one.count)).collect();
     assert_eq!(counts, [("NoEndpoints", 2), ("NotOwner", 1)]);
     let listed: Vec<_> = status.withheld.iter().map(|one| (one.address.as_str(), one.reason.as_str())).collect();

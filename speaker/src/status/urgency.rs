@@ -101,7 +101,8 @@ fn without_counts_and_answers(status: &SpeakerStatus) -> SpeakerStatus {
         reason.is_cluster_wide()
             || matches!(reason, AnnouncementReason::NotOwner | AnnouncementReason::NoLocalEndpoints)
     };
-    let mut status = SpeakerStatus { withheld_count: None, report_only: false, ..status.clone() };
+    let mut status =
+        SpeakerStatus { withheld_count: None, unannounced_count: None, report_only: false, ..status.clone() };
     status.probes.retain(|ProbeResult { reason, .. }| reason != ReachableReason::Answered.as_str());
     status.withheld_reasons.retain_mut(|WithheldCount { reason, count }| {
         *count = 0;
