@@ -23,6 +23,7 @@ use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
 use operator_core::cluster::{GOSSIP_PORT, Node};
 use operator_core::json;
+use operator_core::problems::Subject;
 use operator_core::stack::children::daemonset::gossip_port;
 use operator_core::stack::children::inventory::Inventory;
 use operator_core::stack::children::node_rules;
@@ -197,7 +198,9 @@ impl Reporter {
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
         let (wanted, look_again) = report::status(&stack.status, &report, &mut self.active.debounce, now);
         self.context.metrics.stack.set_conditions(&wanted.conditions);
-        self.context.metrics.stack.set_warnings(&degraded::warnings(&observed_state));
+        let warnings = degraded::warnings(&observed_state);
+        self.context.metrics.stack.set_warnings(&warnings);
+        self.context.metrics.problems.of_stack.send_replace(Subject::of_stack(&wanted.conditions, &warnings, &fleet));
         self.wake.at(look_again.map(Instant::from_std));
         if let Some(until) = self.hold_back(&report) {
             return self.wake.at(until);
@@ -439,7 +442,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
         condition_updates,
         configuration: outcome.active,
         holdings: outcome.holdings.as_deref(),
-        speakers: Some(observed_state.fleet.summary()),
+        speakers: Some(observed_state.speakers_summary()),
         peers: observed_state.sessions.by_peer(),
         sessions: observed_state.sessions.summary(),
         ..blank(stack, stack_state)

@@ -5,6 +5,7 @@
 //! announced is announced. Other problems make the stack `Degraded`.
 
 use crate::address::{Holdings, PoolCounters};
+use crate::problems::is_full;
 use crate::stack::children::plan::StepName;
 use crate::stack::error::Scope;
 use crate::stack::status::fleet::Fleet;
@@ -72,27 +73,28 @@ fn step(name: StepName, applied: &ApplyResults, observed: &ObservedState<'_>) ->
         StepName::Configuration => {
             done(format!("configuration {} is active", observed.configuration.map_or(0, |c| c.number)))
         }
-        StepName::Speakers => match speakers_problem(observed.fleet) {
+        StepName::Speakers => match speakers_problem(observed) {
             Some(cause) => waiting(cause.message),
             None if observed.fleet.awaits_operator => waiting(AWAITS_OPERATOR.to_owned()),
             // A restart of the speakers without a change of the stack is harmless, and is not reported.
             None if !observed.fleet.is_rolled_out && observed.is_working => {
                 waiting(explained("rolling out the speakers' new version".to_owned(), observed.fleet))
             }
-            None => done(format!("{} speakers are ready", observed.fleet.summary())),
+            None => done(format!("{} speakers are ready", observed.speakers_summary())),
         },
     }
 }
 
 /// Why the speakers are not ready, if they are not.
-fn speakers_problem(fleet: &Fleet) -> Option<Cause> {
+fn speakers_problem(observed: &ObservedState<'_>) -> Option<Cause> {
+    let fleet = observed.fleet;
     if fleet.is_ready() {
         return None;
     }
     let message = if fleet.wanted.is_empty() {
         "no Ready Node can run a speaker; see spec.speakers.nodeSelector, tolerations and controlPlane".to_owned()
     } else {
-        format!("{} speakers are ready; missing on {}", fleet.summary(), listed(&fleet.missing))
+        format!("{} speakers are ready; missing on {}", observed.speakers_summary(), listed(&fleet.missing))
     };
     Some(Cause::new(Reason::SpeakersNotReady, explained(message, fleet)))
 }
@@ -177,24 +179,21 @@ fn all_nodes_excluded() -> String {
 }
 
 fn exhausted(policy: ReadyPolicy, holdings: &Holdings) -> Option<Cause> {
-    let full = holdings.user_pools().filter(|(_, counters)| policy == ReadyPolicy::Strict && is_full(counters));
+    let full = holdings.user_pools().filter(|(_, counters)| policy == ReadyPolicy::Strict && is_exhausted(counters));
     let full: Vec<_> = full.map(|(name, _)| name.clone()).collect();
     let message = format!("pools without a free address: {}", listed(&full));
     (!full.is_empty()).then(|| Cause::new(Reason::PoolExhausted, message))
 }
 
-/// Whether a pool has no address left in some family. A draining pool offers none, and does not count as full.
-fn is_full(pool: &PoolCounters) -> bool {
-    let is_full = |assigned, offered, available| assigned > 0 && offered > 0 && available == 0;
+/// Whether a pool has no address left in some family.
+fn is_exhausted(pool: &PoolCounters) -> bool {
     is_full(pool.assigned_v4, pool.total_v4, pool.available_v4)
         || is_full(pool.assigned_v6, pool.total_v6, pool.available_v6)
 }
 
 /// The first failure among speakers, BGP sessions and announcements.
 fn broken(observed: &ObservedState<'_>) -> Option<Cause> {
-    speakers_problem(observed.fleet)
-        .or_else(|| peers_problem(observed.sessions))
-        .or_else(|| unconverged(observed, false))
+    speakers_problem(observed).or_else(|| peers_problem(observed.sessions)).or_else(|| unconverged(observed, false))
 }
 
 /// The state of the active stack.
@@ -211,7 +210,7 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
     }
     let Some(next) = steps.iter().find(|step| step.state != StepState::Succeeded) else {
         let (number, pools) = observed.configuration.map_or((0, 0), |c| (c.number, c.content.pools.len()));
-        let (pools, speakers) = (counted(pools, "pool"), observed.fleet.summary());
+        let (pools, speakers) = (counted(pools, "pool"), observed.speakers_summary());
         let sessions = observed.sessions.summary().map(|ratio| format!(", {ratio} BGP sessions")).unwrap_or_default();
         let note = applied.warnings.first().map(|warning| format!("; warning: {warning}")).unwrap_or_default();
         let warnings = degraded::summary(observed);
@@ -242,7 +241,7 @@ pub fn suspended_stack_state(observed: &ObservedState<'_>) -> StackState {
         Some(cause) => StackState::Broken(cause),
         None => StackState::Good(format!(
             "Configuration {number} is active, and later changes are not evaluated: {} speakers ready",
-            observed.fleet.summary()
+            observed.speakers_summary()
         )),
     }
 }
@@ -253,13 +252,13 @@ pub fn condition_updates(
     applied: &ApplyResults,
     observed: &ObservedState<'_>,
 ) -> Vec<(ConditionType, ConditionUpdate)> {
-    let speakers_ready = || explained(format!("{} speakers are ready", observed.fleet.summary()), observed.fleet);
+    let speakers_ready = || explained(format!("{} speakers are ready", observed.speakers_summary()), observed.fleet);
     let announced = || "every address that can be announced is announced".to_owned();
     vec![
         (ConditionType::CRDsEstablished, crds_established(applied)),
         (ConditionType::CRDsCurrent, crds_current(applied)),
         (ConditionType::ConfigurationValid, configuration_valid(applied, observed)),
-        (ConditionType::SpeakersReady, from_problem(speakers_problem(observed.fleet), speakers_ready)),
+        (ConditionType::SpeakersReady, from_problem(speakers_problem(observed), speakers_ready)),
         (ConditionType::PeersEstablished, peers_established(observed.sessions)),
         (ConditionType::Announced, from_problem(unconverged(observed, observed.awaits_new), announced)),
         (ConditionType::Draining, draining_condition(observed)),

@@ -27,13 +27,33 @@ pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
     nodes_down(observed).into_iter().chain(warnings).collect()
 }
 
-/// It lasts from the speakers' first reports until the node returns. A joining node has had no speaker yet.
+/// It lasts from the speakers' first reports until the node returns. [`split_nodes_down`] reads it back.
 fn nodes_down(observed: &ObservedState<'_>) -> Option<Warning> {
-    let reason = AnnouncementReason::NodeDown;
-    let nodes: Vec<_> =
-        observed.fleet.down.iter().filter(|node| observed.acting.contains_key(*node)).cloned().collect();
+    let (reason, nodes) = (AnnouncementReason::NodeDown, observed.nodes_down());
     let message = "the Node is NotReady or the other speakers have declared it dead, so fewer nodes can take over";
     (!nodes.is_empty()).then(|| Warning { nodes, ..Warning::new(reason, message.to_owned()) })
+}
+
+/// The parts of a message of `Degraded` that reports `NodeDown`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct NodesDown<'a> {
+    /// The nodes that the message names.
+    pub nodes: Vec<&'a str>,
+    /// Whether further nodes are down, which the message only counts.
+    pub has_more: bool,
+    /// The other warnings; empty if there are none.
+    pub others: &'a str,
+}
+
+/// Reads a message of `Degraded` for `lbstack status`, whose account need not be allowed to read Nodes.
+#[must_use]
+pub fn split_nodes_down(message: &str) -> Option<NodesDown<'_>> {
+    let reason = AnnouncementReason::NodeDown;
+    let (subject, rest) = message.strip_prefix(&format!("{reason} on node"))?.split_once(": ")?;
+    let (_, nodes) = subject.split_once(' ')?;
+    let (nodes, has_more) = nodes.split_once(" and ").map_or((nodes, false), |(named, _)| (named, true));
+    let others = rest.split_once(reason.fix()?)?.1.trim_start_matches(". ");
+    Some(NodesDown { nodes: nodes.split(", ").collect(), has_more, others })
 }
 
 /// A required session that is down makes the stack not `Ready`.

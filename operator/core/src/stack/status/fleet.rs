@@ -46,10 +46,9 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// The numbers of ready and desired speakers, such as `2/3`.
-    #[must_use]
-    pub fn summary(&self) -> String {
-        format!("{}/{}", self.wanted.len() - self.missing.len(), self.wanted.len())
+    /// The numbers of ready and desired speakers, such as `2/3`. Those of `down` Nodes are desired too.
+    pub(super) fn summary(&self, down: usize) -> String {
+        format!("{}/{}", self.wanted.len() - self.missing.len(), self.wanted.len() + down)
     }
 
     /// Whether there are speakers and each counted Node's is ready.

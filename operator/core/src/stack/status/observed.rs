@@ -78,3 +78,16 @@ pub struct ObservedState<'a> {
     /// That change is so recent that newly allocated addresses count as part of it.
     pub awaits_new: bool,
 }
+
+impl ObservedState<'_> {
+    /// The Nodes that ran a speaker and are down. A joining Node is NotReady too, but has had no speaker yet.
+    pub(super) fn nodes_down(&self) -> Vec<String> {
+        self.fleet.down.iter().filter(|node| self.acting.contains_key(*node)).cloned().collect()
+    }
+
+    /// The numbers of ready and desired speakers. A Node that is down shows here, although `Ready` does not wait for it.
+    #[must_use]
+    pub fn speakers_summary(&self) -> String {
+        self.fleet.summary(self.nodes_down().len())
+    }
+}

@@ -443,7 +443,22 @@ fn node_that_ran_a_speaker_and_is_down_makes_the_stack_degraded_but_not_unready(
     let mut world = World::good();
     world.fleet.down = vec!["c".to_owned()];
     assert_eq!(world.condition_update(ConditionType::Degraded), ConditionUpdate::Absent, "it is only joining");
+    assert!(matches!(world.stack_state(), StackState::Good(message) if message.contains("2/2 speakers")));
     world.acting.insert("c".to_owned(), 6);
     assert_eq!(holds(&world.condition_update(ConditionType::Degraded)), Some((true, Reason::TrafficAtRisk)));
     assert!(matches!(world.stack_state(), StackState::Good(message) if message.ends_with("Degraded: NodeDown")));
+    assert!(matches!(world.stack_state(), StackState::Good(message) if message.contains("2/3 speakers")));
+}
+
+#[test]
+fn nodes_that_are_down_are_read_back_from_the_message() {
+    let names = ["c.example", "d", "e", "f", "g", "h"];
+    for number in 1..=names.len() {
+        let mut world = World::good();
+        world.fleet.down = names[..number].iter().map(ToString::to_string).collect();
+        world.acting.extend(names.map(|name| (name.to_owned(), 6)));
+        let ConditionUpdate::Is(.., message) = world.condition_update(ConditionType::Degraded) else { panic!() };
+        let expected = degraded::NodesDown { nodes: names[..number.min(5)].to_vec(), has_more: number > 5, others: "" };
+        assert_eq!(degraded::split_nodes_down(&message), Some(expected));
+    }
 }
