@@ -1,5 +1,6 @@
 //! Explains a running load balancer: as a summary, as the chain of one address, and as a page that shows both.
 
+mod dead_nodes;
 pub(crate) mod status;
 pub(crate) mod ui;
 pub(crate) mod why;

@@ -21,9 +21,6 @@ use crate::cluster::platform::{Finding, Platform, Usage};
 /// The namespace into which the manifests and the documentation install lbstack.
 pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";
 
-/// Why the report of a speaker does not count although its pod is listed as ready.
-pub(crate) const DECLARED_DEAD: &str = "the other speakers have declared it dead";
-
 /// Where objects are read from: the API server, or the cache of `lbstack ui`.
 pub(crate) trait Source {
     /// The URL of the API server.

@@ -3,36 +3,30 @@
 use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
-use crds::condition::ConditionType;
-use crds::speaker::{Protocol, SessionStatus};
+use crds::condition::{ConditionType, Reason};
+use crds::configuration::{ApiServerSettings, Content};
+use crds::speaker::{AddressFamily, Protocol, SessionStatus};
 use crds::stack_status::{PeerStatus, PoolStatus};
 use crds::{LoadBalancerStackStatus, Speaker};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use operator_core::address::Announcements;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
-use operator_core::address::status::announced::announced_condition;
 use operator_core::address::status::map::{PoolMap, pool_maps};
+use operator_core::problems::{self, Problem, ServiceState, needs_attention};
+use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
+use operator_core::stack::status::degraded::split_nodes_down;
 use serde::{Deserialize as _, Serialize};
 
-use crate::cluster::installation::{DECLARED_DEAD, Installation, reports};
+use super::dead_nodes::{self, DeadNodes, Death};
+use crate::cluster::installation::{Installation, reports};
 use crate::cluster::leader::Leadership;
 use crate::cluster::platform;
 
 pub(crate) mod render;
-
-/// Conditions that report a problem or a change when they are true. All others do when they are not.
-const ABNORMAL_WHEN_TRUE: &[ConditionType] = &[
-    ConditionType::Degraded,
-    ConditionType::Draining,
-    ConditionType::FastFailoverUnavailable,
-    ConditionType::Suspended,
-    ConditionType::NotYetSupported,
-    ConditionType::MembershipPartial,
-    ConditionType::PreflightFailed,
-];
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -54,22 +48,50 @@ pub(crate) struct Status {
     revision: Option<String>,
     /// `Ready`, and the conditions that need attention.
     conditions: Vec<Condition>,
+    /// The problems of the stack and its pools, except for those that `Ready` or a node already shows.
+    attention: Vec<Shown>,
     /// The speakers' remarks that affect no condition.
     notes: Vec<String>,
     /// Settings of the network plugin, the service proxy or another load balancer that get in the way.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     platform: Vec<platform::Finding>,
     pools: Vec<PoolStatus>,
+    full_pools: Vec<FullPool>,
     pool_maps: Vec<PoolMap>,
     nodes: Vec<Node>,
     peers: Vec<PeerStatus>,
     sessions: Vec<Session>,
     /// The number of Services that lbstack serves.
     services: usize,
+    /// All of those Services. Each is in at most one of the three lists below.
     served: Vec<Served>,
-    waiting: Vec<Waiting>,
-    /// The Services that are announced and fail their probes.
-    unreachable: Vec<Waiting>,
+    /// The Services that lack an address or an announcement.
+    waiting: Vec<ServiceProblem>,
+    /// The Services that are announced and do not answer.
+    unreachable: Vec<ServiceProblem>,
+    /// The Services that are not meant to be announced, such as those without a pod.
+    idle: Vec<ServiceProblem>,
+}
+
+/// The JSON form of a [`Problem`].
+#[derive(Debug, Serialize)]
+struct Shown {
+    reason: String,
+    message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<Timestamp>,
+}
+
+impl From<Problem> for Shown {
+    fn from(Problem { reason, message, since }: Problem) -> Self {
+        Self { reason, message, since }
+    }
+}
+
+#[derive(Debug, Serialize)]
+struct FullPool {
+    name: String,
+    family: AddressFamily,
 }
 
 #[derive(Debug, Serialize)]
@@ -77,7 +99,7 @@ struct Node {
     name: String,
     /// Its speaker runs, so its report counts.
     ready: bool,
-    /// The other speakers have declared it dead, which Kubernetes has not noticed yet.
+    /// The other speakers have declared it dead, or its Node is down.
     dead: bool,
     draining: bool,
     /// The connections that still pass through it while it is drained.
@@ -88,6 +110,9 @@ struct Node {
     bgp: i64,
     announces: Announces,
     problems: Vec<String>,
+    /// When the oldest of the problems began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<Timestamp>,
 }
 
 /// The addresses, ranges and CIDRs that a node announces, in ascending order.
@@ -110,12 +135,11 @@ struct Session {
     status: SessionStatus,
 }
 
-/// A Service that lacks an address, is not announced or does not answer.
 #[derive(Debug, Serialize)]
-struct Waiting {
+struct ServiceProblem {
     service: String,
-    reason: String,
-    message: String,
+    #[serde(flatten)]
+    problem: Shown,
 }
 
 pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
@@ -141,25 +165,19 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     let speakers = live.speakers()?;
     let announcements = live.announcements(&speakers)?;
     let services = live.cluster.services()?;
+    let dead = dead_nodes::find(&status.conditions, &speakers, announcements.liveness());
+    status.attention = attention(&status.conditions, &dead);
     if let Some(active) = &live.configuration {
+        status.add_full_pools(&active.content, &services);
         status.pool_maps =
             pool_maps(&active.content, services.iter().map(ServiceView::facts), reports(&speakers), &live.ledger()?);
     }
     status.without_stack = live.stack.is_none().then(|| without_stack(live, &announcements));
     status.notes = announcements.warnings().iter().filter(|it| !it.degrades()).map(ToString::to_string).collect();
     status.platform = live.findings(None)?;
-    speakers.into_iter().for_each(|speaker| status.add_speaker(speaker, &announcements));
+    speakers.into_iter().for_each(|speaker| status.add_speaker(speaker, &announcements, &dead));
     for service in services.iter().filter(|service| is_ours(&service.facts(), live.class())) {
-        status.services += 1;
-        let addresses = service.observed_status().addresses;
-        status.served.push(Served { service: service.key().to_string(), addresses });
-        status.waiting.extend(waiting(service, &announcements));
-        let failed = service.observed_status().reachable.filter(|found| found.status == "False");
-        status.unreachable.extend(failed.map(|it| Waiting {
-            service: service.key().to_string(),
-            reason: it.reason,
-            message: it.message,
-        }));
+        status.add_service(service, &announcements);
     }
     match live.cluster.leadership(&live.namespace) {
         Leadership::Leads => {}
@@ -179,16 +197,72 @@ fn without_stack(live: &Installation<'_>, announcements: &Announcements) -> Stri
     }
 }
 
+fn attention(conditions: &[Condition], dead: &DeadNodes) -> Vec<Shown> {
+    let ready = conditions.iter().find(|it| is_ready(it));
+    let others = conditions.iter().filter(|it| ready.is_none_or(|ready| ready.message != it.message));
+    let without_dead_nodes = |condition: &Condition| {
+        let down = split_nodes_down(&condition.message);
+        let repeated = down.filter(|down| !down.has_more && down.nodes.iter().all(|node| dead.contains_key(*node)));
+        let message = repeated.map_or(condition.message.as_str(), |down| down.others).to_owned();
+        (!message.is_empty()).then(|| Problem { message, ..condition.into() }.into())
+    };
+    others.filter_map(without_dead_nodes).collect()
+}
+
+/// When a Service last got an address of this family from the pool.
+fn last_allocation(reach: &Reach<'_>, pool: &FullPool, services: &[ServiceView]) -> Option<Timestamp> {
+    let is_of_pool = |address: &IpAddr| {
+        AddressFamily::of(*address) == pool.family && reach.pool(*address).is_some_and(|it| it.name == pool.name)
+    };
+    let holders = services.iter().map(ServiceView::observed_status).filter(|it| it.addresses.iter().any(is_of_pool));
+    holders.filter_map(|it| Problem::from(&it.allocated?).since).max()
+}
+
 impl Status {
+    fn add_full_pools(&mut self, content: &Content, services: &[ServiceView]) {
+        let reach = Reach::new(content);
+        for pool in self.pools.iter().filter(|pool| pool.name != ApiServerSettings::POOL) {
+            for (family, label, counts) in [
+                (AddressFamily::IPv4, "IPv4", [pool.assigned_ipv4, pool.total_ipv4, pool.available_ipv4]),
+                (AddressFamily::IPv6, "IPv6", [pool.assigned_ipv6, pool.total_ipv6, pool.available_ipv6]),
+            ] {
+                let [assigned, offered, available] = counts.map(Option::unwrap_or_default);
+                if problems::is_full(assigned, offered, available) {
+                    let full = FullPool { name: pool.name.clone(), family };
+                    self.attention.push(Shown {
+                        reason: Reason::PoolExhausted.as_str().to_owned(),
+                        message: format!("pool {} is full; add {label} addresses for further Services", pool.name),
+                        since: last_allocation(&reach, &full, services),
+                    });
+                    self.full_pools.push(full);
+                }
+            }
+        }
+    }
+
+    fn add_service(&mut self, view: &ServiceView, announcements: &Announcements) {
+        let (service, shown) = (view.key(), view.observed_status());
+        let state = problems::of_service(&service, &shown, announcements);
+        self.services += 1;
+        self.served.push(Served { service: service.to_string(), addresses: shown.addresses });
+        let (list, problem) = match state {
+            ServiceState::Working => return,
+            ServiceState::Idle(problem) => (&mut self.idle, problem),
+            ServiceState::Waiting(problem) => (&mut self.waiting, problem),
+            ServiceState::Unreachable(problem) => (&mut self.unreachable, problem),
+        };
+        list.push(ServiceProblem { service: service.to_string(), problem: problem.into() });
+    }
+
     /// The status of a speaker that is not ready may be out of date, so its figures and sessions are left out.
-    fn add_speaker(&mut self, speaker: Speaker, announcements: &Announcements) {
+    fn add_speaker(&mut self, speaker: Speaker, announcements: &Announcements, dead: &DeadNodes) {
         let name = speaker.name_any();
-        let (ready, dead) = (announcements.liveness().is_live(&name), announcements.liveness().dead().contains(&name));
+        let (ready, death) = (announcements.liveness().is_live(&name), dead.get(&name));
         let reported = speaker.status.unwrap_or_default();
-        let problems = reported.conditions.iter().filter(|found| needs_attention(found));
-        let problems = problems.map(|found| format!("{}: {}", found.reason, found.message));
-        let problems =
-            if dead { vec![format!("{}: {DECLARED_DEAD}", AnnouncementReason::NodeDown)] } else { problems.collect() };
+        let problems = match death {
+            Some(death) => vec![node_down(death)],
+            None => problems::of_node(&name, &reported, announcements.liveness()),
+        };
         let bgp = reported.bgp.filter(|_| ready).unwrap_or_default();
         self.sessions.extend(bgp.sessions.into_iter().map(|status| Session { node: name.clone(), status }));
         let ranges = |protocol| announcements.announced_by(&name, protocol).iter().map(ToString::to_string).collect();
@@ -196,13 +270,14 @@ impl Status {
         self.nodes.push(Node {
             name,
             ready,
-            dead,
+            dead: death.is_some(),
             draining: reported.member.is_some_and(|member| member.draining),
             open_connections: reported.open_connections.filter(|_| ready),
             layer2: reported.announcing_count.filter(|_| ready).unwrap_or(0),
             bgp: bgp.announcing_count,
             announces,
-            problems,
+            problems: problems.iter().map(|it| format!("{}: {}", it.reason, it.message)).collect(),
+            since: problems.iter().filter_map(|it| it.since).min(),
         });
     }
 }
@@ -211,32 +286,8 @@ fn is_ready(condition: &Condition) -> bool {
     condition.type_ == ConditionType::Ready.as_str()
 }
 
-fn needs_attention(condition: &Condition) -> bool {
-    let is = |type_: &ConditionType| condition.type_ == type_.as_str();
-    // These two repeat the message of `Ready`.
-    if is(&ConditionType::Reconciling) || is(&ConditionType::Stalled) {
-        return false;
-    }
-    ABNORMAL_WHEN_TRUE.iter().any(is) == (condition.status == "True")
-}
-
-fn waiting(service: &ServiceView, announcements: &Announcements) -> Option<Waiting> {
-    let shown = service.observed_status();
-    let (reason, message) = match shown.allocated {
-        None => ("Pending".to_owned(), "the operator has not seen this Service yet".to_owned()),
-        Some(allocated) if allocated.status != "True" || allocated.reason == "KeptOldAddress" => {
-            (allocated.reason, allocated.message)
-        }
-        Some(_) => {
-            let conflict = AnnouncementReason::AddressConflict.as_str();
-            let failed = shown.announced.filter(|found| found.status != "True" || found.reason == conflict);
-            // The condition lags behind the reports, and stays as it is while the operator is on the dead node too.
-            let reported = || {
-                let found = announced_condition(announcements, &service.key(), &shown.addresses)?;
-                (!found.announced && !found.is_handover).then_some((found.reason, found.message))
-            };
-            failed.map(|found| (found.reason, found.message)).or_else(reported)?
-        }
-    };
-    Some(Waiting { service: service.key().to_string(), reason, message })
+fn node_down(&Death { evidence, since }: &Death) -> Problem {
+    let reason = AnnouncementReason::NodeDown;
+    let message = format!("{evidence}. Fix: {}", reason.fix().unwrap_or_default());
+    Problem { reason: reason.to_string(), message, since }
 }

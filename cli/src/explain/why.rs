@@ -14,6 +14,7 @@ use serde::Deserialize as _;
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
 use self::connect::Attempts;
+use super::dead_nodes;
 use crate::cluster::installation::Installation;
 use crate::cluster::leader::Leadership;
 use crate::output::list;
@@ -57,18 +58,26 @@ pub(crate) fn explain(
     let services = live.cluster.services()?;
     let speakers = live.speakers()?;
     let announcements = &live.announcements(&speakers)?;
+    let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
+    let conditions = stack.unwrap_or_default().conditions;
+    let dead = dead_nodes::find(&conditions, &speakers, announcements.liveness());
     let speakers = speakers.into_iter().map(|speaker| {
         let node = speaker.name_any();
         let status = speaker.status.filter(|_| announcements.liveness().is_live(&node));
         (node, status)
     });
     let content = live.configuration.clone().unwrap_or_default().content;
-    let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
-    let mut slow_failover = stack.unwrap_or_default().conditions;
+    let mut slow_failover = conditions;
     let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
     slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
-    let facts =
-        Facts { content: &content, speakers: speakers.collect(), announcements, ledger: live.ledger()?, slow_failover };
+    let facts = Facts {
+        content: &content,
+        speakers: speakers.collect(),
+        dead,
+        announcements,
+        ledger: live.ledger()?,
+        slow_failover,
+    };
     let (mut chain, holders) = if let Ok(address) = subject.parse::<IpAddr>() {
         let holders = Vec::from_iter(services.iter().filter(|it| it.observed_status().addresses.contains(&address)));
         (trace::address(&facts, address, &holders), holders)
@@ -77,7 +86,7 @@ pub(crate) fn explain(
         (trace::service(&facts, service), vec![service])
     };
     let holders = holders.into_iter().filter(|_| !chain.targets.is_empty());
-    let mut behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, holder)).collect();
+    let mut behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, &facts, holder)).collect();
     let attempts = connect.then(|| Attempts::make(&facts, &chain.targets));
     attempts.iter().for_each(|attempts| attempts.overrule_probes(&mut behind_node));
     chain.fails_behind_node = behind_node.iter().any(|link| link.state == State::Broken);

@@ -6,7 +6,7 @@ use crds::speaker::SessionState;
 use crds::stack_status::PoolStatus;
 use k8s_openapi::jiff::Timestamp;
 
-use super::{Node, Session, Status, Waiting, is_ready};
+use super::{Node, ServiceProblem, Session, Shown, Status, is_ready};
 use crate::cluster::platform::Severity;
 use crate::output::{Tone, list, safe, table};
 
@@ -25,8 +25,8 @@ pub(crate) fn text(status: &Status, all: bool) -> String {
     nodes.sort_by_key(|node| node.ready && node.problems.is_empty());
     let mut sessions: Vec<_> = status.sessions.iter().collect();
     sessions.sort_by_key(|session| (session.status.state == SessionState::Established, &session.status.peer));
-    let services = |all: &[Waiting]| {
-        all.iter().map(|it| vec![it.service.clone(), it.reason.clone(), it.message.clone()]).collect()
+    let services = |title, all: &[ServiceProblem]| {
+        section(&[title, "REASON", "FOR", "MESSAGE"], all.iter().map(service_row).collect())
     };
     [
         heading(status),
@@ -34,13 +34,14 @@ pub(crate) fn text(status: &Status, all: bool) -> String {
             &["POOL", "FAMILY", "USAGE", "USED", "FREE", "DRAINING", "ANNOUNCED BY"],
             status.pools.iter().flat_map(pool_rows).collect(),
         ),
-        section(&["NODE", "SPEAKER", "LAYER 2", "BGP", "PROBLEMS"], nodes.into_iter().map(node_row).collect()),
+        section(&["NODE", "SPEAKER", "LAYER 2", "BGP", "FOR", "PROBLEMS"], nodes.into_iter().map(node_row).collect()),
         section(
             &["PEER", "NODE", "ADDRESS", "STATE", "FOR", "PREFIXES", "BFD", "LAST ERROR"],
             sessions.into_iter().map(session_row).collect(),
         ),
-        section(&["WAITING SERVICE", "REASON", "MESSAGE"], services(&status.waiting)),
-        section(&["UNREACHABLE SERVICE", "REASON", "MESSAGE"], services(&status.unreachable)),
+        services("WAITING SERVICE", &status.waiting),
+        services("UNREACHABLE SERVICE", &status.unreachable),
+        services("IDLE SERVICE", &status.idle),
     ]
     .concat()
 }
@@ -68,25 +69,32 @@ fn heading(status: &Status) -> String {
         ));
     } else if let Some(ready) = ready {
         let tone = if status.ready { Tone::Good } else { Tone::Bad };
-        lines.push(("Ready", format!("{} ({})", tone.paint(&ready.status), safe(&ready.message))));
+        let lasts = lasting((!status.ready).then_some(ready.last_transition_time.0));
+        lines.push(("Ready", format!("{} ({}){lasts}", tone.paint(&ready.status), safe(&ready.message))));
     }
     lines.extend(status.revision.iter().map(|revision| ("Revision", safe(revision).into_owned())));
-    let others = status.conditions.iter().filter(|found| ready.is_none_or(|ready| ready.message != found.message));
-    lines.extend(
-        others.map(|found| ("Attention", format!("{}: {}", Tone::Warning.paint(&found.reason), safe(&found.message)))),
-    );
+    lines.extend(status.attention.iter().map(|Shown { reason, message, since }| {
+        ("Attention", format!("{}{}: {}", Tone::Warning.paint(reason), lasting(*since), safe(message)))
+    }));
     lines.extend(status.platform.iter().map(|found| {
         let label = if found.severity == Severity::Note { "Note" } else { "Attention" };
         (label, safe(&found.to_string()).into_owned())
     }));
     lines.extend(status.notes.iter().map(|note| ("Note", safe(note).into_owned())));
-    let unreachable = if status.unreachable.is_empty() {
-        String::new()
-    } else {
-        format!(", {} unreachable", status.unreachable.len())
-    };
-    lines.push(("Services", format!("{} served, {} waiting{unreachable}", status.services, status.waiting.len())));
+    lines.push(("Services", service_counts(status)));
     lines.into_iter().map(|(label, text)| format!("{:<11}{text}\n", format!("{label}:"))).collect()
+}
+
+fn service_counts(Status { services, waiting, unreachable, idle, .. }: &Status) -> String {
+    let served = services - waiting.len() - unreachable.len() - idle.len();
+    let rare = [(unreachable, "unreachable"), (idle, "idle")].into_iter().filter(|(all, _)| !all.is_empty());
+    let rare: String = rare.map(|(all, state)| format!(", {} {state}", all.len())).collect();
+    format!("{served} served, {} waiting{rare} ({services} in total)", waiting.len())
+}
+
+fn service_row(ServiceProblem { service, problem }: &ServiceProblem) -> Vec<String> {
+    let age = problem.since.map(age).unwrap_or_default();
+    vec![service.clone(), problem.reason.clone(), age, problem.message.clone()]
 }
 
 /// One row for each family that the pool has.
@@ -133,7 +141,8 @@ fn node_row(node: &Node) -> Vec<String> {
         Some(count) => format!("{state}, {count} open connections"),
         None => state.to_owned(),
     };
-    vec![node.name.clone(), state, node.layer2.to_string(), node.bgp.to_string(), node.problems.join("; ")]
+    let age = node.since.map(age).unwrap_or_default();
+    vec![node.name.clone(), state, node.layer2.to_string(), node.bgp.to_string(), age, node.problems.join("; ")]
 }
 
 fn session_row(Session { node, status }: &Session) -> Vec<String> {
@@ -142,14 +151,19 @@ fn session_row(Session { node, status }: &Session) -> Vec<String> {
         node.clone(),
         status.address.clone().unwrap_or_default(),
         format!("{:?}", status.state),
-        status.since.as_ref().map(|since| age(Timestamp::now().as_second() - since.0.as_second())).unwrap_or_default(),
+        status.since.as_ref().map(|since| age(since.0)).unwrap_or_default(),
         status.prefixes_sent.to_string(),
         status.bfd.map(|state| format!("{state:?}")).unwrap_or_default(),
         status.last_error.clone().unwrap_or_default(),
     ]
 }
 
-fn age(seconds: i64) -> String {
+fn lasting(since: Option<Timestamp>) -> String {
+    since.map(|since| format!(" for {}", age(since))).unwrap_or_default()
+}
+
+fn age(since: Timestamp) -> String {
+    let seconds = Timestamp::now().as_second() - since.as_second();
     let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
     let (length, unit) = units.into_iter().find(|(length, _)| seconds >= 2 * length).unwrap_or((1, 's'));
     format!("{}{unit}", seconds.max(0) / length)

@@ -12,10 +12,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_core::address::{Announcements, Ledger, ServiceKey, ServicePort};
 use serde::Serialize;
 
+use crate::explain::dead_nodes::DeadNodes;
+
 pub(super) struct Facts<'a> {
     pub(super) content: &'a Content,
     /// By node; `None` if the speaker is not ready.
     pub(super) speakers: BTreeMap<String, Option<SpeakerStatus>>,
+    pub(super) dead: DeadNodes,
     pub(super) announcements: &'a Announcements,
     pub(super) ledger: Ledger,
     /// The stack's conditions that report a slow failover.

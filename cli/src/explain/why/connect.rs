@@ -161,6 +161,7 @@ mod tests {
     fn checked_after(links: Vec<Link>, ports: &[(Transport, u16)], speaker: serde_json::Value) -> Chain {
         let speakers = [("a".to_owned(), serde_json::from_value(speaker).unwrap())].into();
         let facts = Facts {
+            dead: crate::explain::dead_nodes::DeadNodes::new(),
             announcements: &operator_core::address::Announcements::default(),
             content: &Content::default(),
             speakers,

@@ -11,7 +11,6 @@ use operator_core::address::input::view::ServiceView;
 use operator_core::stack::children::api_server;
 
 use super::chain::{Facts, Link, PEER, Rule, State};
-use crate::cluster::installation::DECLARED_DEAD;
 use crate::output::list;
 
 /// How many nodes a link names.
@@ -30,7 +29,8 @@ enum Report<'a> {
         reason: &'a str,
         message: &'a str,
     },
-    Dead,
+    /// With the evidence.
+    Dead(&'a str),
     NotReady,
 }
 
@@ -38,7 +38,7 @@ enum Report<'a> {
 pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, links: &mut Vec<Link>) -> bool {
     let mut groups: BTreeMap<Report<'_>, Vec<&str>> = BTreeMap::new();
     for (node, status) in &facts.speakers {
-        let void = if facts.announcements.liveness().dead().contains(node) { Report::Dead } else { Report::NotReady };
+        let void = facts.dead.get(node).map_or(Report::NotReady, |death| Report::Dead(death.evidence));
         if let Some(report) = status.as_ref().map_or(Some(void), |status| report(status, address, protocol)) {
             groups.entry(report).or_default().push(node);
         }
@@ -74,9 +74,9 @@ pub(super) fn add_nodes(facts: &Facts<'_>, address: IpAddr, protocol: Protocol, 
                 let message = known.filter(|it| it.message() == message).map_or(message, |it| it.meaning());
                 silent(format!("{nodes}: {reason}: {message}"), known.and_then(|it| fix(facts, address, it)))
             }
-            Report::Dead => Link {
+            Report::Dead(evidence) => Link {
                 state: if is_announced { State::Warning } else { State::Broken },
-                ..Link::broken("Node", format!("{nodes}: {DECLARED_DEAD}"), AnnouncementReason::NodeDown.fix())
+                ..Link::broken("Node", format!("{nodes}: {evidence}"), AnnouncementReason::NodeDown.fix())
             },
             Report::NotReady => {
                 silent(format!("{nodes}: the speaker is not ready"), AnnouncementReason::NoSpeaker.fix())
@@ -140,7 +140,9 @@ fn report(status: &SpeakerStatus, address: IpAddr, protocol: Protocol) -> Option
         });
     announced.or(withheld).or(grouped).map(|report| match report {
         Report::Withholds { reason, .. } if reason == AnnouncementReason::NodeAddress.as_str() => Report::Has,
-        Report::Announces { .. } | Report::Has | Report::Withholds { .. } | Report::Dead | Report::NotReady => report,
+        Report::Announces { .. } | Report::Has | Report::Withholds { .. } | Report::Dead(_) | Report::NotReady => {
+            report
+        }
     })
 }
 

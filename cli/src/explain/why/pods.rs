@@ -1,13 +1,16 @@
 //! The links behind the node: a Service's endpoints, its pods, and the result of the speakers' probes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crds::names::annotation::REACHABILITY_PROBES;
 use crds::reachability::ReachableReason;
 use operator_core::address::input::view::ServiceView;
 use operator_core::json::{condition, items, name};
 use serde_json::Value;
 
-use super::chain::{Link, State};
+use super::chain::{Facts, Link, State};
 use crate::cluster::installation::Source;
+use crate::explain::dead_nodes::DeadNodes;
 use crate::output::list;
 
 /// How many pods a link names.
@@ -15,7 +18,7 @@ const NAMED: usize = 3;
 pub(super) const PROBE: &str = "Probe";
 
 /// A part that the account may not read becomes a note.
-pub(super) fn links(cluster: &dyn Source, service: &ServiceView) -> Vec<Link> {
+pub(super) fn links(cluster: &dyn Source, facts: &Facts<'_>, service: &ServiceView) -> Vec<Link> {
     let key = service.key();
     let read = |step, (api_version, plural), selector: &str, link: &dyn Fn(&[Value]) -> Link| {
         let found = cluster.select(api_version, plural, key.namespace(), selector);
@@ -23,19 +26,29 @@ pub(super) fn links(cluster: &dyn Source, service: &ServiceView) -> Vec<Link> {
     };
     let of_service = format!("{}={}", crds::names::label::SERVICE_NAME, key.name());
     let mut links = vec![read("Endpoints", ("discovery.k8s.io/v1", "endpointslices"), &of_service, &|found| {
-        endpoints(service, found)
+        endpoints(service, found, &facts.dead, facts.content.fast_failover.pods)
     })];
     let selector = Vec::from_iter(service.selector().iter().map(|(key, value)| format!("{key}={value}"))).join(",");
     if !selector.is_empty() {
-        links.push(read("Pods", ("v1", "pods"), &selector, &|found| pods(service, &selector, found)));
+        links.push(read("Pods", ("v1", "pods"), &selector, &|found| pods(service, &selector, found, &facts.dead)));
     }
     links.extend(probe(service).into_iter().chain(unknown_ports(service)));
     links
 }
 
-fn endpoints(service: &ServiceView, slices: &[Value]) -> Link {
-    let all: Vec<_> = slices.iter().flat_map(|slice| items(&slice["endpoints"])).collect();
-    let ready = all.iter().filter(|endpoint| endpoint["conditions"]["ready"] != false).count();
+/// The node that an endpoint or a pod's spec names, if it is dead.
+fn dead_node<'a>(placed: &'a Value, dead: &DeadNodes) -> Option<&'a str> {
+    placed["nodeName"].as_str().filter(|node| dead.contains_key(*node))
+}
+
+fn endpoints(service: &ServiceView, slices: &[Value], dead: &DeadNodes, has_fast_failover: bool) -> Link {
+    // A dual-stack Service lists each pod once for each family.
+    let all = slices.iter().flat_map(|slice| items(&slice["endpoints"]));
+    let all: BTreeMap<_, _> =
+        all.map(|it| (it["targetRef"]["name"].as_str().or_else(|| it["addresses"][0].as_str()), it)).collect();
+    let listed = all.values().filter(|endpoint| endpoint["conditions"]["ready"] != false);
+    let lost: Vec<_> = listed.clone().filter_map(|endpoint| dead_node(endpoint, dead)).collect();
+    let ready = listed.count() - lost.len();
     let key = service.key();
     match (all.len(), ready) {
         // A proxy on every node may serve it, as for Cilium's Gateways.
@@ -45,6 +58,21 @@ fn endpoints(service: &ServiceView, slices: &[Value]) -> Link {
             format!("{key} has neither a selector nor an EndpointSlice with endpoints"),
         ),
         (0, _) => Link::broken("Endpoints", format!("{key} has no endpoints"), None),
+        (total, _) if !lost.is_empty() => {
+            let nodes = BTreeSet::from_iter(&lost);
+            let nodes = format!("node{} {}", if nodes.len() == 1 { "" } else { "s" }, list(nodes));
+            let message =
+                format!("{key}: {ready} of {total} ready; Kubernetes still lists {} on the dead {nodes}", lost.len());
+            let fix = if has_fast_failover {
+                "spec.fastFailover.pods is on; if this stays, check `lbstack status` and the operator's log"
+            } else {
+                "connections to such a pod get no answer until Kubernetes notices; set spec.fastFailover.pods: true in \
+                 the stack to take it out at once"
+            };
+            // With `Local`, no other node forwards to those pods.
+            let link = Link::broken("Endpoints", message, (!service.is_local()).then_some(fix));
+            Link { state: if ready == 0 { State::Broken } else { State::Warning }, ..link }
+        }
         (total, _) => Link::new(
             "Endpoints",
             if ready == 0 { State::Broken } else { State::Ok },
@@ -53,12 +81,15 @@ fn endpoints(service: &ServiceView, slices: &[Value]) -> Link {
     }
 }
 
-fn pods(service: &ServiceView, selector: &str, pods: &[Value]) -> Link {
+fn pods(service: &ServiceView, selector: &str, pods: &[Value], dead: &DeadNodes) -> Link {
     let key = service.key();
     let namespace = key.namespace();
-    let (ready, unready): (Vec<_>, Vec<_>) = pods.iter().partition(|pod| condition(pod, "Ready")["status"] == "True");
-    let causes =
-        unready.iter().take(NAMED).map(|pod| format!("; {} {}", name(pod), why_unready(pod))).collect::<String>();
+    let is_lost = |pod: &Value| dead_node(&pod["spec"], dead).is_some();
+    let (ready, mut unready): (Vec<_>, Vec<_>) =
+        pods.iter().partition(|pod| condition(pod, "Ready")["status"] == "True" && !is_lost(pod));
+    unready.sort_by_key(|pod| !is_lost(pod));
+    let causes: String =
+        unready.iter().take(NAMED).map(|pod| format!("; {} {}", name(pod), why_unready(pod, dead))).collect();
     let containers =
         ready.iter().flat_map(|pod| items(&pod["spec"]["containers"]).chain(items(&pod["spec"]["initContainers"])));
     let declared: Vec<_> = containers.flat_map(|container| items(&container["ports"])).collect();
@@ -80,9 +111,7 @@ fn pods(service: &ServiceView, selector: &str, pods: &[Value]) -> Link {
             format!("see `kubectl describe pod -n {namespace} {}`", name(pod)),
         ),
         (_, Some(target)) if !ready.is_empty() => {
-            let numbers = std::collections::BTreeSet::from_iter(
-                declared.iter().filter_map(|port| port["containerPort"].as_u64()),
-            );
+            let numbers = BTreeSet::from_iter(declared.iter().filter_map(|port| port["containerPort"].as_u64()));
             let numbers = if numbers.is_empty() { "none".to_owned() } else { list(numbers) };
             (
                 format!("no ready pod declares the targetPort {target}; they declare {numbers}"),
@@ -92,7 +121,7 @@ fn pods(service: &ServiceView, selector: &str, pods: &[Value]) -> Link {
         _ => {
             return Link::new(
                 "Pods",
-                State::Ok,
+                if pods.iter().any(is_lost) { State::Warning } else { State::Ok },
                 format!("{selector}: {} of {} ready{causes}", ready.len(), pods.len()),
             );
         }
@@ -100,7 +129,10 @@ fn pods(service: &ServiceView, selector: &str, pods: &[Value]) -> Link {
     Link::broken("Pods", message, Some(&fix))
 }
 
-fn why_unready(pod: &Value) -> String {
+fn why_unready(pod: &Value, dead: &DeadNodes) -> String {
+    if let Some(node) = dead_node(&pod["spec"], dead) {
+        return format!("is on the dead node {node}");
+    }
     let containers =
         || items(&pod["status"]["initContainerStatuses"]).chain(items(&pod["status"]["containerStatuses"]));
     let waiting = containers().find_map(|container| container["state"]["waiting"]["reason"].as_str());
@@ -141,6 +173,32 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::explain::dead_nodes::Death;
+
+    /// The links `Endpoints` and `Pods` of a dual-stack Service with a ready pod on each of the nodes a, b and c.
+    fn behind(policy: &str, dead: &[&str]) -> [Link; 2] {
+        let spec = json!({"type": "LoadBalancer", "selector": {"app": "web"}, "externalTrafficPolicy": policy});
+        let service = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec});
+        let service = serde_json::from_value(service).unwrap();
+        let dead = dead.iter().map(|node| ((*node).to_owned(), Death { evidence: "", since: None })).collect();
+        let (nodes, status) = (["a", "b", "c"], json!({"conditions": [{"type": "Ready", "status": "True"}]}));
+        let named = |node| json!({"name": format!("web-{node}")});
+        let slice = json!({"endpoints": nodes.map(|node| json!({"nodeName": node, "targetRef": named(node)}))});
+        let all = nodes.map(|node| json!({"metadata": named(node), "spec": {"nodeName": node}, "status": status}));
+        [endpoints(&service, &[slice.clone(), slice], &dead, false), pods(&service, "app=web", &all, &dead)]
+    }
+
+    #[test]
+    fn pod_on_a_dead_node_does_not_count_as_ready() {
+        let [endpoints, pods] = behind("Cluster", &["c"]);
+        assert_eq!(endpoints.message, "shop/web: 2 of 3 ready; Kubernetes still lists 1 on the dead node c");
+        assert_eq!(pods.message, "app=web: 2 of 3 ready; web-c is on the dead node c");
+        assert_eq!([endpoints.state, pods.state], [State::Warning; 2]);
+        assert!(endpoints.fix.unwrap().contains("fastFailover.pods"));
+        assert_eq!(behind("Local", &["c"])[0].fix, None);
+        assert_eq!(behind("Cluster", &["a", "b", "c"]).map(|link| link.state), [State::Broken; 2]);
+        assert_eq!(behind("Cluster", &["d"]).map(|link| link.state), [State::Ok; 2]);
+    }
 
     #[test]
     fn listed_port_that_the_service_lacks_is_named() {

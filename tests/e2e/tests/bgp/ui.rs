@@ -1,5 +1,5 @@
-//! `lbstack ui` in a real browser, with the role of `examples/access/viewer.yaml`. Leaves a screenshot in
-//! `target/ui.png`.
+//! `lbstack ui` in a real browser, with the role of `examples/access/viewer.yaml`. Leaves screenshots in
+//! `target/ui.png` and `target/ui-fault.png`.
 
 use std::path::{Path, PathBuf};
 
@@ -52,11 +52,16 @@ fn page(lab: &Lab) -> Result<()> {
     browser.evaluate("scrollTo(0, 0)")?;
     browser.screenshot(lab, &repository().join("target/ui.png"))?;
 
+    dead_service_and_full_pool_stand_out(lab, browser)?;
     lab.node(&owner)?.power_off()?;
     let successor = cluster.platform.wait_other_owner(&address, &owner)?;
     browser.wait_text("#chain", &format!("{successor}: answering ARP"))?;
     browser.wait_text("#problems", &format!("Node {owner}"))?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 4")?;
+    cluster.platform.wait_speaker(&owner, "Unknown")?;
+    dead_node_is_one_dated_problem(browser)?;
+    browser.screenshot(lab, &repository().join("target/ui-fault.png"))?;
+    lab.log(cluster.platform.shows(&["status"], &[" Dead ", "2/3 speakers", "pool spare is full", "(12 in total)"])?);
     lab.repair()?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 6")?;
 
@@ -90,8 +95,9 @@ fn populate(cluster: &Cluster<'_>) -> Result<String> {
         "pools": [
             {"name": "office", "addresses": ["192.168.33.200-192.168.33.239"], "exclude": ["192.168.33.232/29"]},
             {"name": "routed", "addresses": ["10.32.0.0/16", "fd00:32::/64"], "autoAssign": false},
+            {"name": "spare", "addresses": ["192.168.33.240/31"], "autoAssign": false},
         ],
-        "l2Advertisements": [{"name": "office", "ipAddressPools": ["office"]}],
+        "l2Advertisements": [{"name": "office", "ipAddressPools": ["office", "spare"]}],
         "bgpAdvertisements": [{"name": "routed", "ipAddressPools": ["routed"]}],
         "bgpPeers": [router("router-1", 2), router("router-2", 3)],
     }))?;
@@ -158,6 +164,24 @@ fn maps_explain_addresses(browser: &mut Browser) -> Result<()> {
     )?;
     ensure!(scattered == json!({"held": 1000, "isSmall": true, "isComplete": true}), "the map is {scattered}");
     Ok(())
+}
+
+/// Three Services ask for a pool of two addresses, and the first has a wrong `targetPort`.
+fn dead_service_and_full_pool_stand_out(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    let mut services = ["broken", "chat", "late"].map(|name| service(name, annotation::ADDRESS_POOL, "spare"));
+    services[0]["spec"]["ports"][0]["targetPort"] = json!(9);
+    lab.apply(&workload::manifest(&services))?;
+    browser.wait_text("#facts", "10 served, 1 waiting, 1 unreachable")?;
+    browser.wait_text("#health", "2 Services failing")?;
+    browser.wait_text("#pools .badge", "Full")?;
+    browser.wait("document.querySelector('#pools .full .tile.failing')?.title.endsWith('/broken')")
+}
+
+fn dead_node_is_one_dated_problem(browser: &mut Browser) -> Result<()> {
+    browser.wait_text("#problems", "the Node is down")?;
+    browser.wait_text("#nodes", "Dead")?;
+    browser.wait("document.querySelector('#problems').innerText.match(/NodeDown/g).length == 1")?;
+    browser.wait("!document.querySelector('#problems li:not(.info):not(:has(time))')")
 }
 
 fn follow_a_service_by_keyboard(browser: &mut Browser) -> Result<()> {

@@ -43,7 +43,8 @@ fn power_cut(lab: &Lab) -> Result<()> {
                 .to_string(),
         )?;
         for (name, cause) in [("local", "declared it dead"), ("web", "EndpointsDown")] {
-            let (status, _, message) = platform.service_condition(SHOP, name, ANNOUNCED)?;
+            let (status, reason, message) = platform.service_condition(SHOP, name, ANNOUNCED)?;
+            let message = format!("{reason}: {message}");
             ensure!(status == "False" && message.contains(cause), "{name} says {status}: {message}");
         }
         is_degraded_by(&platform, node)
@@ -52,11 +53,12 @@ fn power_cut(lab: &Lab) -> Result<()> {
     let dead = format!("{node}: the other speakers have declared it dead");
     platform.shows(&["status"], &[" Dead ", "2 waiting", "NodeDown"])?;
     platform.shows(&["why", &format!("{SHOP}/local")], &["is not announced", &dead])?;
-    platform.shows(&["why", &format!("{SHOP}/web")], &["is not announced", "EndpointsDown"])?;
+    platform.shows(&["why", &format!("{SHOP}/web")], &["is not announced", "EndpointsDown", "on the dead node"])?;
 
     lab.wait_node(node, false, DEFAULT_TIMEOUT)?;
     platform.wait_speaker(node, "Unknown")?;
     is_degraded_by(&platform, node).context("after Kubernetes has noticed")?;
+    platform.shows(&["status"], &[" Dead ", "2/3 speakers ready"])?;
     lab.repair()?;
     are_served()?;
     platform.wait_not_degraded()?;

@@ -9,17 +9,29 @@ interface Status {
   ready: boolean;
   isCurrent: boolean;
   revision: string | null;
-  conditions: { type: string; status: string; reason: string; message: string }[];
+  conditions: { type: string; status: string; reason: string; message: string; lastTransitionTime: string }[];
+  attention: Cause[];
   notes: string[];
   platform?: { severity: "critical" | "warning" | "note"; product: string; message: string; fix: string }[];
+  fullPools: { name: string; family: string }[];
   poolMaps: PoolMap[];
   nodes: NodeStatus[];
   peers: { name: string; sessions?: string }[];
   sessions: Session[];
   served: { service: string; addresses: string[] }[];
-  waiting: { service: string; reason: string; message: string }[];
+  waiting: (Cause & { service: string })[];
   unreachable: Status["waiting"];
+  idle: Status["waiting"];
 }
+
+interface Cause {
+  reason: string;
+  message: string;
+  since?: string;
+}
+
+/** The page draws a held address by the state of its Services. */
+type TileState = AddressState | "failing" | "idle";
 
 type AddressState = "held" | "draining" | "retained" | "reserved" | "blocked" | "excluded" | "free";
 
@@ -38,6 +50,7 @@ interface NodeStatus {
   bgp: number;
   announces: { layer2: string[]; bgp: string[] };
   problems: string[];
+  since?: string;
 }
 
 interface Session {

@@ -96,6 +96,21 @@ export function table(header, rows) {
   return el("div", { class: "scroll" }, el("table", {}, head, el("tbody", {}, ...rows.map(row))));
 }
 
+/**
+ * Says when a problem began and how long ago that is. Only a time before today has its date.
+ * @param {string | undefined} time
+ */
+export function sinceLabel(time) {
+  if (!time) return null;
+  const [began, now] = [new Date(time), new Date()];
+  const minutes = Math.floor((now.getTime() - began.getTime()) / 60_000);
+  const hours = Math.floor(minutes / 60);
+  const long = hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
+  const age = hours < 2 ? `${minutes < 1 ? "<1" : minutes} min` : long;
+  const text = began.toDateString() === now.toDateString() ? began.toLocaleTimeString() : began.toLocaleString();
+  return el("time", { datetime: time }, `since ${text} (${age})`);
+}
+
 /** The keys of the lists that the user has expanded. @type {Set<string>} */
 const expanded = new Set();
 

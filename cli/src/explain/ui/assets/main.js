@@ -1,7 +1,7 @@
 // Asks `lbstack ui` for changes, and draws the page or says why it cannot.
 
 import { closeChain, followFragment, refreshChain } from "./chain.js";
-import { byId, el, fill, number } from "./dom.js";
+import { byId, count, el, fill, number } from "./dom.js";
 import { drawNodes, drawSessions } from "./nodes.js";
 import { drawPools } from "./pools.js";
 import { drawProblems } from "./problems.js";
@@ -10,6 +10,8 @@ import { drawServices, index } from "./services.js";
 /** The server answers from its cache, and sends no body while nothing has changed. */
 const POLL_MS = 1000;
 const TIMEOUT_MS = 10_000;
+/** Problems grow older although the status does not change. */
+const REDRAW_MS = 20_000;
 
 /** @type {{status: Status, index: import("./services.js").Index} | undefined} */
 let shown;
@@ -23,7 +25,7 @@ function draw() {
   const { status, index } = shown;
   drawFacts(status);
   drawProblems(status);
-  drawPools(status, index.holders);
+  drawPools(status, index);
   drawNodes(status, index);
   drawSessions(status);
   drawServices(index);
@@ -31,13 +33,16 @@ function draw() {
 }
 
 /** @param {Status} status */
-function drawFacts({ server, namespace, stack, revision, served }) {
+function drawFacts({ server, namespace, stack, revision, served, waiting, unreachable, idle }) {
+  const others = Object.entries({ waiting, unreachable, idle }).filter(([, all]) => all.length > 0);
+  const working = others.reduce((rest, [, all]) => rest - all.length, served.length);
+  const counts = [`${number(working)} served`, ...others.map(([state, all]) => `${number(all.length)} ${state}`)];
   const commit = revision?.replace(/sha\d+:([0-9a-f]{7})[0-9a-f]*/, "$1");
   const facts = {
     Commit: el("code", { title: revision ?? "Flux has not applied this stack" }, commit ?? "unknown"),
     Stack: stack ? `${namespace}/${stack}` : "none",
     Cluster: server.replace("https://", ""),
-    Services: number(served.length),
+    Services: counts.join(", "),
   };
   const items = Object.entries(facts).map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value)));
   fill(byId("facts"), ...items);
@@ -47,14 +52,16 @@ function drawFacts({ server, namespace, stack, revision, served }) {
  * @param {Status} status
  * @returns {[string, string]}
  */
-function health({ stack, withoutOperator, ready, isCurrent, conditions, nodes }) {
+function health({ stack, withoutOperator, ready, isCurrent, conditions, nodes, waiting, unreachable }) {
   if (withoutOperator) return ["bad", "No operator"];
   if (!stack) return ["bad", "No stack"];
   if (!isCurrent) return ["warning", "Unknown"];
   if (!ready) return ["bad", "Not ready"];
   // A dead node may have run the operator, which then cannot set the condition.
   const isDegraded = conditions.some((it) => it.type === "Degraded") || nodes.some((it) => it.dead);
-  return isDegraded ? ["warning", "Degraded"] : ["good", "Ready"];
+  const [tone, text] = isDegraded ? ["warning", "Degraded"] : ["good", "Ready"];
+  const failing = waiting.length + unreachable.length;
+  return failing > 0 ? ["bad", `${text}, ${count(failing, "Service")} failing`] : [tone, text];
 }
 
 /**
@@ -98,6 +105,7 @@ async function poll() {
   refreshChain();
 }
 
+setInterval(draw, REDRAW_MS);
 addEventListener("redraw", draw);
 addEventListener("hashchange", followFragment);
 addEventListener("keydown", (event) => {

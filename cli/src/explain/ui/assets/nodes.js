@@ -26,10 +26,11 @@ export function drawNodes(status, index) {
     number(node.bgp),
     links(node, index),
   ]);
+  const ready = status.nodes.filter((it) => it.ready).length;
   const content = table(["Node", "Speaker", "Layer 2", "BGP", "Announces"], rows);
   fill(
     byId("nodes"),
-    title("Nodes"),
+    title("Nodes", el("span", { class: "muted" }, `${number(ready)} of ${number(status.nodes.length)} ready`)),
     rows.length > 0 ? content : el("p", { class: "muted" }, "No speaker runs."),
     more,
   );
@@ -82,7 +83,9 @@ export function drawSessions({ nodes, peers, sessions }) {
     );
     return [node.name, ...cells];
   });
-  const summary = el("span", { class: "muted" }, `${number(sessions.filter(isUp).length)} established`);
+  const established = `${number(sessions.filter(isUp).length)} established`;
+  const down = sessions.filter((it) => !isUp(it)).length;
+  const summary = el("span", { class: "muted" }, established, down > 0 && `, ${number(down)} down`);
   byId("sessions").hidden = names.length === 0;
   fill(byId("sessions"), title("BGP sessions", summary), table(["Node", ...names], rows), more);
 }

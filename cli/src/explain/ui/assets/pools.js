@@ -2,17 +2,20 @@
 
 import { format, formatSpan, isIPv6, parse } from "./address.js";
 import { button, byId, count, el, fill, firstOf, focusKey, number, redraw, title } from "./dom.js";
-import { clip, layOut, total } from "./tiles.js";
+import { clip, layOut, total, withMarks } from "./tiles.js";
 
 /**
  * @typedef {import("./tiles.js").Run} Run
  * @typedef {import("./tiles.js").Tile} Tile
  * @typedef {import("./services.js").Holders} Holders
+ * @typedef {import("./services.js").Index} Index
  */
 
-/** @type {[AddressState, string][]} */
+/** @type {[TileState, string][]} */
 const STATES = [
   ["held", "A Service holds the address"],
+  ["failing", "A Service that holds the address has a problem"],
+  ["idle", "Held, but its Services have no pod or are not meant to be announced"],
   ["draining", "Removed from the pool, but a Service still holds it"],
   ["retained", "Released; its last holder gets it back first"],
   ["reserved", "Reserved for one Service"],
@@ -28,27 +31,35 @@ const tabStops = new Map();
 
 /**
  * @param {Status} status
- * @param {Holders} holders
+ * @param {Index} index
  */
-export function drawPools(status, holders) {
-  const [pools, more] = firstOf("pools", status.poolMaps, 8);
+export function drawPools({ poolMaps, fullPools }, index) {
+  const full = Map.groupBy(fullPools, (it) => it.name);
+  const fullFirst = poolMaps.toSorted((a, b) => Number(full.has(b.name)) - Number(full.has(a.name)));
+  const [pools, more] = firstOf("pools", fullFirst, 8);
   const empty = pools.length === 0 && el("p", { class: "muted" }, "No pool is active.");
-  fill(byId("pools"), title("Pools"), empty, ...pools.map((it) => pool(it, holders)), more);
+  fill(byId("pools"), title("Pools"), empty, ...pools.map((it) => pool(it, full.get(it.name) ?? [], index)), more);
 }
 
 /**
  * @param {PoolMap} pool
- * @param {Holders} holders
+ * @param {Status["fullPools"]} full
+ * @param {Index} index
  */
-function pool({ name, addresses, runs }, holders) {
-  const all = runs.map((run) => ({ first: parse(run.first), last: parse(run.last), state: run.state }));
+function pool({ name, addresses, runs }, full, { holders, marks }) {
+  const all = runs.flatMap((run) => withMarks({ ...run, first: parse(run.first), last: parse(run.last) }, marks));
   const families = Map.groupBy(all, (run) => (isIPv6(run.first) ? "IPv6" : "IPv4"));
   const others = addresses.length > 4 ? ` and ${number(addresses.length - 4)} more` : "";
   const ranges = addresses.slice(0, 4).join(", ") + others || "removed";
-  const maps = [...families].map(([family, runs]) =>
-    map(`${name} ${family}`, families.size > 1 && family, runs, holders),
+  const maps = [...families].map(([family, runs]) => {
+    const element = map(`${name} ${family}`, families.size > 1 && family, runs, holders);
+    if (full.some((it) => it.family === family)) element.classList.add("full");
+    return element;
+  });
+  const badges = full.map((it) =>
+    el("span", { class: "badge warning" }, families.size > 1 ? `${it.family} full` : "Full"),
   );
-  return el("article", {}, el("h3", {}, name, " ", el("code", { class: "muted" }, ranges)), ...maps);
+  return el("article", {}, el("h3", {}, name, " ", el("code", { class: "muted" }, ranges), ...badges), ...maps);
 }
 
 /**

@@ -1,10 +1,13 @@
 // Lists what needs attention, the worst first.
 
-import { button, byId, count, el, fill, firstOf, number, title, whyLink } from "./dom.js";
+import { button, byId, count, el, fill, firstOf, number, sinceLabel, title, whyLink } from "./dom.js";
 import { isUp } from "./nodes.js";
 import { showServices } from "./services.js";
 
-/** @typedef {{tone: "bad" | "warning" | "info", subject: string, message: string, links?: HTMLElement}} Problem */
+/**
+ * @typedef {"bad" | "warning" | "info"} Tone
+ * @typedef {{tone: Tone, subject: string, message: string, since?: string, links?: HTMLElement}} Problem
+ */
 
 const TONES = ["bad", "warning", "info"];
 const MAX_NAMES = 4;
@@ -16,8 +19,8 @@ export function drawProblems(status) {
   const all = [...[ofStack, ofPlatform, ofNodes, ofSessions, ofServices].flatMap((of) => of(status)), ...notes];
   all.sort((a, b) => TONES.indexOf(a.tone) - TONES.indexOf(b.tone));
   const [shown, more] = firstOf("problems", all, 8);
-  const items = shown.map(({ tone, subject, message, links }) => {
-    return el("li", { class: tone }, el("b", {}, subject), el("div", {}, message, links));
+  const items = shown.map(({ tone, subject, message, since, links }) => {
+    return el("li", { class: tone }, el("b", {}, subject), el("div", {}, message, links), sinceLabel(since));
   });
   byId("problems").hidden = all.length === 0;
   fill(byId("problems"), title("Problems"), el("ul", {}, ...items), more);
@@ -27,18 +30,18 @@ export function drawProblems(status) {
  * @param {Status} status
  * @returns {Problem[]}
  */
-function ofStack({ withoutStack, withoutOperator, ready, isCurrent, conditions }) {
+function ofStack({ withoutStack, withoutOperator, ready, isCurrent, conditions, attention }) {
   if (withoutOperator) return [{ tone: "bad", subject: "No operator", message: withoutOperator }];
   if (withoutStack) return [{ tone: "bad", subject: "No stack", message: withoutStack }];
   const message = "The operator has not finished with this version of the stack.";
   /** @type {Problem[]} */
   const found = isCurrent ? [] : [{ tone: "warning", subject: "Stack", message }];
   const readiness = conditions.find((it) => it.type === "Ready");
-  if (readiness && isCurrent && !ready)
-    found.push({ tone: "bad", subject: readiness.reason, message: readiness.message });
-  for (const { reason, message } of conditions.filter((it) => it.message !== readiness?.message)) {
-    found.push({ tone: "warning", subject: reason, message });
+  if (readiness && isCurrent && !ready) {
+    const { reason, message, lastTransitionTime } = readiness;
+    found.push({ tone: "bad", subject: reason, message, since: lastTransitionTime });
   }
+  for (const { reason, message, since } of attention) found.push({ tone: "warning", subject: reason, message, since });
   return found;
 }
 
@@ -58,12 +61,10 @@ function ofPlatform({ platform = [] }) {
  * @returns {Problem[]}
  */
 function ofNodes({ nodes }) {
-  const all = nodes.flatMap(({ name, ready, dead, problems }) =>
-    (ready || dead ? problems : ["The speaker is not ready."]).map((text) => ({ name, ready, text })),
-  );
+  const all = nodes.flatMap((node) => node.problems.map((text) => ({ ...node, text })));
   return [...Map.groupBy(all, (it) => it.text)].map(([message, group]) => {
     const subject = `${group.length > 1 ? "Nodes" : "Node"} ${named(group.map((it) => it.name))}`;
-    return { tone: group[0]?.ready ? "warning" : "bad", subject, message };
+    return { tone: group[0]?.ready ? "warning" : "bad", subject, message, since: earliest(group) };
   });
 }
 
@@ -80,25 +81,37 @@ function ofSessions({ sessions }) {
   return [...groups.values()].map((group) => {
     const first = /** @type {Session} */ (group[0]);
     const message = `No session with ${named(group.map((it) => it.node))}: ${cause(first)}`;
-    return { tone: "bad", subject: `Peer ${first.peer}`, message };
+    return { tone: "bad", subject: `Peer ${first.peer}`, message, since: earliest(group) };
   });
+}
+
+/** @param {Status} status */
+function ofServices({ waiting, unreachable, idle }) {
+  return [...byReason([...waiting, ...unreachable], "bad", "Service"), ...byReason(idle, "info", "idle Service")];
 }
 
 /**
  * Services with the same reason share a line, which quotes the first one.
- * @param {Status} status
+ * @param {Status["waiting"]} services
+ * @param {Tone} tone
+ * @param {string} noun
  * @returns {Problem[]}
  */
-function ofServices({ waiting, unreachable }) {
-  return [...Map.groupBy([...waiting, ...unreachable], (it) => it.reason)].map(([reason, group]) => {
+function byReason(services, tone, noun) {
+  return [...Map.groupBy(services, (it) => it.reason)].map(([reason, group]) => {
     const others = group.length - MAX_NAMES;
-    const more = others > 0 && button(`reason ${reason}`, `+${number(others)}`, () => showServices(reason));
+    const more = others > 0 && button(`${noun} ${reason}`, `+${number(others)}`, () => showServices(reason));
     const shown = group.slice(0, MAX_NAMES).map((it) => whyLink("problem", it.service));
     const isSame = group.every((it) => it.message === group[0]?.message);
     const message = `${reason}${isSame ? "" : `, such as ${group[0]?.service}`}: ${group[0]?.message}`;
     const links = el("div", { class: "links" }, ...shown, more);
-    return { tone: "bad", subject: count(group.length, "Service"), message, links };
+    return { tone, subject: count(group.length, noun), message, since: earliest(group), links };
   });
+}
+
+/** @param {{since?: string}[]} problems Their times are in UTC, so they sort as text. */
+function earliest(problems) {
+  return problems.flatMap((it) => it.since ?? []).sort()[0];
 }
 
 /** @param {string[]} names */

@@ -1,11 +1,11 @@
 // Lists the Services, one page at a time, and relates them to the nodes that announce their addresses.
 
 import { contains, parse, parseSpan } from "./address.js";
-import { button, byId, count, el, fill, number, redraw, table, whyLink } from "./dom.js";
+import { button, byId, count, el, fill, number, redraw, sinceLabel, table, whyLink } from "./dom.js";
 
 /**
  * @typedef {import("./address.js").Span} Span
- * @typedef {{name: string, addresses: string[], numbers: bigint[], waiting?: Status["waiting"][number]}} Service
+ * @typedef {{name: string, addresses: string[], numbers: bigint[], problem?: Cause, isFailing: boolean}} Service
  * @typedef {{name: string, layer2: Span[], bgp: Span[]}} Announcer
  * @typedef {Map<bigint, string[]>} Holders The names of the Services that hold each address.
  * @typedef {ReturnType<typeof index>} Index
@@ -25,22 +25,31 @@ filter.addEventListener("input", () => {
  * @param {Status} status
  */
 export function index(status) {
-  const waiting = new Map([...status.unreachable, ...status.waiting].map((it) => [it.service, it]));
+  const failing = new Map([...status.unreachable, ...status.waiting].map((it) => [it.service, it]));
+  const idle = new Map(status.idle.map((it) => [it.service, it]));
   /** @type {Service[]} */
   const services = status.served.map(({ service: name, addresses }) => {
-    return { name, addresses, numbers: addresses.map(parse), waiting: waiting.get(name) };
+    const problem = failing.get(name) ?? idle.get(name);
+    return { name, addresses, numbers: addresses.map(parse), problem, isFailing: failing.has(name) };
   });
-  services.sort((a, b) => Number(!a.waiting) - Number(!b.waiting));
+  services.sort((a, b) => Number(b.isFailing) - Number(a.isFailing));
   /** @type {Holders} */
   const holders = new Map();
   for (const { name, numbers } of services) {
     for (const address of numbers) holders.set(address, [...(holders.get(address) ?? []), name]);
   }
+  /** The held addresses that do not work, in ascending order. @type {import("./tiles.js").Mark[]} */
+  const marks = [];
+  for (const [address, names] of holders) {
+    if (names.some((name) => failing.has(name))) marks.push({ address, state: "failing" });
+    else if (names.every((name) => idle.has(name))) marks.push({ address, state: "idle" });
+  }
+  marks.sort((a, b) => Number(a.address - b.address));
   /** @type {Announcer[]} */
   const announcers = status.nodes.map(({ name, announces }) => {
     return { name, layer2: announces.layer2.map(parseSpan), bgp: announces.bgp.map(parseSpan) };
   });
-  return { services, holders, announcers };
+  return { services, holders, marks, announcers };
 }
 
 /** @param {string} text */
@@ -89,7 +98,7 @@ function matcher(word, announcers) {
     const node = announcers.find((it) => `node:${it.name}` === word);
     return (service) => !!node && (announces(node.layer2, service) || announces(node.bgp, service));
   }
-  return (it) => [it.name, ...it.addresses, it.waiting?.reason.toLowerCase()].some((text) => text?.includes(word));
+  return (it) => [it.name, ...it.addresses, it.problem?.reason.toLowerCase()].some((text) => text?.includes(word));
 }
 
 /**
@@ -109,7 +118,9 @@ function row(service, announcers) {
     const names = announcers.filter((node) => announces(node[protocol], service)).map((node) => node.name);
     return names.length > 3 ? count(names.length, "node") : names.join(", ") || el("span", { class: "muted" }, "–");
   };
-  const { name, addresses, waiting } = service;
-  const problem = waiting && el("span", { class: "badge bad", title: waiting.message }, waiting.reason);
-  return [whyLink("list", name), el("code", {}, addresses.join(", ")), nodes("layer2"), nodes("bgp"), problem];
+  const { name, addresses, problem, isFailing } = service;
+  const badge =
+    problem && el("span", { class: isFailing ? "badge bad" : "badge", title: problem.message }, problem.reason);
+  const state = el("div", {}, badge, " ", sinceLabel(problem?.since));
+  return [whyLink("list", name), el("code", {}, addresses.join(", ")), nodes("layer2"), nodes("bgp"), state];
 }

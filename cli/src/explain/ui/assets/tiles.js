@@ -4,21 +4,21 @@ import { size } from "./address.js";
 
 /**
  * @typedef {import("./address.js").Span} Span
- * @typedef {Span & {state: AddressState}} Run
- * @typedef {Span & {counts: Map<AddressState, bigint>, isFolded: boolean}} Tile
+ * @typedef {Span & {state: TileState}} Run
+ * @typedef {{address: bigint, state: TileState}} Mark
+ * @typedef {Span & {counts: Map<TileState, bigint>, isFolded: boolean}} Tile
  */
 
 const MAX_TILES = 256n;
 const MAX_FOLDED = 8;
 
 /**
- * Up to 256 addresses get a tile each. In a larger pool, each of the longest unused runs is folded into one tile, so
- * that they do not displace the addresses in use. The other tiles have `scale` addresses each.
+ * Each of the longest unused runs is folded into one tile, so that they do not displace the addresses in use. The other
+ * tiles have `scale` addresses each.
  * @param {Run[]} runs In ascending order.
  */
 export function layOut(runs) {
-  const isLarge = total(runs) > MAX_TILES;
-  const unused = runs.filter((run) => isLarge && size(run) >= 64n && ["free", "excluded"].includes(run.state));
+  const unused = runs.filter((run) => size(run) >= 64n && ["free", "excluded"].includes(run.state));
   const folded = new Set(unused.sort((a, b) => Number(size(b) - size(a))).slice(0, MAX_FOLDED));
   const rest = total(runs) - total([...folded]);
   let scale = 1n;
@@ -47,6 +47,23 @@ export function layOut(runs) {
     }
   }
   return { tiles, scale };
+}
+
+/**
+ * Splits a run, so that each marked address in it has the state of its mark.
+ * @param {Run} run
+ * @param {Mark[]} marks In ascending order.
+ */
+export function withMarks(run, marks) {
+  if (run.state !== "held" && run.state !== "draining") return [run];
+  /** @type {Run[]} */
+  const parts = [];
+  let first = run.first;
+  for (const { address, state } of marks.filter((it) => it.address >= run.first && it.address <= run.last)) {
+    parts.push({ ...run, first, last: address - 1n }, { first: address, last: address, state });
+    first = address + 1n;
+  }
+  return [...parts, { ...run, first }].filter((part) => size(part) > 0n);
 }
 
 /**

@@ -195,6 +195,81 @@ async fn last_report_of_a_dead_speaker_does_not_count() {
     );
 }
 
+/// The JSON and the text of the status, after these objects and Services were added to [`cache`].
+fn status_with(objects: &[(&'static str, Value)], services: &[Value]) -> (Value, String) {
+    let mut cache = cache();
+    for (plural, object) in objects {
+        cache.apply(Change::Object(plural, Event::Apply(from_value(object.clone()).unwrap())));
+    }
+    services.iter().for_each(|it| cache.apply(Change::Service(Event::Apply(from_value(it.clone()).unwrap()))));
+    let status = status::read(&Installation::find(&cache, None).unwrap()).unwrap();
+    (json!(status), status::render::text(&status, true))
+}
+
+fn at(minute: u8) -> String {
+    format!("2026-01-01T00:{minute:02}:00Z")
+}
+
+fn condition(type_: &str, status: &str, reason: &str, minute: u8) -> Value {
+    json!({"type": type_, "status": status, "reason": reason, "message": "", "lastTransitionTime": at(minute)})
+}
+
+fn stack(status: &Value) -> (&'static str, Value) {
+    ("loadbalancerstacks", json!({"metadata": {"name": "lbstack"}, "status": status}))
+}
+
+#[test]
+fn node_stays_dead_after_kubernetes_notices_and_is_listed_once_with_its_own_time() {
+    let fix = crds::announcement::AnnouncementReason::NodeDown.fix().unwrap();
+    let status = |node: &str, others: &str, minute| {
+        let mut degraded = condition("Degraded", "True", "TrafficAtRisk", minute);
+        degraded["message"] = json!(format!("NodeDown on node {node}: it is down. Fix: {fix}{others}"));
+        let marked = json!({"conditions": [condition("Ready", "Unknown", "SpeakersNotReady", 30)]});
+        let speaker = json!({"metadata": {"name": "b"}, "spec": {}, "status": marked});
+        status_with(&[stack(&json!({"conditions": [degraded]})), ("speakers", speaker)], &[])
+    };
+    let (only, text) = status("b", "", 29);
+    assert!(text.contains(" Dead ") && text.matches("NodeDown").count() == 1, "{text}");
+    assert_eq!((&only["nodes"][1]["since"], &only["attention"]), (&json!(at(29)), &json!([])));
+
+    let (second, _) = status("b", ". BFDDown: silence", 5);
+    assert_eq!(second["nodes"][1]["since"], at(30));
+    let older = json!([{"reason": "TrafficAtRisk", "message": "BFDDown: silence", "since": at(5)}]);
+    assert_eq!(second["attention"], older);
+
+    // The speaker on a outlives its kubelet, and b has only lost its speaker.
+    let (_, text) = status("a", "", 29);
+    assert!(!text.contains(" Dead ") && text.contains("NodeDown on node a"), "{text}");
+}
+
+#[test]
+fn services_are_counted_once_and_problems_have_their_time() {
+    let service = |name: &str, conditions: &[&Value]| {
+        let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}, "conditions": conditions});
+        json!({"metadata": {"namespace": "shop", "name": name}, "spec": {"type": "LoadBalancer"}, "status": status})
+    };
+    let allocated = condition("lbstack.dev/Allocated", "True", "Allocated", 1);
+    let refused = condition("lbstack.dev/Reachable", "False", "Refused", 2);
+    let withheld = |reason| condition("lbstack.dev/Announced", "False", reason, 3);
+    let services = [
+        service("port", &[&allocated, &refused]),
+        service("both", &[&allocated, &refused, &withheld("NoInterface")]),
+        service("zero", &[&allocated, &withheld("NoEndpoints")]),
+    ];
+    let pools = json!([
+        {"name": "web", "totalIPv4": 1, "assignedIPv4": 1, "totalIPv6": 9, "assignedIPv6": 1, "availableIPv6": 8},
+        {"name": "removed", "assignedIPv4": 1},
+        {"name": "apiServer", "totalIPv4": 1, "assignedIPv4": 1},
+    ]);
+    let (status, text) = status_with(&[stack(&json!({"pools": pools}))], &services);
+    assert!(text.contains("1 served, 1 waiting, 1 unreachable, 1 idle (4 in total)"), "{text}");
+    assert!(text.contains("PoolExhausted") && text.contains("d: pool web is full"), "{text}");
+    assert_eq!(status["fullPools"], json!([{"name": "web", "family": "IPv4"}]));
+    for (list, minute) in [("attention", 1), ("unreachable", 2), ("waiting", 3)] {
+        assert_eq!(status[list][0]["since"], at(minute), "{list}");
+    }
+}
+
 #[tokio::test]
 async fn no_data_is_served_while_the_cluster_cannot_be_read() {
     let fixture = Fixture::new();

@@ -97,6 +97,12 @@ pub struct ObservedStatus {
 }
 
 impl ServiceView {
+    /// Whether its `externalTrafficPolicy` is `Local`.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        self.spec.external_traffic_policy.as_deref() == Some("Local")
+    }
+
     /// Its namespace and name.
     pub fn key(&self) -> ServiceKey {
         ServiceKey::new(self.namespace().unwrap_or_default(), self.name_any())
@@ -162,7 +168,7 @@ impl ServiceView {
             },
             external_ips: addresses(&spec.external_ips),
             ports: if needs_ports { self.ports().collect() } else { BTreeSet::new() },
-            local: shares && spec.external_traffic_policy.as_deref() == Some("Local"),
+            local: shares && self.is_local(),
             selector: if shares { spec.selector.clone() } else { BTreeMap::new() },
             status: self.status_facts(),
         }
