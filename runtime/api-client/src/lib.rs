@@ -3,10 +3,12 @@
 //! An API server that loses power closes no connection, and stays behind the ClusterIP for up to 25 s. TCP keepalive
 //! ends such connections. The kernel of a live machine answers the probes, so a server that is only slow is kept.
 //!
-//! The client repeats no request. kube's own retries would hide a failing server from the caller for minutes.
+//! The client repeats a request only if the server asks for that, and only within [`Timeouts::throttled`]. kube's own
+//! retries would hide a failing server from the caller for minutes.
 
 pub mod error;
 mod proxy;
+mod retry_after;
 mod utf8;
 pub mod watch;
 
@@ -46,15 +48,25 @@ pub struct Timeouts {
     pub connect: Duration,
     /// How long the server may send no data. It must exceed the duration of a watch request.
     pub read: Duration,
+    /// How long one request may wait in all because of `Retry-After`.
+    pub throttled: Duration,
 }
 
 impl Timeouts {
-    /// For a pod. A connection survives the loss of one keepalive probe.
-    pub const IN_CLUSTER: Self =
-        Self { dead: Duration::from_secs(3), connect: Duration::from_secs(5), read: Duration::from_secs(90) };
+    /// For a pod. A connection survives the loss of one keepalive probe. Controllers have their own backoff.
+    pub const IN_CLUSTER: Self = Self {
+        dead: Duration::from_secs(3),
+        connect: Duration::from_secs(5),
+        read: Duration::from_secs(90),
+        throttled: Duration::ZERO,
+    };
     /// For a workstation, whose Wi-Fi or VPN may stall for some seconds.
-    pub const REMOTE: Self =
-        Self { dead: Duration::from_secs(10), connect: Duration::from_secs(10), read: Duration::from_secs(60) };
+    pub const REMOTE: Self = Self {
+        dead: Duration::from_secs(10),
+        connect: Duration::from_secs(10),
+        read: Duration::from_secs(60),
+        throttled: Duration::from_secs(10),
+    };
 }
 
 /// Creates a client. Call it within a Tokio runtime.
@@ -74,7 +86,7 @@ pub fn with_endpoints(mut config: Config, timeouts: Timeouts, endpoints: Endpoin
     (config.default_retry, config.reset_reader_on_write) = (false, true);
     let client = layers(config, timeouts.dead, endpoints)?;
     let namespace = client.default_namespace().to_owned();
-    let service = tower::service_fn(move |request| send(client.clone(), request));
+    let service = tower::service_fn(move |request| send(client.clone(), request, timeouts.throttled));
     Ok(ClientBuilder::new(service, namespace).with_layer(&utf8::layer()).build())
 }
 
@@ -124,12 +136,12 @@ fn layers(config: Config, dead: Duration, endpoints: Endpoints) -> kube::Result<
 
 /// Makes a streaming list a consistent read, as a paged list is. kube asks for `resourceVersion=0`, which a server may
 /// answer from a stale cache, and a new leader would then miss an address that its predecessor gave out.
-async fn send(client: Client, mut request: Request<Body>) -> kube::Result<http::Response<Body>> {
+async fn send(client: Client, mut request: Request<Body>, throttled: Duration) -> kube::Result<http::Response<Body>> {
     if request.uri().query().is_some_and(|query| query.contains("sendInitialEvents=true")) {
         let latest = request.uri().to_string().replace("&resourceVersion=0", "");
         *request.uri_mut() = Uri::try_from(latest).map_err(|error| kube::Error::HttpError(error.into()))?;
     }
-    client.send(request).await
+    retry_after::send(&client, request, throttled).await
 }
 
 /// Describes why a kubeconfig is unusable. The parser's own error quotes the file, which holds tokens.
