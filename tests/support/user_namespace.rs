@@ -3,6 +3,8 @@
 #[path = "skip.rs"]
 pub(crate) mod skip;
 
+use nix::sched::CloneFlags;
+
 /// The variable that marks the process of [`repeat_in_user_namespace`].
 const IN_USER_NAMESPACE: &str = "LBSTACK_IN_USER_NAMESPACE";
 
@@ -15,7 +17,7 @@ pub(crate) fn in_own_network(test: impl FnOnce() + Send + 'static) {
         return repeat_in_user_namespace();
     }
     let thread = std::thread::spawn(|| {
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+        nix::sched::unshare(CloneFlags::CLONE_NEWNET).unwrap();
         test();
     });
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
@@ -25,7 +27,9 @@ fn repeat_in_user_namespace() {
     // The harness names each thread after its test.
     let name = std::thread::current().name().unwrap().to_owned();
     let mut unshare = std::process::Command::new("unshare");
-    unshare.args(["--map-root-user", "--net"]).arg(std::env::current_exe().unwrap());
+    // In a user namespace, root would lose its access to a checkout below another user's private home.
+    let is_privileged = std::thread::spawn(|| nix::sched::unshare(CloneFlags::CLONE_NEWNET)).join().unwrap().is_ok();
+    unshare.args((!is_privileged).then_some("--map-root-user")).arg("--net").arg(std::env::current_exe().unwrap());
     let output = match unshare.args(["--exact", "--include-ignored", &name]).env(IN_USER_NAMESPACE, "1").output() {
         Ok(output) => output,
         Err(error) => return skip::skip(&format!("util-linux' `unshare` cannot be started: {error}")),
