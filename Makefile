@@ -58,7 +58,7 @@ STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test c
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-hosts e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
-.PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign github-release runner-disk
+.PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
 help: ## List the recipes
 	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -103,7 +103,7 @@ test-long: ## Run the cores' tests with their large simulations and all random c
 # `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
-	  --include-ignored advice:: cases:: commits:: confinement:: mutation:: --skip ::long_
+	  --include-ignored advice:: cases:: commits:: confinement:: mutation:: unread::overlay --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
@@ -166,6 +166,12 @@ release: ## Push the image, the chart and the manifests, and write target/dist: 
 
 sign: ## Sign what `make release` has published: make sign REGISTRY=registry.example.com COSIGN_FLAGS="--key cosign.key"
 	@release/sign "$(REGISTRY)" $(COSIGN_FLAGS)
+
+anonymous-pull: ## Check that what `make release` has published needs no login: make anonymous-pull REGISTRY=registry.example.com
+	@release/pull "$(REGISTRY)"
+
+macos: ## On a Mac, build the command line for both architectures; `make dist MACOS=target/macos` packs it
+	@release/macos
 
 check-tag: ## Check that TAG is the tag of this version
 	@[ "$${TAG:-}" = v$(VERSION) ] || { echo "make check-tag: TAG is '$${TAG:-}', but the version in Cargo.toml needs v$(VERSION)" >&2; exit 1; }

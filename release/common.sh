@@ -4,6 +4,8 @@
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
 dist=${DIST:-target/dist}
+# The image, the chart and the Flux artifact, below the registry.
+packages=(lbstack charts/lbstack manifests/lbstack)
 
 fail() { echo "release: $*" >&2; exit 1; }
 

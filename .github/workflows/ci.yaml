@@ -51,3 +51,17 @@ jobs:
           path: |
             target/steps
             target/lab
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make macos
+      # The release workflow packs these binaries.
+      - uses: actions/upload-artifact@v4
+        with:
+          name: macos
+          path: target/macos

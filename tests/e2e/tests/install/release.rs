@@ -14,8 +14,11 @@ use e2e::system::{command, site};
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::image_has_a_platform_index_labels_and_an_sbom", image_is_described)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::image_has_a_platform_index_labels_and_an_sbom", image_is_described),
+    ("long::anonymous_pull_names_the_private_packages", anonymous_pull),
+    ("long::dist_packs_the_command_lines_for_macos", macos),
+];
 
 pub(crate) const USER: &str = "platform";
 pub(crate) const PASSWORD: &str = "registry-password";
@@ -32,18 +35,20 @@ pub(crate) fn publish(lab: &Lab) -> Result<()> {
     if RUNNING.get().is_some() {
         return Ok(());
     }
-    let registry = start_registry(lab)?;
+    let registry = start_registry(lab, REGISTRY)?;
     // This writes the file that `docker login` would write.
     let login = ["login", "--tls-verify=false", "--username", USER, "--password", PASSWORD, REGISTRY, "--authfile"];
     command::output(tool(lab, "skopeo").args(login).arg(lab.site().directory.join("tmp/config.json")))?;
-    let mut make = tool(lab, "make");
-    make.current_dir(repository()).env("DIST", dist(lab)).env_remove("MAKEFLAGS");
-    make.args(["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)]);
-    command::output(&mut make)?;
+    make(lab, &["release", &format!("REGISTRY={REGISTRY}"), &format!("BINARIES={}", binaries(lab)?)])?;
     lab.import(&pull(lab, VERSION)?)?;
     lab.log("released");
     RUNNING.get_or_init(|| registry);
     Ok(())
+}
+
+fn make(lab: &Lab, arguments: &[&str]) -> Result<String> {
+    let mut make = tool(lab, "make");
+    command::output(make.current_dir(repository()).env("DIST", dist(lab)).env_remove("MAKEFLAGS").args(arguments))
 }
 
 /// The value of `BINARIES` for `make`: that of the environment, or else the debug build, stripped so that it packs
@@ -112,17 +117,18 @@ pub(crate) fn image() -> String {
     format!("{REGISTRY}/lbstack:{VERSION}")
 }
 
-fn start_registry(lab: &Lab) -> Result<Process> {
+/// All registries share their content, and only [`REGISTRY`] needs a login.
+fn start_registry(lab: &Lab, address: &str) -> Result<Process> {
     let directory = &lab.site().directory;
     let storage = json!({"filesystem": {"rootdirectory": directory.join("registry")}});
     let (configuration, passwords) = (directory.join("registry.yaml"), directory.join("htpasswd"));
     site::write(&passwords, format!("{USER}:{PASSWORD_HASH}\n"))?;
-    let auth = json!({"htpasswd": {"realm": "lab", "path": passwords}});
+    let auth = (address == REGISTRY).then(|| json!({"htpasswd": {"realm": "lab", "path": passwords}}));
     // The nodes connect over the segment.
-    let http = json!({"addr": REGISTRY.replace("127.0.0.1", "")});
+    let http = json!({"addr": address.replace("127.0.0.1", "")});
     site::write(&configuration, json!({"version": "0.1", "storage": storage, "auth": auth, "http": http}).to_string())?;
     let registry = lab.spawn("registry", lab.command("docker-registry").arg("serve").arg(configuration))?;
-    until("the registry to listen", DEFAULT_TIMEOUT, || Ok(std::net::TcpStream::connect(REGISTRY)?))?;
+    until("the registry to listen", DEFAULT_TIMEOUT, || Ok(std::net::TcpStream::connect(address)?))?;
     Ok(registry)
 }
 
@@ -147,5 +153,31 @@ fn image_is_described(lab: &Lab) -> Result<()> {
     let names: Vec<_> = sbom["components"].as_array().into_iter().flatten().map(|entry| &entry["name"]).collect();
     ensure!(sbom["metadata"]["component"]["version"] == VERSION && names.contains(&&json!("kube")), "{names:?}");
     ensure!(!names.contains(&&json!("proptest")), "the SBOM lists a crate that only tests use");
+    Ok(())
+}
+
+fn anonymous_pull(lab: &Lab) -> Result<()> {
+    const PUBLIC: &str = "127.0.0.1:5999";
+    publish(lab)?;
+    let pull = |registry: &str| make(lab, &["anonymous-pull", &format!("REGISTRY={registry}")]);
+    let error = format!("{:#}", pull(REGISTRY).err().context("the pull used the publisher's login")?);
+    let packages = format!("{REGISTRY}/lbstack {REGISTRY}/charts/lbstack {REGISTRY}/manifests/lbstack");
+    ensure!(error.contains(&packages) && error.contains("make each package public"), "{error}");
+    let _public = start_registry(lab, PUBLIC)?;
+    pull(PUBLIC).map(drop)
+}
+
+/// Text files stand in for the binaries. Like a workflow's artifacts, they are not executable.
+fn macos(lab: &Lab) -> Result<()> {
+    let (directory, arches) = (&lab.site().directory, ["amd64", "arm64"]);
+    arches.iter().try_for_each(|arch| site::write(&directory.join(arch), arch))?;
+    make(lab, &["dist", &format!("MACOS={}", directory.display()), &format!("BINARIES={}", binaries(lab)?)])?;
+    for archive in arches.map(|arch| format!("lbstack-{VERSION}-darwin-{arch}.tar.gz")) {
+        let listing = command::output(lab.command("tar").arg("-tvf").arg(dist(lab).join(&archive)).arg("lbstack"))?;
+        ensure!(listing.starts_with("-rwxr-xr-x"), "{archive} has {listing}");
+        for file in ["checksums.txt", "lbstack.yaml"] {
+            ensure!(std::fs::read_to_string(dist(lab).join(file))?.contains(&archive), "{file} lacks {archive}");
+        }
+    }
     Ok(())
 }
