@@ -102,8 +102,8 @@ test-long: ## Run the cores' tests with their large simulations and all random c
 
 # `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
-	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
-	  --include-ignored advice:: cases:: commits:: confinement:: mutation:: unread::overlay --skip ::long_
+	@programs=$(INSTALLER_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
+	  --include-ignored advice:: cases:: commits:: confinement:: works_with_helm mutation:: unread::overlay --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \

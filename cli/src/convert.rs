@@ -34,11 +34,13 @@ mod metallb;
 mod notes;
 mod openelb;
 mod password;
+mod placement;
 mod purelb;
 mod render;
 mod selector;
 mod services;
 mod source;
+mod unused;
 mod workload;
 
 pub(crate) struct Conversion {
@@ -61,11 +63,12 @@ impl Conversion {
         Self::of(Input { documents, ..Input::default() }, Some(cluster), &notes)
     }
 
-    fn of(input: Input, cluster: Option<&Cluster>, notes: &Notes) -> anyhow::Result<Self> {
+    fn of(mut input: Input, cluster: Option<&Cluster>, notes: &Notes) -> anyhow::Result<Self> {
         let extra: Vec<_> = input.documents.iter().flat_map(helm::extra_objects).collect();
-        let objects: Vec<_> = input.documents.into_iter().chain(extra).map(|it| Object::new(it, notes)).collect();
+        let objects: Vec<_> = input.documents.drain(..).chain(extra).map(|it| Object::new(it, notes)).collect();
         files::ensure_one_cluster(&objects)?;
-        let stack = convert(&latest(objects), &input.unrelated, notes);
+        let (objects, replaced) = latest(objects);
+        let stack = convert(&objects, &replaced, &input, notes);
         if let Some((cluster, stack)) = cluster.zip(stack.as_ref()) {
             from_cluster::check_platform(cluster, stack, notes);
         }
@@ -74,28 +77,24 @@ impl Conversion {
 }
 
 /// The stack's manifest; `None` if the documents configure no load balancer.
-fn convert(objects: &[Object], unrelated: &BTreeSet<PathBuf>, notes: &Notes) -> Option<Value> {
-    let mut draft = Draft::new(notes);
-    metallb::convert(objects, &mut draft);
-    let metallb_pools = draft.pool_count();
-    for product in [openelb::convert, cilium::convert, purelb::convert, kube_vip::convert] {
-        product(objects, &mut draft);
-    }
-    // Only MetalLB honours the label that kubeadm and Talos put on control-plane nodes.
-    if draft.pool_count() > metallb_pools {
-        draft.set("speakers.ignoreExcludeLabel", true.into());
-    }
+fn convert(objects: &[Object], replaced: &[Object], input: &Input, notes: &Notes) -> Option<Value> {
+    let mut draft = products(objects, notes);
     let configuration = objects.iter().filter(|object| from_cluster::is_configuration(object));
     let directories: BTreeSet<_> = configuration.map(|object| object.document.directory()).collect();
     // A kustomization beside the configuration may patch it without naming it.
     let may_patch = |it: &Document| it.kind() == "Kustomization" && directories.contains(&it.directory());
-    let is_related =
-        |object: &&Object| !unrelated.contains(&applied::file_of(&object.document)) || may_patch(&object.document);
+    let is_related = |object: &&Object| {
+        !input.unrelated.contains(&applied::file_of(&object.document)) || may_patch(&object.document)
+    };
     objects.iter().filter(is_related).for_each(warn_if_overlooked);
+    helm::mark_used(objects, notes);
+    input.candidates.report(&objects.iter().chain(replaced).collect::<Vec<_>>(), notes);
     if draft.is_empty() {
         return None;
     }
     services::adapt(objects, &mut draft);
+    // The files do not always show which of two objects with one name the cluster has.
+    replaced.iter().for_each(|object| services::nested_requests(&object.root()));
     let stack = draft.finish();
     if let Some(checked) = check(&stack, notes) {
         services::check_takeover(objects, &checked, &draft);
@@ -103,9 +102,35 @@ fn convert(objects: &[Object], unrelated: &BTreeSet<PathBuf>, notes: &Notes) -> 
     Some(stack)
 }
 
-/// Of two objects with one identity the later counts, as it does for `kubectl apply`.
-fn latest(all: Vec<Object>) -> Vec<Object> {
-    let mut objects: Vec<Object> = Vec::new();
+/// Runs every converter. Products that ran side by side share one set of speakers and peers in the stack.
+fn products(objects: &[Object], notes: &Notes) -> Draft {
+    let mut draft = Draft::new(notes);
+    let warn = |restriction: String, fix| notes.warn(notes::announces_more(&restriction, fix));
+    metallb::convert(objects, &mut draft);
+    let converters = [openelb::convert, cilium::convert, purelb::convert, kube_vip::convert];
+    for (name, product) in ["OpenELB", "Cilium", "PureLB", "kube-vip"].into_iter().zip(converters) {
+        let (pools, bgp, speakers) = (draft.pool_count(), draft.bgp_count(), draft.get("speakers").clone());
+        product(objects, &mut draft);
+        // Only MetalLB honours the label that kubeadm and Talos put on control-plane nodes.
+        if draft.pool_count() > pools {
+            draft.set("speakers.ignoreExcludeLabel", true.into());
+        }
+        if pools > 0 && *draft.get("speakers") != speakers {
+            let restriction = format!("the speakers also serve the other product's pools from the nodes of {name}");
+            warn(restriction, "give the advertisements of those pools `nodeSelectors`");
+        }
+        if bgp > 0 && draft.bgp_count() > bgp {
+            warn(format!("{name} and the other product each had their own peers"), "set bgpAdvertisements[].peers");
+        }
+    }
+    let workloads = objects.iter().filter(|object| !object.is("", "Pod"));
+    workloads.filter_map(placement::speaker_pod).for_each(|pod| placement::warn_of_control_plane(&pod));
+    draft
+}
+
+/// Of two objects with one identity the later counts, as it does for `kubectl apply`. The second list has the others.
+fn latest(all: Vec<Object>) -> (Vec<Object>, Vec<Object>) {
+    let (mut objects, mut replaced) = (Vec::<Object>::new(), Vec::new());
     let mut positions = BTreeMap::new();
     for object in all {
         let document = &object.document;
@@ -119,12 +144,15 @@ fn latest(all: Vec<Object>) -> Vec<Object> {
             continue;
         };
         let differs = ["spec", "data"].iter().any(|key| earlier.document.value[key] != object.document.value[key]);
-        if differs && from_cluster::is_configuration(earlier) {
+        let is_converted = from_cluster::is_configuration(earlier) || helm::is_known_release(earlier);
+        if differs && is_converted {
             earlier.warn(&format!("is replaced by the object of the same name in {}", object.document.place()));
         }
-        *earlier = object;
+        let is_other = !is_converted && earlier.document.value != object.document.value;
+        let earlier = std::mem::replace(earlier, object);
+        replaced.extend(is_other.then_some(earlier));
     }
-    objects
+    (objects, replaced)
 }
 
 /// Whether the kind is one that no cluster serves, such as `configmap`.

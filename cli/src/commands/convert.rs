@@ -46,7 +46,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
             Severity::Disruption | Severity::Error => eprintln!("error: {}", output::safe(message)),
         }
     }
-    ensure!(stack.is_some(), "found no configuration of MetalLB, OpenELB, kube-vip, Cilium or PureLB to convert");
+    let hint = if args.from_cluster { "" } else { "; `lbstack convert --from-cluster` reads what is installed" };
+    ensure!(stack.is_some(), "found no configuration of MetalLB, OpenELB, kube-vip, Cilium or PureLB to convert{hint}");
     Ok(match notes.last().map(|(severity, _)| severity) {
         None | Some(Severity::Warning) => ExitCode::SUCCESS,
         Some(Severity::Disruption) => ExitCode::from(DISRUPTIVE),

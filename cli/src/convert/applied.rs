@@ -17,7 +17,13 @@ use super::notes::Notes;
 use super::source::Object;
 
 /// The documents to convert from a directory. `found` are those of all its files, as they are written.
-pub(super) fn documents(directory: &Path, found: Vec<Document>, notes: &Notes) -> anyhow::Result<Vec<Document>> {
+/// `others` gets the documents that nothing applies and that are not a product's own objects.
+pub(super) fn documents(
+    directory: &Path,
+    found: Vec<Document>,
+    others: &mut Vec<Document>,
+    notes: &Notes,
+) -> anyhow::Result<Vec<Document>> {
     let repository = discover(directory).ok();
     let tree = Tree::directory(repository.as_ref().and_then(|it| it.workdir()).unwrap_or(directory));
     let cache = Cache::default();
@@ -37,6 +43,8 @@ pub(super) fn documents(directory: &Path, found: Vec<Document>, notes: &Notes) -
     let has_applier = roots.iter().any(|root| root.is_applied && configures(root));
     let unapplied: Vec<_> = roots.extract_if(.., |root| has_applier && !root.is_applied && configures(root)).collect();
     ensure_one_cluster(&roots)?;
+    // Of two objects with one name the later counts, which must be the one in the cluster of the pools.
+    roots.sort_by_cached_key(configures);
 
     let objects = || roots.iter().flat_map(|root| &root.contents.objects);
     objects().for_each(|object| warn_of_skipped_step(object, notes));
@@ -44,12 +52,21 @@ pub(super) fn documents(directory: &Path, found: Vec<Document>, notes: &Notes) -
     let mut documents: Vec<_> = manifests.map(|object| object.document.clone()).collect();
     let unlisted = found.iter().filter(|document| !files.was_used(&file_of(document)));
     let left_out = unlisted.chain(unapplied.iter().flat_map(|root| root.contents.documents()));
-    for document in
-        left_out.filter(|it| is_configuration(it) && !documents.iter().any(|kept| kept.place() == it.place()))
-    {
-        Object::new(document.clone(), notes)
-            .warn("nothing in the repository applies it, so it is left out; name the file to include it");
+    let left_out = left_out.filter(|it| !documents.iter().any(|kept| kept.place() == it.place()));
+    for document in left_out.filter(|it| it.kind() != helm::RELEASE) {
+        if is_configuration(document) {
+            Object::new(document.clone(), notes)
+                .warn("nothing in the repository applies it, so it is left out; name the file to include it");
+        } else {
+            others.push(document.clone());
+        }
     }
+    // A list that the build has read is a JSON patch.
+    found
+        .iter()
+        .filter(|it| it.value.get("op").is_some() || it.value.is_array())
+        .filter(|it| files.was_used(&file_of(it)))
+        .for_each(|it| notes.mark_used(it));
     let generated: BTreeSet<_> =
         documents.iter().flat_map(|it| &it.key_files).map(|(_, file)| absolute(Path::new(file))).collect();
     documents

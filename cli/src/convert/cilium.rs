@@ -2,6 +2,7 @@
 
 mod bgp;
 
+use gitops::yaml::field::items;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use operator_core::address::Family;
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{Field, Object, of_kind};
-use super::{helm, selector};
+use super::{helm, placement, selector, workload};
 
 pub(super) const GROUP: &str = "cilium.io";
 
@@ -42,12 +43,51 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     // Cilium's agents run on every node, whatever its taints.
     if !pools.is_empty() {
         draft.tolerate(&json!({"operator": "Exists"}));
+        warn_of_installation(objects, draft);
     }
     KINDS.iter().flat_map(|(kind, _)| of_kind(objects, GROUP, kind)).for_each(Object::report_unread);
 }
 
 pub(super) fn is_config_map(object: &Object) -> bool {
     object.is("", "ConfigMap") && object.name() == "cilium-config" && object.root().at("data.ipam").is_set()
+}
+
+pub(super) fn is_agent(name: &str, _image: &str) -> bool {
+    name == "cilium-agent"
+}
+
+pub(super) fn is_values(values: &Value) -> bool {
+    ["kubeProxyReplacement", "k8sServiceHost", "l2announcements", "bgpControlPlane", "ipam", "hubble"]
+        .iter()
+        .any(|key| values.get(key).is_some())
+}
+
+/// Warns about the limits that Cilium's values, ConfigMap and DaemonSet put on all its pools and policies.
+fn warn_of_installation(objects: &[Object], draft: &Draft) {
+    let charts = helm::values(objects, "cilium", is_values);
+    let maps = objects.iter().filter(|object| is_config_map(object)).map(|map| map.root().get("data"));
+    let agents = objects.iter().filter_map(|object| workload::find(object, is_agent)).map(|(pod, _)| pod);
+    let names_no_interface = |it: &Value| it["interfaces"].is_null() && it["interfacePatterns"].is_null();
+    for settings in charts.iter().map(Object::root).chain(maps).chain(agents) {
+        placement::warn_of_selectors(&settings);
+        let tolerations = settings.get("tolerations");
+        if tolerations.value.as_array().is_some_and(|all| all.iter().all(|it| it["key"].is_string())) {
+            tolerations.warn_of_more("Cilium tolerated only these taints", "copy them to speakers.tolerations");
+        }
+        let ipam = settings.any(&["defaultLBServiceIPAM", "default-lb-service-ipam"]);
+        if ipam.is_set() && *ipam.value != "lbipam" {
+            ipam.warn_of_more("Cilium's pools served no Service without a class", "check spec.loadBalancerClass");
+        }
+        let switch = settings.any(&["enableLBIPAM", "enable-lb-ipam"]);
+        if !switch.is_on(true) {
+            switch.warn_of_more("Cilium did not use its pools", "remove them from spec.pools");
+        }
+        let devices = settings.get("devices");
+        if devices.is_set() && items(draft.get("l2Advertisements")).any(names_no_interface) {
+            devices
+                .warn_of_more("Cilium answered only on these interfaces", "set l2Advertisements[].interfacePatterns");
+        }
+    }
 }
 
 /// Whether Cilium acts on the kinds with this prefix, which it does not by default. Otherwise their objects get a warning.
@@ -57,16 +97,16 @@ fn is_enabled(objects: &[Object], prefix: &str, value: &str, flag: &str) -> bool
     if subjects.is_empty() || !helm::has_all_values(objects, "cilium") {
         return true;
     }
-    let is_of_chart = |values: &Value| {
-        ["kubeProxyReplacement", "k8sServiceHost", "l2announcements", "bgpControlPlane", "ipam", "hubble"]
-            .iter()
-            .any(|key| values.get(key).is_some())
-    };
-    let charts = helm::values(objects, "cilium", is_of_chart);
-    let charts = charts.iter().filter(|values| is_of_chart(&values.document.value));
-    let of_charts = charts.map(|it| it.root().any(&[&format!("extraConfig.{flag}"), &format!("{value}.enabled")]));
+    let charts = helm::values(objects, "cilium", is_values);
+    let (charts, bare): (Vec<_>, Vec<_>) = charts.iter().partition(|values| is_values(&values.document.value));
+    let of_charts =
+        charts.iter().map(|it| it.root().any(&[&format!("extraConfig.{flag}"), &format!("{value}.enabled")]));
     let of_maps = objects.iter().filter(|object| is_config_map(object)).map(|map| map.root().get("data").get(flag));
     let switches: Vec<_> = of_charts.chain(of_maps).collect();
+    if let Some(values) = bare.first().filter(|_| switches.is_empty()) {
+        let fix = format!("remove what came from {} unless other values turn it on", subjects[0].document.title());
+        values.root().warn_of_more(&format!("{value}.enabled is off by default"), &fix);
+    }
     if switches.is_empty() || switches.iter().any(|switch| switch.is_set() && switch.is_on(true)) {
         return true;
     }

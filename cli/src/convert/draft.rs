@@ -12,7 +12,7 @@ use operator_core::address::Family;
 use serde_json::{Map, Value, json};
 
 use super::addresses::Addresses;
-use super::notes::Notes;
+use super::notes::{Notes, announces_more};
 use super::source::{Field, is_empty};
 use crate::cluster::installation::DEFAULT_NAMESPACE;
 
@@ -146,6 +146,22 @@ impl Draft {
         }
     }
 
+    /// A field of the spec, given as keys separated by dots.
+    pub(super) fn get(&self, path: &str) -> &Value {
+        path.split('.').fold(&self.spec, |parent, key| &parent[key])
+    }
+
+    /// Like [`Self::set`], but warns if another part of the input has set another value.
+    pub(super) fn replace(&mut self, path: &str, origin: &Field<'_>, value: Value) {
+        if !is_empty(&value) && !is_empty(self.get(path)) && *self.get(path) != value {
+            origin.warn_of_more(
+                &format!("it replaces another {path} of the input"),
+                "convert one installation at a time",
+            );
+        }
+        self.set(path, value);
+    }
+
     /// Adds a toleration to those of the speakers.
     pub(super) fn tolerate(&mut self, toleration: &Value) {
         let mut all = self.spec.pointer("/speakers/tolerations").and_then(Value::as_array).cloned().unwrap_or_default();
@@ -167,6 +183,19 @@ impl Draft {
         self.list("bgpPeers").len()
     }
 
+    /// The number of peers and BGP advertisements.
+    pub(super) fn bgp_count(&self) -> usize {
+        self.peer_count() + self.list(Protocol::Bgp.list()).len()
+    }
+
+    pub(super) fn announces_by(&self, protocol: Protocol) -> bool {
+        !self.list(protocol.list()).is_empty()
+    }
+
+    pub(super) fn has_family(&self, family: Family) -> bool {
+        self.pools.iter().flat_map(|pool| &pool.addresses.ranges).any(|range| Family::of(range.first()) == family)
+    }
+
     pub(super) fn has_pool(&self, name: &str) -> bool {
         self.pools.iter().any(|pool| pool.name == name)
     }
@@ -180,15 +209,19 @@ impl Draft {
         is_empty(&self.spec)
     }
 
-    /// Whether a session that carries `families` has routes of the family that its address is not of.
-    pub(super) fn needs_both_families(&self, peer: &Value, families: &[Family]) -> bool {
+    /// Whether a session that carries `families` has routes of the family that its address is not of. Warns about
+    /// `origin`, the list of families, if it omits the family of that address, which lbstack always sends.
+    pub(super) fn needs_both_families(&self, peer: &Value, origin: &Field<'_>, families: &[Family]) -> bool {
         let is_over_ipv6 =
             peer["peerAddress"].as_str().is_some_and(|address| address.contains(':') && !has_variable(address))
                 || peer["defaultGateway"] == "IPv6"
                 || peer["interface"].is_string();
-        let mut ranges = self.pools.iter().flat_map(|pool| &pool.addresses.ranges);
-        let other = if is_over_ipv6 { Family::V4 } else { Family::V6 };
-        families.contains(&other) && ranges.any(|range| Family::of(range.first()) == other)
+        let (own, other) = if is_over_ipv6 { (Family::V6, Family::V4) } else { (Family::V4, Family::V6) };
+        if origin.is_set() && !families.contains(&own) && self.has_family(own) {
+            let restriction = format!("{}: the peer got no {} routes", origin.describe(), own.as_str());
+            self.notes.warn(announces_more(&restriction, "limit bgpAdvertisements[].ipAddressPools and peers"));
+        }
+        families.contains(&other) && self.has_family(other)
     }
 
     /// Completes the stack and returns its manifest.
@@ -228,6 +261,10 @@ impl Draft {
     }
 
     fn omit_lists_of_all_pools(&mut self) {
+        // An advertisement without a list would also select the API server's address.
+        if !self.get("apiServer").is_null() {
+            return;
+        }
         for (list, name) in &self.for_all_pools {
             let entries = self.spec[*list].as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut);
             for entry in entries.filter(|entry| entry["name"] == name.as_str()) {

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 use gitops::cluster::{is_shared, shared_depth, site};
 use gitops::tree::{Tree, absolute};
 use gitops::yaml::{self, Document};
 
 use super::notes::Notes;
 use super::source::Object;
+use super::unused::{self, Candidates};
 use super::{applied, from_cluster, helm};
 use crate::output::list;
 
@@ -40,8 +41,9 @@ const ENVIRONMENTS: [&str; 9] =
 #[derive(Default)]
 pub(super) struct Input {
     pub(super) documents: Vec<Document>,
-    /// The files that were found in a directory and mention no product.
+    /// The files that were found in a directory and have no manifest that mentions a product.
     pub(super) unrelated: BTreeSet<PathBuf>,
+    pub(super) candidates: Candidates,
 }
 
 pub(super) fn read(paths: &[PathBuf], notes: &Notes) -> anyhow::Result<Input> {
@@ -49,36 +51,35 @@ pub(super) fn read(paths: &[PathBuf], notes: &Notes) -> anyhow::Result<Input> {
     for path in paths {
         if path.is_dir() {
             let mut found = Input::default();
-            Tree::directory(path).manifests(path)?.iter().try_for_each(|file| found.add_found(file, notes))?;
-            input.documents.extend(applied::documents(path, found.documents, notes)?);
+            Tree::directory(path).manifests(path)?.iter().try_for_each(|file| found.add_found(file))?;
+            input.candidates.search(path, &found.documents);
+            input.documents.extend(applied::documents(path, found.documents, &mut input.candidates.unapplied, notes)?);
             input.unrelated.extend(found.unrelated);
         } else {
-            input.documents.extend(yaml::read(path)?);
+            input.documents.extend(read_named(path)?);
         }
     }
-    helm::add_releases(&mut input.documents);
+    helm::add_releases(&mut input.documents, notes);
     Ok(input)
+}
+
+fn read_named(file: &Path) -> anyhow::Result<Vec<Document>> {
+    yaml::read(file).map_err(|error| match error.downcast_ref::<yaml::Error>() {
+        Some(syntax) => anyhow!("{syntax}; if the file is a template or a program, {}", unused::advice(file)),
+        None => error,
+    })
 }
 
 impl Input {
     /// Adds a file that the user has not named.
-    fn add_found(&mut self, file: &Path, notes: &Notes) -> anyhow::Result<()> {
+    fn add_found(&mut self, file: &Path) -> anyhow::Result<()> {
         let name = yaml::display_name(file);
         let bytes = yaml::read_bytes(file, yaml::MAX_FILE_BYTES)?;
         let decoded = yaml::decode(&name, bytes.clone());
         let text = decoded.clone().unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
         let (is_related, is_template) = (mentions_product(&text), yaml::is_template(&text));
         let chart = file.ancestors().find(|it| it.ends_with("templates")).and_then(Path::parent);
-        if let Some(chart) = chart.filter(|chart| is_template && chart.join("Chart.yaml").is_file()) {
-            let is_configuration =
-                |line: &str| ["kind:", "apiVersion:"].iter().any(|it| line.starts_with(it)) && mentions_product(line);
-            if text.lines().any(is_configuration) || text.contains("address-pools") {
-                let chart = yaml::display_name(chart);
-                let chart = if chart.is_empty() { "." } else { &chart };
-                notes.warn(format!(
-                    "{name}: is a template, so it is left out; run `helm template {chart} | lbstack convert -`"
-                ));
-            }
+        if is_template && chart.is_some_and(|chart| chart.join("Chart.yaml").is_file()) {
             return Ok(());
         }
         if is_template && !is_related && file.iter().any(|name| name == "templates") {
@@ -88,15 +89,7 @@ impl Input {
             Err(_) if is_template || !is_related => return Ok(()),
             parsed => parsed?,
         };
-        // Settings of other tools, such as a list of tasks, mention a product in passing.
-        let is_meant = |document: &Document| match document.value.as_object() {
-            Some(_) if !document.kind().is_empty() => is_related,
-            Some(map) => {
-                map.keys().any(|key| mentions_product(key)) || (mentions_product(&name) && name.contains("values"))
-            }
-            None => false,
-        };
-        if !documents.iter().any(is_meant) {
+        if !is_related || documents.iter().all(|document| document.kind().is_empty()) {
             self.unrelated.insert(absolute(file));
         }
         self.documents.extend(documents);

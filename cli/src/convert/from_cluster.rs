@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::notes::Notes;
 use super::source::Object;
-use super::{cilium, kube_vip, metallb, openelb, purelb, workload};
+use super::{cilium, kube_vip, metallb, openelb, placement, purelb, workload};
 use crate::cluster::connection::Cluster;
 use crate::cluster::platform::{Platform, Product, Reason, Usage, is_kube_vip, is_metallb_speaker};
 
@@ -42,7 +42,7 @@ pub(super) fn read(cluster: &Cluster, namespace: Option<&str>, notes: &Notes) ->
 
     let document = |value| Document::new("cluster", value);
     let mut objects: Vec<_> = values.into_iter().map(|value| Object::new(document(value), notes)).collect();
-    objects.retain(|object| is_configuration(object) || cilium::is_config_map(object));
+    objects.retain(is_input);
     drop_what_metallb_ignores(&mut objects);
     let mut documents: Vec<_> = objects.into_iter().map(|object| object.document).collect();
     for plural in ["services", "namespaces", "nodes"] {
@@ -77,6 +77,14 @@ fn newest(
         }
     }
     Ok(Vec::new())
+}
+
+/// Whether a converter reads the object, if only to warn about it.
+pub(super) fn is_input(object: &Object) -> bool {
+    is_configuration(object)
+        || cilium::is_config_map(object)
+        || placement::speaker_pod(object).is_some()
+        || workload::find(object, cilium::is_agent).is_some()
 }
 
 /// Whether the object configures one of the products.

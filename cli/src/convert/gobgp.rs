@@ -46,7 +46,7 @@ pub(super) fn peer(layers: &[Field<'_>], draft: &mut Draft) -> Option<Value> {
         passive.warn("lbstack always opens the connection; the router must accept it");
     }
     let families = families(&find(&["afiSafis"]));
-    peer["dualStackAddressFamily"] = draft.needs_both_families(&peer, &families).into();
+    peer["dualStackAddressFamily"] = draft.needs_both_families(&peer, &find(&["afiSafis"]), &families).into();
     let bfd = find(&["bfd"]);
     if bfd.get("enabled").is_on(false) {
         peer["bfdProfile"] = draft.add_bfd_profile("bfd", bfd_profile(&bfd)).into();

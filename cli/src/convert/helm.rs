@@ -4,13 +4,15 @@ use std::path::Path;
 
 use gitops::files::{Cache, Files};
 use gitops::tree::{Tree, absolute, discover};
-use gitops::yaml::field::{items, merge, nest};
+use gitops::yaml::field::{items, merge, nest, set};
 use gitops::yaml::{self, Document};
 use gitops::{Object as Entry, helm};
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
+use super::notes::Notes;
 use super::source::{Field, Object, of_kind};
+use super::unused::FROM_CLUSTER;
 use crate::repository::desired::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
@@ -27,12 +29,19 @@ const LISTED_KINDS: [(&str, &str); 6] = [
 
 /// Adds a HelmRelease for each product's chart that an umbrella chart, a kustomization, k3s or Argo CD installs. It replaces
 /// the files of its values.
-pub(super) fn add_releases(documents: &mut Vec<Document>) {
+pub(super) fn add_releases(documents: &mut Vec<Document>, notes: &Notes) {
     let is_product = |release: &Entry| {
         let chart = release.document.value["spec"]["chart"]["spec"]["chart"].as_str().unwrap_or_default();
         CHARTS.iter().any(|product| chart.contains(product))
     };
-    let releases: Vec<_> = documents.iter().flat_map(releases_in).filter(is_product).collect();
+    let mut releases = Vec::new();
+    for installer in &*documents {
+        for release in releases_in(installer).into_iter().filter(is_product) {
+            release.values.iter().chain([installer]).for_each(|document| notes.mark_used(document));
+            warn_of_missing_values(&Object::new(installer.clone(), notes), &release);
+            releases.push(release);
+        }
+    }
     for Entry { document, values, .. } in releases {
         let file = |document: &Document| absolute(Path::new(&*document.place().file));
         let used: Vec<_> = values.iter().chain([&document]).map(file).collect();
@@ -46,10 +55,55 @@ pub(super) fn add_releases(documents: &mut Vec<Document>) {
     }
 }
 
+/// Warns about values that k3s, Argo CD or kustomize takes from outside the input.
+fn warn_of_missing_values(installer: &Object, release: &Entry) {
+    let (spec, chart) = (installer.spec(), &release.document.value["spec"]["chart"]["spec"]["chart"]);
+    let message = format!("these values are not in the input and are left out; {FROM_CLUSTER}");
+    spec.get("valuesSecrets").warn_if_set(&message);
+    let sources = installer.root().any(&["spec.sources", "spec.source", "helmCharts"]).items();
+    for source in sources.iter().filter(|source| source.any(&["chart", "name"]).value == chart) {
+        for file in
+            ["helm.valueFiles", "valuesFile", "additionalValuesFiles"].iter().flat_map(|it| source.at(it).items())
+        {
+            let name = file.value.as_str().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+            if !release.values.iter().any(|values| values.place().file.ends_with(name)) {
+                file.warn(&message);
+            }
+        }
+    }
+}
+
+/// Whether the object is a HelmRelease whose values the converters read.
+pub(super) fn is_known_release(object: &Object) -> bool {
+    object.is(FLUX_GROUP, "HelmRelease")
+        && (CHARTS.contains(&chart_name(object)) || is_config_chart(chart_name(object)))
+}
+
+/// Records the use of the known releases, of the objects with their values, and of those that deploy a product's objects.
+pub(super) fn mark_used(objects: &[Object], notes: &Notes) {
+    let releases = objects.iter().filter(|object| is_known_release(object));
+    let sources: Vec<_> = releases.flat_map(|release| release.spec().get("valuesFrom").items()).collect();
+    for object in objects {
+        let is_source = sources.iter().any(|source| source.value["name"] == object.name());
+        if is_source || is_known_release(object) || !extra_objects(&object.document).is_empty() {
+            notes.mark_used(&object.document);
+        }
+    }
+}
+
 fn releases_in(document: &Document) -> Vec<Entry> {
     if document.group() == "helm.cattle.io" {
         let release = json!({"metadata": {}, "spec": {"chart": {"spec": {"chart": chart_of(document, &[])}}}});
-        let values = document.embedded(&["spec", "valuesContent"]).and_then(Result::ok).unwrap_or_default();
+        let Ok(mut values) = document.embedded(&["spec", "valuesContent"]).unwrap_or(Ok(Vec::new())) else {
+            return Vec::new();
+        };
+        values.extend(document.part("spec.values"));
+        for (path, value) in document.value["spec"]["set"].as_object().into_iter().flatten() {
+            let mut layer = json!({});
+            values.iter().for_each(|earlier| merge(&mut layer, &earlier.value));
+            set(&mut layer, path, value.clone());
+            values.push(document.with_value(layer));
+        }
         return vec![Entry { values, ..Entry::new(document.with_value(release)) }];
     }
     let (is_chart, is_application) = (document.place().file.ends_with("Chart.yaml"), document.kind() == "Application");

@@ -64,6 +64,7 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     // Speakers must run wherever kube-vip announced.
     instances.iter().flat_map(|instance| &instance.tolerations).for_each(|toleration| draft.tolerate(toleration));
     api_server(&instances, draft);
+    instances.iter().filter(|it| it.serves_services()).for_each(|instance| instance.warn_of_limits(&instances));
     instances.retain(Instance::serves_services);
     if pools.is_empty() && !instances.is_empty() {
         pools.extend(requested_addresses(objects, draft));
@@ -184,6 +185,13 @@ fn tolerations(pod: &Field<'_>) -> Vec<Value> {
 fn nodes(pod: &Field<'_>) -> Vec<LabelSelector> {
     let labels = pod.get("nodeSelector").text_map();
     let terms = pod.at("affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms");
+    let by_name = terms.items().into_iter().map(|term| term.get("matchFields"));
+    for field in by_name.filter(Field::is_set) {
+        field.warn_of_more(
+            "a selector cannot match a node's fields",
+            "select kubernetes.io/hostname in `nodeSelectors`",
+        );
+    }
     let mut expressions: Vec<_> = terms.items().iter().map(|term| selector::read(term).match_expressions).collect();
     if expressions.is_empty() {
         expressions.push(None);
@@ -193,6 +201,27 @@ fn nodes(pod: &Field<'_>) -> Vec<LabelSelector> {
 }
 
 impl Instance {
+    /// Warns about the limits on the nodes and peers for Services that no selector expresses.
+    fn warn_of_limits(&self, all: &[Self]) {
+        const FIX: &str = "give the advertisements and peers `nodeSelectors`";
+        let root = self.settings.root();
+        let switch = root.any(&["env.svc_enable", "args.services"]);
+        if self.origin == Origin::StaticPod {
+            switch.warn_of_more("only the nodes with this static pod announced Services", FIX);
+        }
+        if !self.uses_bgp() {
+            return;
+        }
+        let election = root.any(&["env.svc_election", "args.servicesElection"]);
+        if election.is_on(false) {
+            election
+                .warn_of_more("only one elected node sent each route", "check that the router accepts several paths");
+        }
+        if all.iter().any(|other| other.uses_bgp() && !other.serves_services()) {
+            switch.warn_of_more("only this workload's peers got the Services' routes", "set bgpAdvertisements[].peers");
+        }
+    }
+
     fn serves_services(&self) -> bool {
         self.settings.root().any(&["env.svc_enable", "args.services"]).is_on(self.origin == Origin::Chart)
     }
@@ -219,7 +248,12 @@ fn api_server(instances: &[Instance], draft: &mut Draft) {
         if instance.uses_layer2() {
             let interface = instance.settings.root().any(&["env.vip_interface", "args.interface"]).text();
             let interface = interface.filter(|name| !matches!(name.as_str(), "lo" | "auto"));
-            draft.advertise(Protocol::Layer2, API_SERVER, &pool, json!({"interfaces": Vec::from_iter(interface)}));
+            draft.advertise(
+                Protocol::Layer2,
+                API_SERVER,
+                &pool,
+                json!({"interfaces": Vec::from_iter(interface), "nodeSelectors": instance.nodes}),
+            );
         }
         if !instance.serves_services() {
             // Adds its peers.
@@ -268,7 +302,15 @@ fn announce(instance: &Instance, pools: &[Pool], draft: &mut Draft) {
         peers(instance, draft);
     }
     if instance.uses_layer2() {
-        let interface = env.any(&["vip_servicesinterface", "vip_interface"]).text().filter(|name| name != "lo");
+        let field =
+            root.any(&["env.vip_servicesinterface", "args.serviceInterface", "env.vip_interface", "args.interface"]);
+        if *field.value == "lo" && !pools.is_empty() {
+            field.warn_of_more(
+                "kube-vip sent no ARP on a real interface",
+                "remove l2Advertisements if you use only BGP",
+            );
+        }
+        let interface = field.text().filter(|name| name != "lo");
         for pool in pools {
             pool.advertise_layer2(interface.as_ref(), &instance.nodes, draft);
         }

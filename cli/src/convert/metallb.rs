@@ -15,6 +15,7 @@ pub(super) use self::install::is_setting;
 use super::draft::{Draft, Protocol};
 use super::selector;
 use super::source::{Field, Object, of_kind};
+use super::unused::FROM_CLUSTER;
 
 pub(super) const GROUP: &str = "metallb.io";
 pub(super) const FRR_GROUP: &str = "frrk8s.metallb.io";
@@ -60,6 +61,22 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     legacy::convert(objects, draft);
     install::convert(objects, draft);
     report(objects);
+    warn_of_leftovers(objects);
+}
+
+/// Files do not show which namespace and which format MetalLB reads, so objects that it may ignore are converted too.
+fn warn_of_leftovers(objects: &[Object]) {
+    let pools = of_kind(objects, GROUP, "IPAddressPool");
+    let home = pools.iter().find_map(|pool| pool.document.namespace());
+    for object in objects {
+        let elsewhere = home.filter(|home| object.document.namespace().is_some_and(|own| own != *home));
+        if let Some(home) = elsewhere.filter(|_| object.document.group() == GROUP) {
+            let restriction = format!("MetalLB reads one namespace, and a pool is in {home}");
+            object.root().at("metadata.namespace").warn_of_more(&restriction, FROM_CLUSTER);
+        } else if !pools.is_empty() && legacy::is_config_map(object) {
+            object.root().warn_of_more("MetalLB reads either IPAddressPools or this ConfigMap", FROM_CLUSTER);
+        }
+    }
 }
 
 fn report(objects: &[Object]) {

@@ -1,8 +1,12 @@
 //! The warnings and errors of a conversion, and how they show a value without showing a password.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use gitops::tree::absolute;
+use gitops::yaml::{Document, Place};
 use serde_json::Value;
 
 use crate::output::list;
@@ -25,11 +29,33 @@ pub(crate) enum Severity {
     Error,
 }
 
-/// A list of messages. Clones append to the same list.
+/// The messages, and the documents that need no warning that they are unused. Clones share both.
 #[derive(Clone, Default)]
-pub(super) struct Notes(Rc<RefCell<Vec<(Severity, String)>>>);
+pub(super) struct Notes {
+    messages: Rc<RefCell<Vec<(Severity, String)>>>,
+    used: Rc<RefCell<BTreeSet<Place>>>,
+}
+
+/// The text of every warning that a restriction of the old product is lost.
+pub(super) fn announces_more(restriction: &str, fix: &str) -> String {
+    format!("{restriction}, so the stack may announce more; {fix}")
+}
 
 impl Notes {
+    /// Records that a document, and the files from which it was generated, are converted or have a warning.
+    pub(super) fn mark_used(&self, document: &Document) {
+        let sources = document.key_files.iter().map(|(_, file)| Place::new(file, 0));
+        self.used.borrow_mut().extend(sources.chain([document.place()]));
+    }
+
+    pub(super) fn was_used(&self, document: &Document) -> bool {
+        self.used.borrow().contains(&document.place())
+    }
+
+    pub(super) fn used_files(&self) -> BTreeSet<PathBuf> {
+        self.used.borrow().iter().map(|place| absolute(Path::new(&*place.file))).collect()
+    }
+
     pub(super) fn warn(&self, message: String) {
         self.add(Severity::Warning, message);
     }
@@ -39,13 +65,14 @@ impl Notes {
     }
 
     pub(super) fn add(&self, severity: Severity, message: String) {
-        self.0.borrow_mut().push((severity, message));
+        self.messages.borrow_mut().push((severity, message));
     }
 
     /// Each message once, the most severe last.
     pub(super) fn sorted(&self) -> Vec<(Severity, String)> {
-        let mut seen = std::collections::BTreeSet::new();
-        let mut all: Vec<_> = self.0.borrow().iter().filter(|note| seen.insert((*note).clone())).cloned().collect();
+        let mut seen = BTreeSet::new();
+        let mut all: Vec<_> =
+            self.messages.borrow().iter().filter(|note| seen.insert((*note).clone())).cloned().collect();
         all.sort_by_key(|(severity, _)| *severity);
         all
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::source::{Field, Object, of_kind};
-use super::{gobgp, selector};
+use super::{gobgp, placement, selector, workload};
 
 pub(super) const GROUP: &str = "network.kubesphere.io";
 const DEFAULT_EIP: &str = "eip.openelb.kubesphere.io/is-default-eip";
@@ -17,6 +17,9 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     let has_default = eips.iter().any(|eip| is_default(eip));
     for object in &eips {
         eip(object, has_default, draft);
+    }
+    for object in objects {
+        warn_of_speaker(object, &eips);
     }
     // Porter took any name.
     let conf = confs.iter().find(|conf| conf.name() == "default").or(confs.first());
@@ -34,6 +37,22 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
         }
     }
     [eips, confs, peers].concat().into_iter().for_each(Object::report_unread);
+}
+
+pub(super) fn is_speaker(name: &str, image: &str) -> bool {
+    name == "openelb-speaker" || image.contains("openelb-speaker")
+}
+
+fn warn_of_speaker(object: &Object, eips: &[&Object]) {
+    let Some((pod, container)) = workload::find(object, is_speaker) else { return };
+    placement::warn_of_selectors(&pod);
+    let flags = object.derive("flags", workload::flags(&container));
+    for (flag, protocol) in [("enable-layer2", "layer2"), ("enable-keepalived-vip", "vip")] {
+        let switch = flags.root().get(flag);
+        if !switch.is_on(true) && eips.iter().any(|eip| eip.spec().value["protocol"] == protocol) {
+            switch.warn_of_more(&format!("OpenELB announced no Eip of protocol {protocol}"), "remove those pools");
+        }
+    }
 }
 
 fn is_default(eip: &Object) -> bool {
@@ -55,6 +74,12 @@ fn eip(object: &Object, has_default: bool, draft: &mut Draft) {
             annotation::ADDRESS_POOL,
             object.name()
         ));
+    }
+    if !has_default && allocation.is_none() {
+        address.warn_of_more(
+            "OpenELB gave this Eip only to Services with its annotations",
+            "set `autoAssign: false` to keep other Services out",
+        );
     }
     let addresses = Addresses::read(&address);
     spec.skip_disabled();

@@ -5,8 +5,9 @@ use serde_json::{Value, json};
 
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
+use super::notes::announces_more;
 use super::source::{Field, Object, of_kind};
-use super::{gobgp, helm, selector};
+use super::{gobgp, helm, placement, selector, workload};
 
 pub(super) const GROUP: &str = "purelb.io";
 pub(super) const BGP_GROUP: &str = "bgp.purelb.io";
@@ -35,15 +36,48 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     if agents.is_empty() {
         draft.advertise(Protocol::Layer2, "local", &announced_by(Protocol::Layer2), json!({}));
     }
+    if !announced_by(Protocol::Layer2).is_empty() {
+        warn_of_interfaces(&agents, draft);
+    }
+    for (pod, _) in objects.iter().filter_map(|object| workload::find(object, is_agent)) {
+        placement::warn_of_selectors(&pod);
+    }
     draft.advertise(Protocol::Bgp, "remote", &announced_by(Protocol::Bgp), json!({}));
     for router in &routers {
         neighbors(&router.spec(), draft);
     }
     for values in &charts {
+        placement::warn_of_selectors(&values.root().get("lbnodeagent"));
+        let announcer = values.root().get("defaultAnnouncer");
+        if !announcer.value.is_null() && announcer.take() != "PureLB" {
+            announcer.warn_of_more("PureLB served no Service without a class", "check spec.loadBalancerClass");
+        }
         values.root().skip_disabled();
         super::chart::report_unread(values);
     }
     [groups, agents, routers].concat().into_iter().for_each(Object::report_unread);
+}
+
+pub(super) fn is_agent(name: &str, _image: &str) -> bool {
+    name == "lbnodeagent"
+}
+
+fn warn_of_interfaces(agents: &[&Object], draft: &Draft) {
+    let is_default = |agent: &&Object| {
+        agent.spec().any(&["local.localInterface", "local.localint"]).text().is_none_or(|name| name == "default")
+    };
+    if agents.is_empty() || agents.iter().any(is_default) {
+        draft.notes.warn(announces_more(
+            "by default, PureLB answered only for the subnet of the default route's interface",
+            "if a pool is in another subnet, correct l2Advertisements",
+        ));
+    }
+    if let [_, second, ..] = agents {
+        second
+            .root()
+            .at("metadata.name")
+            .warn_of_more("a node used only one LBNodeAgent", "make sure that no node matches two l2Advertisements");
+    }
 }
 
 /// Adds the pool of the group whose name is `origin`, and returns its protocol and its name in the stack.
@@ -111,6 +145,10 @@ fn neighbors(spec: &Field<'_>, draft: &mut Draft) {
     // The variables in a router ID are PureLB's own and name a node's address, which is lbstack's default.
     let router_id = global.get("routerID").text().filter(|id| !id.to_lowercase().starts_with("${node"));
     global.get("families").skip();
+    let import = spec.at("netlinkImport.enabled");
+    if *import.value == false {
+        import.warn_of_more("PureLB sent these peers no Service's route", "remove them from spec.bgpPeers");
+    }
     let groups = spec.get("peerGroups").items();
     for neighbor in spec.get("neighbors").items() {
         let wanted = neighbor.at("config.peerGroup").text();

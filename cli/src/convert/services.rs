@@ -14,7 +14,7 @@ use operator_core::stack::input::manifests::Stack;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::draft::Draft;
+use super::draft::{Draft, Protocol};
 use super::notes::Severity;
 use super::source::{Field, Object, of_kind};
 use crate::output;
@@ -41,6 +41,13 @@ const PREFIXES: [&str; 4] = ["kube-vip.io/", "lbipam.cilium.io/", "io.cilium/", 
 /// Prefixes of annotations that the products write themselves.
 const REPORTS: [&str; 3] = ["kube-vip.io/vipHost", "purelb.io/allocated-", "purelb.io/announcing-"];
 
+/// Annotations that keep a Service from being announced, or on one interface.
+const LIMITS: [&str; 3] = ["kube-vip.io/ignore", "kube-vip.io/serviceInterface", "kube-vip.io/serviceVLAN"];
+/// Cilium's classes, each with the protocol that does not announce its Services.
+const ONE_PROTOCOL: [(&str, Protocol); 2] =
+    [("io.cilium/bgp-control-plane", Protocol::Layer2), ("io.cilium/l2-announcer", Protocol::Bgp)];
+const SELECT_SERVICES: &str = "label the Service, and give the advertisements `serviceSelectors`";
+
 fn load_balancers(objects: &[Object]) -> Vec<&Object> {
     objects.iter().filter(|object| is_load_balancer(&object.document)).collect()
 }
@@ -66,13 +73,19 @@ pub(super) fn adapt(objects: &[Object], draft: &mut Draft) {
                 "the stack serves another class; recreate the Service with the class {LOAD_BALANCER_CLASS}"
             ));
         }
+        if ONE_PROTOCOL.iter().any(|(name, other)| *name == class && draft.announces_by(*other)) {
+            service
+                .spec()
+                .get("loadBalancerClass")
+                .warn_of_more("Cilium used one protocol for this class", SELECT_SERVICES);
+        }
         annotations(service, draft);
     }
     objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
 }
 
 /// Warns about the other products' requests in Helm values and Gateways, at any depth.
-fn nested_requests(field: &Field<'_>) {
+pub(super) fn nested_requests(field: &Field<'_>) {
     if field.value.is_array() {
         field.items().iter().for_each(nested_requests);
     }
@@ -85,6 +98,10 @@ fn nested_requests(field: &Field<'_>) {
 
 /// Whether `key` is another product's request. It gets a warning unless lbstack's equivalent is beside it.
 fn warn_of_request(key: &str, annotations: &Field<'_>) -> bool {
+    if LIMITS.contains(&key) {
+        annotations.get(key).warn_of_more("lbstack does not read this annotation", SELECT_SERVICES);
+        return true;
+    }
     let Some((_, ours)) = REQUESTS.iter().find(|(theirs, _)| *theirs == key) else { return false };
     if !annotations.get(ours).is_set() {
         annotations.get(key).warn_if_set(&format!("add the annotation {ours} with the same value before you switch"));

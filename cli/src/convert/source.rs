@@ -54,6 +54,7 @@ impl Object {
     pub(super) fn embedded(&self, path: &[&str]) -> Vec<Self> {
         let field = path.iter().fold(self.root(), |field, key| field.get(key));
         field.skip();
+        self.notes.mark_used(&self.document);
         let title = format!("{}, {}", self.title, field.path);
         match self.document.embedded(path) {
             _ if field.is_encrypted() => field.error("is encrypted; decrypt it with `sops -d` first"),
@@ -288,6 +289,11 @@ impl<'a> Field<'a> {
     pub(super) fn error(&self, message: &str) {
         self.skip();
         self.object.notes.error(format!("{}: {message}", self.describe()));
+    }
+
+    /// Warns that the stack lacks a restriction of the old product.
+    pub(super) fn warn_of_more(&self, restriction: &str, fix: &str) {
+        self.warn(&notes::announces_more(restriction, fix));
     }
 
     /// Warns only if the field is set.

@@ -20,6 +20,9 @@ pub(super) fn find<'a>(object: &'a Object, is_wanted: fn(&str, &str) -> bool) ->
 
 /// A container's environment as a map. A variable that is filled from the pod's own fields is left out.
 pub(super) fn environment(container: &Field<'_>) -> Value {
+    container
+        .get("envFrom")
+        .warn_if_set("the values come from another object and are left out; add them to the stack by hand");
     let variables = container.get("env").items().into_iter().filter_map(|variable| {
         let (name, source) = (variable.get("name"), variable.get("valueFrom"));
         let key = name.text()?;
@@ -33,7 +36,7 @@ pub(super) fn environment(container: &Field<'_>) -> Value {
 
 /// A container's `--flag=value`, `--flag value` and `--flag` arguments as a map.
 pub(super) fn flags(container: &Field<'_>) -> Value {
-    let mut arguments = container.get("args").texts().into_iter().peekable();
+    let mut arguments = ["command", "args"].into_iter().flat_map(|key| container.get(key).texts()).peekable();
     let mut flags = serde_json::Map::new();
     while let Some(argument) = arguments.next() {
         let Some(flag) = argument.strip_prefix('-').map(|flag| flag.trim_start_matches('-')) else { continue };

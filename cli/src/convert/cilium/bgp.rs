@@ -85,7 +85,13 @@ fn session_settings(source: &Field<'_>, draft: &Draft, peer: &mut Value) {
     if entries.is_empty() {
         families = vec![Family::V4, Family::V6];
     }
-    peer["dualStackAddressFamily"] = draft.needs_both_families(peer, &families).into();
+    peer["dualStackAddressFamily"] = draft.needs_both_families(peer, &source.get("families"), &families).into();
+    let differs = |entry: &&Field<'_>| entry.value["advertisements"] != entries[0].value["advertisements"];
+    if let Some(entry) = entries.iter().find(differs).filter(|_| families.iter().all(|it| draft.has_family(*it))) {
+        entry
+            .get("advertisements")
+            .warn_of_more("each family had its own advertisements", "limit bgpAdvertisements[].ipAddressPools");
+    }
 }
 
 fn family(field: &Field<'_>) -> Option<Family> {
@@ -244,6 +250,12 @@ fn advertisement(entry: &Field<'_>) -> Option<Value> {
     let mut fields = json!({});
     // The stack refuses an aggregate that is for some Services only.
     if lengths.iter().any(Field::is_set) && is_catch_all(&selectors) {
+        if !selectors.is_empty() {
+            entry.get("selector").warn_of_more(
+                "an aggregate cannot leave Services out",
+                "if the selector excludes any, give them a pool of their own",
+            );
+        }
         fields["aggregationLength"] = lengths[0].number();
         fields["aggregationLengthV6"] = lengths[1].number();
     } else {

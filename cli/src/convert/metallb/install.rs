@@ -33,7 +33,7 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
         let spec = object.spec();
         speaker_pods(&spec, draft);
         log_level(&spec.get("logLevel"), draft);
-        draft.set("loadBalancerClass", spec.get("loadBalancerClass").text().into());
+        class(&spec.get("loadBalancerClass"), draft);
         spec.get("bgpBackend").skip();
     }
     let is_of_chart = |values: &Value| {
@@ -72,7 +72,7 @@ fn speaker_workload(object: &Object, draft: &mut Draft) {
     draft.set("speakers.resources", container.get("resources").take());
     let flags = object.derive("flags", workload::flags(&container));
     let root = flags.root();
-    draft.set("loadBalancerClass", root.get("lb-class").text().into());
+    class(&root.get("lb-class"), draft);
     ignore_exclude_label(&root.get("ignore-exclude-lb"), draft);
     log_level(&root.get("log-level"), draft);
     root.skip_all(&["port", "config", "namespace", "host"]);
@@ -99,7 +99,7 @@ fn chart_values(values: &Object, draft: &mut Draft) {
     if !speaker.get("tolerateMaster").is_on(true) {
         draft.set("speakers.controlPlane", false.into());
     }
-    draft.set("loadBalancerClass", root.get("loadBalancerClass").text().into());
+    class(&root.get("loadBalancerClass"), draft);
     // These choose between MetalLB's BGP implementations, or hold objects that are converted on their own.
     root.skip_all(&["speaker.frr.enabled", "frrk8s.enabled", "extraDeploy", "extraObjects"]);
     root.skip_defaults(&chart_defaults());
@@ -109,9 +109,18 @@ fn chart_values(values: &Object, draft: &mut Draft) {
 
 fn speaker_pods(source: &Field<'_>, draft: &mut Draft) {
     for (field, spellings) in POD_FIELDS {
-        draft.set(&format!("speakers.{field}"), source.any(spellings).take());
+        let (path, origin) = (format!("speakers.{field}"), source.any(spellings));
+        match field {
+            "tolerations" | "affinity" => draft.replace(&path, &origin, origin.take()),
+            _ => draft.set(&path, origin.take()),
+        }
     }
-    draft.set("speakers.nodeSelector", json!(source.get("nodeSelector").text_map()));
+    let selector = source.get("nodeSelector");
+    draft.replace("speakers.nodeSelector", &selector, json!(selector.text_map()));
+}
+
+fn class(field: &Field<'_>, draft: &mut Draft) {
+    draft.replace("loadBalancerClass", field, field.text().into());
 }
 
 fn ignore_exclude_label(field: &Field<'_>, draft: &mut Draft) {
