@@ -30,6 +30,8 @@ mod commits;
 mod confinement;
 #[path = "commands/connection.rs"]
 mod connection;
+#[path = "commands/conversion.rs"]
+mod conversion;
 #[path = "commands/indirect.rs"]
 mod indirect;
 #[path = "commands/init.rs"]
