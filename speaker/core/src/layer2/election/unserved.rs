@@ -29,18 +29,27 @@ pub enum Cause {
     NoLocalEndpoints,
     /// Its usable endpoints are all on these nodes, whose speakers are dead or lost.
     EndpointsDown(Vec<NodeName>),
+    /// It has endpoints, but none is usable. This tells a failed Service from one that is scaled to zero.
+    NoReadyEndpoints,
 }
 
 /// The unserved Services, by address and name. An address without any served Service is withheld, and is left out.
+/// The Services with [`Cause::NoReadyEndpoints`] follow, also those on such an address.
 #[must_use]
 pub fn unserved(view: &View, elected: &Announcements) -> Vec<Unserved> {
     let pools = Pools::new(&view.configuration);
     let is_down = |node: &NodeName| {
         view.members.get(node).is_some_and(|member| matches!(member.liveness, Liveness::Dead | Liveness::Lost))
     };
-    let mut found = Vec::new();
+    let (mut found, mut unready) = (Vec::new(), Vec::new());
     for holding in holdings(&view.services) {
         let address = holding.address;
+        for service in holding.services() {
+            let endpoints = service.endpoints_for(address);
+            if !endpoints.is_empty() && !endpoints.any_usable() && !service.needs_no_endpoints() {
+                unready.push(Unserved { service: service.name.clone(), address, cause: Cause::NoReadyEndpoints });
+            }
+        }
         let needs = if elected.addresses.contains_key(&address) { Needs::AnyEndpoint } else { Needs::UsableEndpoint };
         if holding.served(needs).next().is_none() {
             continue;
@@ -60,5 +69,6 @@ pub fn unserved(view: &View, elected: &Announcements) -> Vec<Unserved> {
             |service: &Service| Some(Unserved { cause: cause(service)?, service: service.name.clone(), address });
         found.extend(holding.services().filter_map(entry));
     }
+    found.extend(unready);
     found
 }

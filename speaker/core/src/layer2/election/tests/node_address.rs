@@ -64,3 +64,15 @@ fn service_without_a_local_endpoint_does_not_affect_its_partners() {
     view.members.get_mut("b").unwrap().liveness = crate::view::Liveness::Dead;
     assert_eq!(causes(&view)[2], ("web/shop".to_owned(), Cause::EndpointsDown(vec!["b".into()])));
 }
+
+#[test]
+fn unready_pods_are_reported_even_if_the_address_is_withheld_and_missing_pods_are_not() {
+    use crate::view::{EndpointConditions, Endpoints};
+    let mut facts = allowing();
+    facts.services = ["web/dead", "web/idle"].map(|name| service(name, &[ADDRESS], TrafficPolicy::Local, &[])).into();
+    let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
+    facts.services[0].endpoints = Endpoints::new([(Some("b".into()), unready)]);
+    let view = facts.view("b");
+    let found = unserved(&view, &elect(&view)).into_iter().map(|it| (it.service.to_string(), it.cause));
+    assert_eq!(Vec::from_iter(found), [("web/dead".to_owned(), Cause::NoReadyEndpoints)]);
+}
