@@ -1,6 +1,7 @@
 //! The operator's metrics. They use MetalLB's suffixes and labels where MetalLB has the same metric.
 
 mod dead_pods;
+mod problems;
 mod service;
 mod stack;
 
@@ -17,6 +18,7 @@ pub struct Metrics {
     pub(crate) events_dropped: Counter,
     pub(crate) services: service::Metrics,
     pub(crate) dead_pods: dead_pods::Metrics,
+    pub(crate) problems: problems::Metrics,
 }
 
 impl Metrics {
@@ -29,6 +31,7 @@ impl Metrics {
             events_dropped: add(registry, "operator_events_dropped", "Events that could not be written"),
             services: service::Metrics::register(registry),
             dead_pods: dead_pods::Metrics::register(registry),
+            problems: problems::Metrics::register(registry),
         }
     }
 
@@ -36,6 +39,7 @@ impl Metrics {
     pub(crate) fn end_term(&self) {
         self.leading.set(0);
         self.stack.reset_gauges();
+        self.problems.reset_gauges();
         self.services.reset_gauges();
     }
 }

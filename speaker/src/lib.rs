@@ -76,7 +76,7 @@ async fn run_with_telemetry(args: Args) -> anyhow::Result<()> {
     let telemetry = runtime::telemetry::start(&args.log, &identity)?;
     let result = speak(&args).await;
     if let Err(error) = &result {
-        tracing::error!(error = format!("{error:#}"), "speaker failed");
+        tracing::error!(error = chain(error.as_ref()), "speaker failed");
     }
     telemetry.shutdown().await;
     result
@@ -88,7 +88,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         Readiness::of(["inputs", "watches", "responders", "routes", "rules"]);
     let health = Health::new(readiness);
     let mut registry = runtime::metrics::Metrics::new("speaker");
-    let metrics = Metrics::new(registry.registry());
+    let metrics = Metrics::new(registry.registry(), &args.node_name);
     let responders = start_responders(args, &metrics, &health, responders_ready).await?;
     let api_endpoints = watch::Sender::default();
     let (client, config) = cluster::client::new(args, api_endpoints.subscribe()).await?;
@@ -152,7 +152,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {
-        tasks.spawn(serve_http(SocketAddr::new(args.metrics_address, args.metrics_port), endpoints, stop.clone()));
+        let address = SocketAddr::new(args.metrics_address, args.metrics_port);
+        tasks.spawn(serve_http(address, endpoints, shutdown.overlap_check(), stop.clone()));
     }
 
     let address_change = host::address_change::wait(args.host_ip, host.links);
@@ -166,7 +167,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     membership.stop(ending);
     bgp.stop(ending).await?;
     node_rules::linger(args, ending).await;
-    tracing::info!(?ending, "stopped");
+    tracing::info!(ending = ending.as_str(), "stopped");
     Ok(())
 }
 
@@ -200,9 +201,15 @@ fn status_writer(args: &Args, client: Client, metrics: &Metrics) -> Writer {
 
 /// Serves the metrics port. If the port is in use, this task waits for it and the speaker runs without it. The port is
 /// closed as soon as `stop` is cancelled, so that the next speaker can open it.
-async fn serve_http(address: SocketAddr, endpoints: Endpoints, stop: CancellationToken) {
-    let in_use = |error: BindError| {
-        tracing::warn!(error = chain(&error), "no metrics until the port is free; announcements continue");
+async fn serve_http(address: SocketAddr, endpoints: Endpoints, overlaps: impl Fn() -> bool, stop: CancellationToken) {
+    let mut has_warned = false;
+    let in_use = move |error: BindError| {
+        // In a rollout, the previous speaker has the port until it stops.
+        let is_expected = matches!(error, BindError::Taken { .. }) && overlaps();
+        if !is_expected && !has_warned {
+            has_warned = true;
+            tracing::warn!(error = chain(&error), "no metrics until the port is free; announcements continue");
+        }
     };
     let setting = "spec.speakers.ports.metrics";
     let Some(listener) = runtime::http::bind_when_free(address, setting, &stop, in_use).await else { return };

@@ -37,14 +37,16 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    pub(crate) fn new(registry: &mut Registry) -> Self {
+    pub(crate) fn new(registry: &mut Registry, node: &str) -> Self {
         let watch = WatchMetrics::new(registry.sub_registry_with_prefix("k8s_client"));
         let speaker = registry.sub_registry_with_prefix("speaker");
         let (status, takeovers) = (StatusMetrics::new(speaker), Takeovers::new(speaker));
         let layer2 = Arc::new(Layer2Metrics::new(registry.sub_registry_with_prefix("layer2")));
         registry.register_collector(Box::new(Arc::clone(&layer2)));
         let membership = Arc::new(MembershipMetrics::new(registry.sub_registry_with_prefix("membership")));
-        Self { watch, status, takeovers, layer2, membership, bgp: bgp::Metrics::new(registry) }
+        // Alerts tell sessions apart by their node, and not every scrape configuration adds that label.
+        let bgp = bgp::Metrics::new(registry.sub_registry_with_label(("node".into(), node.to_owned().into())));
+        Self { watch, status, takeovers, layer2, membership, bgp }
     }
 }
 

@@ -13,6 +13,10 @@ use crate::address::status::announced::announced_condition;
 use crate::address::status::liveness::Liveness;
 use crate::address::{Announcements, ServiceKey};
 
+mod subject;
+
+pub use subject::{Subject, limited};
+
 /// The message for a node whose death Kubernetes has not noticed yet.
 pub const DECLARED_DEAD: &str = "the other speakers have declared it dead";
 
@@ -91,6 +95,12 @@ pub fn of_session(session: &SessionStatus) -> Option<Problem> {
     })
 }
 
+/// Whether a pool has no address left in one family. A draining pool offers none, and does not count as full.
+#[must_use]
+pub const fn is_full(assigned: i64, offered: i64, available: i64) -> bool {
+    assigned > 0 && offered > 0 && available == 0
+}
+
 /// The state of a Service that lbstack serves. Each Service is in exactly one, so their counts add up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceState {
@@ -143,3 +153,6 @@ fn of_announcement(service: &ServiceKey, shown: &ObservedStatus, announcements: 
             .map(|it| Problem::new(&it.reason, &it.message)),
     }
 }
+
+#[cfg(test)]
+mod tests;

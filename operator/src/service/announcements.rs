@@ -21,7 +21,7 @@ const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct AnnouncementTracker {
-    statuses: ByName<SpeakerStatus>,
+    pub(super) statuses: ByName<SpeakerStatus>,
     /// The nodes with a serving speaker pod.
     pub(super) serving: BTreeSet<String>,
     /// The active pools.

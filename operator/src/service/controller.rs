@@ -13,6 +13,7 @@ use crate::service::first_reports::{FirstReports, SUBNET_TIMEOUT};
 use crate::service::holdings::HoldingsPublisher;
 use crate::service::initial_sync::{InitialSync, Listing, Step};
 use crate::service::ledger::LedgerWriter;
+use crate::service::problems::ProblemPublisher;
 use crate::service::record::{Record, Records, Write};
 use crate::service::status::DesiredStatus;
 use crate::service::watch::WatchEvent;
@@ -50,6 +51,7 @@ pub(super) struct Controller {
     events: EventQueue,
     announcements: AnnouncementTracker,
     holdings: HoldingsPublisher,
+    problems: ProblemPublisher,
     /// The earliest time for the next scan of all Services, for announcements or for holdings.
     next_scan: Instant,
 }
@@ -78,6 +80,7 @@ impl Controller {
             events: EventQueue::new(context.clone()),
             announcements: AnnouncementTracker::default(),
             holdings: HoldingsPublisher::new(links.clone(), context.metrics.clone()),
+            problems: ProblemPublisher::new(context.metrics.clone()),
             next_scan: now,
             links,
         }
@@ -89,6 +92,7 @@ impl Controller {
         tracing::info!(number, pools, "allocating from the active configuration");
         self.sync.configuration = Some(number);
         self.allocator.configure(configuration);
+        self.problems.class.clone_from(&configuration.content.load_balancer_class);
         self.announcements.skips_probes = configuration.content.skips_probes;
         self.announcements.pools.clone_from(&configuration.content.pools);
         self.announcements.schedule(self.next_scan);
@@ -180,6 +184,7 @@ impl Controller {
         }
         record.version = version;
         record.observed = view.observed_status();
+        self.problems.schedule();
         if std::mem::replace(&mut record.probed_ports, view.probed_ports()) != record.probed_ports
             && record.announced.is_some()
         {
@@ -239,6 +244,7 @@ impl Controller {
     pub(super) fn wake_at(&self) -> Instant {
         let deadlines = [
             self.holdings.wake_at(),
+            self.problems.publish_at.0,
             self.announcements.scan_at.0,
             self.first_reports.wake_at(),
             self.sync.wake_at(Instant::now()),
@@ -265,7 +271,11 @@ impl Controller {
             self.throttle_scans(now);
         }
         if self.holdings.publish_if_due(&self.allocator, &self.announcements.current, &self.records, now) {
+            self.problems.schedule();
             self.throttle_scans(now);
+        }
+        if self.problems.publish_at.take_due(now) && self.sync.is_done() {
+            self.problems.publish(&self.allocator, &self.announcements, &self.records);
         }
     }
 

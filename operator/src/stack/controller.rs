@@ -19,6 +19,7 @@ use crds::condition::Reason;
 use crds::configuration::Configuration;
 use crds::names::object::{CONFIGURATION, SPEAKER};
 use crds::{LoadBalancerStackSpec, schema};
+use operator_core::problems::Subject;
 use operator_core::stack::children::custom_resources::CrdAction;
 use operator_core::stack::children::daemonset::OwnPod;
 use operator_core::stack::children::plan::StepName;
@@ -173,6 +174,8 @@ impl Controller {
             self.reporter.stack(&mut self.cache, stack, &outcome, now).await;
         } else {
             self.context.metrics.stack.set_conditions(&[]);
+            self.context.metrics.stack.set_warnings(&[]);
+            self.context.metrics.problems.of_stack.send_replace(vec![Subject::no_stack()]);
         }
         let is_proved = stack.is_none() || self.reporter.has_proved(outcome.active);
         self.reporter.objects(&mut self.cache, &outcome, is_proved, now).await;

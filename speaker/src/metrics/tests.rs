@@ -16,7 +16,7 @@ mod docs;
 #[test]
 fn generated_docs_list_every_metric() {
     let mut process = runtime::metrics::Metrics::new("speaker");
-    let metrics = Metrics::new(process.registry());
+    let metrics = Metrics::new(process.registry(), "a");
     let address: IpAddr = "192.0.2.1".parse().unwrap();
     let mut decision = Decision::nothing("a".into());
     let announced = Outcome::Announce { interfaces: ["eth0".into()].into(), off_subnet: false };
@@ -133,7 +133,7 @@ impl World {
     fn new() -> Self {
         let mut registry = Registry::default();
         let (decisions, decided) = watch::channel(Arc::new(Decision::nothing("a".into())));
-        let metrics = Metrics::new(&mut registry);
+        let metrics = Metrics::new(&mut registry, "a");
         register_announcements(&mut registry, decided, watch::channel(None).1);
         Self { registry, metrics, decisions }
     }
