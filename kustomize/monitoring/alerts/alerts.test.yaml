@@ -50,7 +50,8 @@ tests:
             exp_annotations:
               summary: The stack was refused, and the previous configuration stays active. `kubectl get lbs -A` shows the fix.
       - {eval_time: 8m, alertname: LbstackAddressNotAnnounced, exp_alerts: []}
-      - {eval_time: 8m, alertname: LbstackStackStalled, exp_alerts: []}
+      # A series that disappears may be a change of leader, so the alert stays for two more minutes.
+      - {eval_time: 9m, alertname: LbstackStackStalled, exp_alerts: []}
   - name: a warning that stays fires with its fix, and a short one does not
     interval: 1m
     input_series:
@@ -81,16 +82,109 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "No lbstack operator leads, or none is scraped. New Services get no address."}
-  - name: Services that fail their probes fire, and those that cannot be probed do not
+  - name: a Service that fails its probes fires, also through a pause of the probes, and one that cannot be probed does not
     interval: 1m
     input_series:
-      - {series: 'lbstack_services_reachable{status="False", reason="Refused"}', values: 2x5}
-      - {series: 'lbstack_services_reachable{status="False", reason="NoAnswer"}', values: 0x5}
-      - {series: 'lbstack_services_reachable{status="Unknown", reason="NotTCP"}', values: 1x5}
+      - {series: 'lbstack_problem{kind="UnreachableService", object="web/shop", reason="Refused"}', values: 1x5 stale 1x3 stale}
+      - {series: 'lbstack_services_reachable{status="Unknown", reason="NotTCP"}', values: 1x15}
     alert_rule_test:
-      - eval_time: 3m
+      - eval_time: 4m
         alertname: LbstackServiceUnreachable
         exp_alerts:
-          - exp_labels: {severity: warning, reason: Refused}
-            exp_annotations:
-              summary: "Services that are announced but fail their probes (Refused): 2. `lbstack status` names them."
+          - exp_labels: {severity: warning, service: web/shop, reason: Refused}
+            exp_annotations: {summary: "Service web/shop is announced but does not answer (Refused). `lbstack why` has the cause and the fix."}
+      - eval_time: 6m
+        alertname: LbstackServiceUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, service: web/shop, reason: Refused}
+            exp_annotations: {summary: "Service web/shop is announced but does not answer (Refused). `lbstack why` has the cause and the fix."}
+      - eval_time: 8m
+        alertname: LbstackServiceUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, service: web/shop, reason: Refused}
+            exp_annotations: {summary: "Service web/shop is announced but does not answer (Refused). `lbstack why` has the cause and the fix."}
+      - {eval_time: 13m, alertname: LbstackServiceUnreachable, exp_alerts: []}
+  - name: a new application that is ready within two minutes fires nothing
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_problem{kind="WaitingService", object="web/new", reason="NoEndpoints"}', values: 1 1 stale}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: LbstackServiceWaiting, exp_alerts: []}
+      - {eval_time: 4m, alertname: LbstackServiceWaiting, exp_alerts: []}
+  - name: alerts fire and stay while the leader changes every three minutes
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_problem{kind="WaitingService", object="web/ingress", reason="NoEndpoints", pod="one", service="scraped"}', values: 1 1 stale _ _ _ 1 1 stale}
+      - {series: 'lbstack_allocator_ipv4_addresses_total{pool="full", pod="one"}', values: 4 4 stale _ _ _ 4 4 stale}
+      - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="full", pod="one"}', values: 4 4 stale _ _ _ 4 4 stale}
+      - {series: 'lbstack_stack_condition{condition="Announced", pod="one"}', values: 0 0 stale _ _ _ 0 0 stale}
+      - {series: 'lbstack_stack_condition{condition="Stalled", pod="one"}', values: 1 1 stale _ _ _ 1 1 stale}
+      - {series: 'lbstack_operator_leading{pod="one"}', values: 1 1 0 0 0 0 1 1 0}
+      - {series: 'lbstack_problem{kind="WaitingService", object="web/ingress", reason="NoEndpoints", pod="two", service="scraped"}', values: _ _ _ 1 1 stale _ _ _ 1 1 stale}
+      - {series: 'lbstack_allocator_ipv4_addresses_total{pool="full", pod="two"}', values: _ _ _ 4 4 stale _ _ _ 4 4 stale}
+      - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="full", pod="two"}', values: _ _ _ 4 4 stale _ _ _ 4 4 stale}
+      - {series: 'lbstack_stack_condition{condition="Announced", pod="two"}', values: _ _ _ 0 0 stale _ _ _ 0 0 stale}
+      - {series: 'lbstack_stack_condition{condition="Stalled", pod="two"}', values: _ _ _ 1 1 stale _ _ _ 1 1 stale}
+      - {series: 'lbstack_operator_leading{pod="two"}', values: 0 0 0 1 1 0 0 0 0 1 1 0}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: LbstackServiceWaiting
+        exp_alerts:
+          - exp_labels: {severity: warning, service: web/ingress, reason: NoEndpoints}
+            exp_annotations: {summary: "Service web/ingress lacks an address or is not announced (NoEndpoints). `lbstack why` has the cause and the fix."}
+      - eval_time: 11m
+        alertname: LbstackPoolNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: full}
+            exp_annotations: {summary: "Pool full is 100% full. Add addresses to it."}
+      - eval_time: 11m
+        alertname: LbstackAddressNotAnnounced
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "No node announces an address that a Service holds. The stack's condition Announced names it and the fix."}
+      - eval_time: 11m
+        alertname: LbstackStackStalled
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The stack was refused, and the previous configuration stays active. `kubectl get lbs -A` shows the fix."}
+      - {eval_time: 11m, alertname: LbstackLeaderFlapping, exp_alerts: []}
+      - eval_time: 13m
+        alertname: LbstackLeaderFlapping
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The lbstack operator keeps losing its Lease. Check the latency of the API server."}
+  - name: each problem of a node fires one alert, which names that node and not the operator's
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_problem{kind="Node", object="c", reason="NodeDown", node="a"}', values: 1x6}
+      - {series: 'lbstack_problem{kind="Node", object="b", reason="SpeakersNotReady", node="a"}', values: 1x6}
+      - {series: 'lbstack_stack_warning{reason="NodeDown", fix="repair it", node="a"}', values: 1x6}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: LbstackDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, node: c, reason: NodeDown, fix: repair it}
+            exp_annotations: {summary: "Traffic is at risk (NodeDown on node c). `lbstack status` has the details. Fix: repair it."}
+      - eval_time: 5m
+        alertname: LbstackNodeProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, node: b, reason: SpeakersNotReady}
+            exp_annotations: {summary: "The speaker of node b has a problem (SpeakersNotReady). `lbstack status` has the details."}
+  - name: other conditions fire later, a suspended stack is a notice, and a long rollout fires nothing
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_problem{kind="Stack", object="Ready", reason="NoStack"}', values: 1x20}
+      - {series: 'lbstack_problem{kind="Stack", object="Suspended", reason="Suspended"}', values: 1x60}
+      - {series: 'lbstack_problem{kind="Stack", object="Ready", reason="Progressing"}', values: 1x40 stale}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: LbstackStackProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, condition: Ready, reason: NoStack}
+            exp_annotations: {summary: "The stack's condition Ready reports NoStack. `lbstack status` has the details."}
+      - {eval_time: 40m, alertname: LbstackStackNotice, exp_alerts: []}
+      - eval_time: 60m
+        alertname: LbstackStackNotice
+        exp_alerts:
+          - exp_labels: {severity: info, condition: Suspended, reason: Suspended}
+            exp_annotations: {summary: "The stack's condition Suspended has reported Suspended for an hour."}
