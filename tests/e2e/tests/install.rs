@@ -13,7 +13,7 @@ mod manifests_to_chart;
 pub(crate) mod manual;
 mod metallb;
 mod mistake;
-mod monitoring;
+pub(crate) mod monitoring;
 mod quick_start;
 mod release;
 mod terraform;

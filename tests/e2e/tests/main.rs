@@ -10,11 +10,13 @@ mod cilium;
 mod conformance;
 mod fitness;
 mod hosts;
+mod ingress;
 mod install;
 mod lab;
 mod large;
 mod layer2;
 mod node_rules;
+mod quiet;
 mod reachability;
 mod reconfiguration;
 mod single_node;
@@ -29,11 +31,14 @@ fn main() {
         conformance::SUITE,
         fitness::SUITE,
         hosts::SUITE,
+        ingress::SUITE,
         install::SUITE,
+        install::monitoring::alerts::SUITE,
         lab::SUITE,
         large::SUITE,
         layer2::SUITE,
         node_rules::SUITE,
+        quiet::SUITE,
         reachability::SUITE,
         reconfiguration::SUITE,
         single_node::SUITE,

@@ -10,6 +10,9 @@ use e2e::wait::until;
 use crate::install::cluster;
 use crate::install::release::shipped;
 
+pub(crate) mod alerts;
+mod prometheus;
+
 /// Waits until the pods export every metric that a query names. The stack must have a BGP session with BFD.
 pub(crate) fn queries_name_exported_metrics(lab: &Lab) -> Result<()> {
     let queries = shipped("kustomize/monitoring/dashboard/dashboard.json")?
@@ -18,7 +21,7 @@ pub(crate) fn queries_name_exported_metrics(lab: &Lab) -> Result<()> {
     let wanted: BTreeSet<_> =
         words.filter(|word| word.starts_with("lbstack_") || word.starts_with("process_")).collect();
     ensure!(wanted.len() > 10, "only {wanted:?}");
-    // The count of waiting Services has no series until one waits.
+    // A waiting Service gives the metric of problems a series.
     let mut waiting = workload::service(cluster::APPS, "waiting");
     waiting["spec"]["loadBalancerIP"] = "203.0.113.1".into();
     lab.apply(&waiting.to_string())?;
