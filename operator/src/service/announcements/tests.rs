@@ -20,7 +20,7 @@ fn only_speakers_with_a_serving_pod_count() {
             .unwrap()
             .message
     };
-    assert_eq!(message(&mut tracker), "192.0.2.1 is withheld: NoSpeaker: no speaker is alive");
+    assert_eq!(message(&mut tracker), "192.0.2.1 is withheld: no speaker is alive");
     let endpoint = |node: &str, conditions: Value| json!({"addresses": ["192.0.2.11"], "nodeName": node, "conditions": conditions});
     tracker.serving = serving(json!([
         endpoint("a", json!({"ready": true})),
@@ -34,5 +34,5 @@ fn only_speakers_with_a_serving_pod_count() {
     assert_eq!(message(&mut tracker), "announcing 192.0.2.1 from node b with protocol layer2");
     tracker.set_speaker("b".to_owned(), None);
     tracker.serving.clear();
-    assert_eq!(message(&mut tracker), "192.0.2.1 is withheld: NoSpeaker: no speaker is alive");
+    assert_eq!(message(&mut tracker), "192.0.2.1 is withheld: no speaker is alive");
 }

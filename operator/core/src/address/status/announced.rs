@@ -283,8 +283,8 @@ impl<'a> Outcomes<'a> {
         self.0.iter().any(is_shared) || self.failure().is_some_and(is_gap)
     }
 
-    /// One sentence for each protocol.
-    fn describe(&self, address: IpAddr) -> impl Iterator<Item = String> {
+    /// One sentence for each protocol. `shown` is the reason of the condition.
+    fn describe(&self, address: IpAddr, shown: Option<&str>) -> impl Iterator<Item = String> {
         self.0.iter().map(move |(protocol, outcome)| match outcome {
             Outcome::By(nodes) => {
                 format!("announcing {address} from {} with protocol {}", name(nodes), protocol.as_str())
@@ -293,10 +293,21 @@ impl<'a> Outcomes<'a> {
             Outcome::Withheld { reason, message } => {
                 let from =
                     if self.0.len() > 1 { format!(" from protocol {}", protocol.as_str()) } else { String::new() };
-                let separator = if message.is_empty() { "" } else { ": " };
-                format!("{address} is withheld{from}: {reason}{separator}{message}")
+                format!("{address} is withheld{from}: {}", cause(reason, message, shown))
             }
         })
+    }
+}
+
+/// Leaves out a reason that the condition has already, because events and commands print that before the message.
+fn cause(reason: &str, message: &str, shown: Option<&str>) -> String {
+    match message {
+        "" => AnnouncementReason::parse(reason)
+            .filter(|_| shown == Some(reason))
+            .map_or(reason, |it| it.meaning())
+            .to_owned(),
+        _ if shown == Some(reason) => message.to_owned(),
+        _ => format!("{reason}: {message}"),
     }
 }
 
@@ -378,14 +389,15 @@ pub fn announced_condition(
     let reported: Vec<_> = reported.collect::<Option<_>>()?;
     let (mut first_withheld, mut is_handover, mut parts) = (None, false, Vec::new());
     for (address, outcomes) in &reported {
-        parts.extend(outcomes.describe(*address));
+        parts.extend(outcomes.describe(*address, first_withheld.or(outcomes.failure())));
         let (mut failure, mut void) = (outcomes.failure(), None);
         if failure.is_some() {
             void = announcements.describe_void(*address);
         } else if let Some((reason, message)) = announcements.unserved(service, *address) {
             let fix = AnnouncementReason::parse(reason).and_then(AnnouncementReason::fix);
             let fix = fix.map(|fix| format!(": {fix}")).unwrap_or_default();
-            parts.push(format!("this Service gets no traffic on {address}: {reason}: {message}{fix}"));
+            let cause = cause(reason, message, first_withheld.or(Some(reason)));
+            parts.push(format!("this Service gets no traffic on {address}: {cause}{fix}"));
             failure = Some(reason);
         }
         first_withheld = first_withheld.or(failure);

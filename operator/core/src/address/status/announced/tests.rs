@@ -36,10 +36,7 @@ fn a_condition_names_the_node_that_announces_or_why_nobody_does() {
     assert_eq!(announced.message, "announcing 192.0.2.1 from node a with protocol layer2");
     let withheld = condition_of(&[ip("192.0.2.1"), ip("192.0.2.2")]);
     assert_eq!((withheld.announced, withheld.reason.as_str()), (false, "NoEndpoints"));
-    assert_eq!(
-        withheld.message,
-        "announcing 192.0.2.1 from node a with protocol layer2; 192.0.2.2 is withheld: NoEndpoints: why"
-    );
+    assert_eq!(withheld.message, "announcing 192.0.2.1 from node a with protocol layer2; 192.0.2.2 is withheld: why");
     assert_eq!(condition_of(&[ip("192.0.2.3")]).reason, "NotYetAnnounced");
     assert_eq!(announced_condition(&all, &[]), None);
 }
@@ -128,7 +125,10 @@ fn an_address_that_every_node_announces_with_bgp_counts_once_and_is_no_handover(
 fn a_missing_session_is_the_reason_when_a_node_would_announce() {
     let withheld = |reason| with_groups(terms(&[], &[]), &[(Protocol::Bgp, Some(reason), "192.0.2.1")]);
     let statuses = [&withheld("NoLocalEndpoints"), &withheld("NoSession")];
-    assert_eq!(condition(&statuses, "192.0.2.1").unwrap().message, "192.0.2.1 is withheld: NoSession");
+    assert_eq!(
+        condition(&statuses, "192.0.2.1").unwrap().message,
+        "192.0.2.1 is withheld: no BGP session that would carry the route is established"
+    );
 }
 
 #[test]
