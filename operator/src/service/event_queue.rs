@@ -21,6 +21,8 @@ const MAX_QUEUED: usize = 100_000;
 /// The delay for warnings that are normal during a first install. A first stack becomes active, and its speakers start,
 /// in less time.
 const INSTALL_DELAY: Duration = Duration::from_secs(15);
+/// How long the pods of a new Service may take to pull their images and become ready.
+pub(super) const START_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How often a waiting Service gets its warning again.
 pub(super) const REMINDER_PERIOD: Duration = Duration::from_secs(45 * 60);
 /// How often the Services are scanned for due reminders.
@@ -35,7 +37,7 @@ pub(super) struct Queued {
 pub(super) struct EventQueue {
     context: Context,
     pub(super) ready: VecDeque<Queued>,
-    /// Warnings that wait out [`INSTALL_DELAY`], earliest first.
+    /// Warnings that wait out [`INSTALL_DELAY`] or [`START_DELAY`], earliest first.
     delayed: VecDeque<(Instant, Queued)>,
     flush_at: Wake,
     remind_at: Instant,
@@ -50,14 +52,21 @@ impl EventQueue {
     pub(super) fn push(&mut self, key: &ServiceKey, uid: &str, events: Vec<ServiceEvent>) {
         let now = Instant::now();
         for event in events {
-            let queued = Queued { key: key.clone(), uid: uid.to_owned(), event };
-            if queued.event.is_normal_during_install() {
-                self.delayed.push_back((now + INSTALL_DELAY, queued));
+            let queued = |event| Queued { key: key.clone(), uid: uid.to_owned(), event };
+            if let Some(warning) = event.warning_if_it_lasts() {
+                self.delay(now + START_DELAY, queued(warning));
+            }
+            if event.is_normal_during_install() {
+                self.delay(now + INSTALL_DELAY, queued(event));
             } else {
-                self.ready.push_back(queued);
+                self.ready.push_back(queued(event));
             }
         }
         self.flush_at.at(now + FLUSH_DELAY);
+    }
+
+    fn delay(&mut self, until: Instant, queued: Queued) {
+        self.delayed.insert(self.delayed.partition_point(|(at, _)| *at <= until), (until, queued));
     }
 
     pub(super) fn wake_at(&self) -> Instant {

@@ -5,7 +5,7 @@
 use crate::context::Context;
 use crate::events::reference;
 use crate::service::status::Change;
-use crds::announcement::AnnouncementReason;
+use crds::announcement::{AnnouncementReason, Severity};
 use crds::condition::{AllocatedReason, ConditionType, WaitingReason};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -17,6 +17,8 @@ use std::net::IpAddr;
 
 /// The action of events about address allocation.
 const ALLOCATE: &str = "Allocate";
+/// The action of events about announcements.
+const ANNOUNCE: &str = "Announce";
 /// Reason: the Service's class is no longer served, so no node announces the address in its status.
 const NOT_SERVED: &str = "NotServed";
 /// Reason: the Service left an address to an older holder, or to a partner that it may no longer share it with.
@@ -74,12 +76,15 @@ pub(crate) fn for_change(
 
 /// Reports which node announces the address, or why none does. `is_new` means that this change sets the addresses.
 fn announced(condition: &Condition, is_new: bool, before: &ObservedStatus) -> Option<ServiceEvent> {
-    let event = |severity, reason: &str| ServiceEvent::new(severity, reason, "Announce", &condition.message);
+    let event = |severity, reason: &str| ServiceEvent::new(severity, reason, ANNOUNCE, &condition.message);
     if condition.status != "True" {
         // It is normal that a new address is not announced yet. An announcement that stops deserves a warning.
         let was_announced = before.announced.as_ref().is_some_and(|known| known.status == "True");
-        let is_notable = condition.reason != AnnouncementReason::NotYetAnnounced.as_str() || (was_announced && !is_new);
-        return is_notable.then(|| event(EventType::Warning, &condition.reason));
+        let has_stopped = was_announced && !is_new;
+        let is_notable = has_stopped || condition.reason != AnnouncementReason::NotYetAnnounced.as_str();
+        let is_normal = !was_announced && Severity::of(&condition.reason) == Severity::Info;
+        return is_notable
+            .then(|| event(if is_normal { EventType::Normal } else { EventType::Warning }, &condition.reason));
     }
     if condition.reason != AnnouncementReason::Announced.as_str() {
         return Some(event(EventType::Warning, &condition.reason));
@@ -138,8 +143,16 @@ impl ServiceEvent {
             WaitingReason::WaitingForSpeakers.as_str(),
             AnnouncementReason::NoSpeaker.as_str(),
             AnnouncementReason::SpeakerNotAlive.as_str(),
+            AnnouncementReason::NoSession.as_str(),
         ];
         self.severity == EventType::Warning && starts.contains(&self.reason.as_str())
+    }
+
+    /// The warning for a state that is normal only while an application starts, such as a lack of ready pods.
+    pub(crate) fn warning_if_it_lasts(&self) -> Option<Self> {
+        let reason = AnnouncementReason::parse(&self.reason).filter(|_| self.action == ANNOUNCE)?;
+        let should_end = self.severity == EventType::Normal && reason != AnnouncementReason::PoolSilenced;
+        should_end.then(|| Self { severity: EventType::Warning, ..self.clone() })
     }
 
     /// Whether the event explains why a Service does not get what it requests.

@@ -73,9 +73,14 @@ fn a_new_announcing_node_and_a_withheld_address_emit_events() {
     let good = condition(true, "Announced", "announcing 192.0.2.1 from node b");
     let expected = one(EventType::Normal, "Announcing", "announcing 192.0.2.1 from node b");
     assert_eq!(events(&keep("192.0.2.1"), Some(&good), &before), [expected]);
-    let bad = condition(false, "NoEndpoints", "192.0.2.1 is withheld: NoEndpoints");
-    let expected = one(EventType::Warning, "NoEndpoints", "192.0.2.1 is withheld: NoEndpoints");
-    assert_eq!(events(&keep("192.0.2.1"), Some(&bad), &before), [expected]);
+    let bad = condition(false, "NoEndpoints", "192.0.2.1 is withheld");
+    let expected = |severity| [one(severity, "NoEndpoints", &bad.message)];
+    assert_eq!(events(&keep("192.0.2.1"), Some(&bad), &before), expected(EventType::Normal));
+    let change = DesiredStatus::of(&keep("192.0.2.1"), Some(&good), &before).change(&before, Timestamp::UNIX_EPOCH);
+    let served = ObservedStatus { announced: change.unwrap().set.pop(), ..before.clone() };
+    assert_eq!(events(&keep("192.0.2.1"), Some(&bad), &served), expected(EventType::Warning));
+    let in_use = condition(false, "AddressInUse", "x");
+    assert_eq!(events(&keep("192.0.2.1"), Some(&in_use), &before), [one(EventType::Warning, "AddressInUse", "x")]);
     let pending = condition(false, "NotYetAnnounced", "x");
     assert_eq!(events(&keep("192.0.2.1"), Some(&pending), &before), []);
 }

@@ -1,7 +1,7 @@
 //! Tests for the timing of events.
 
 use super::*;
-use crate::service::event_queue::REMINDER_PERIOD;
+use crate::service::event_queue::{REMINDER_PERIOD, START_DELAY};
 use crate::service::events::ServiceEvent;
 use kube::runtime::events::EventType;
 
@@ -193,5 +193,27 @@ async fn a_misspelt_annotation_gets_one_warning_also_across_a_restart() {
         world.run().await;
         assert_eq!(world.events("a"), ["IPAllocated", "RequestIgnored"]);
         world = world.restart();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_service_gets_a_second_event_only_if_its_pods_never_start() {
+    for (reason, starts, count) in [("NoEndpoints", true, 1), ("NoEndpoints", false, 2), ("PoolSilenced", false, 1)] {
+        let mut world = World::start(Fence::held_for_tests());
+        world.create("a", "");
+        world.sync();
+        world.speak("node-b", &[]);
+        world.report("node-b", json!({"withheld": [{"address": "192.0.2.0", "reason": reason}]}));
+        for _ in 0..10 {
+            world.run().await;
+        }
+        assert_eq!(world.events("a"), ["IPAllocated", reason]);
+        if starts {
+            world.speak("node-b", &["192.0.2.0"]);
+            world.run().await;
+        }
+        sleep(START_DELAY).await;
+        world.run().await;
+        assert_eq!(world.events("a").iter().filter(|it| *it == reason).count(), count, "{reason}");
     }
 }
