@@ -61,10 +61,12 @@ spec:
             - {name: http, containerPort: 8080, protocol: TCP}
           readinessProbe:
             httpGet: {path: /readyz, port: http}
+            initialDelaySeconds: 2
             periodSeconds: 2
             timeoutSeconds: 3
           livenessProbe:
             httpGet: {path: /healthz, port: http}
+            initialDelaySeconds: 2
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6

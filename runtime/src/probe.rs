@@ -10,7 +10,8 @@ use std::{
     io::{self, BufRead, BufReader, Write},
     os::unix::net::UnixStream,
     path::{Path, PathBuf},
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 use tokio::{
@@ -24,6 +25,11 @@ use crate::health::Health;
 
 /// How long each side waits for the other. The kubelet's timeout should be one second longer.
 pub const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a healthy process may take to become ready. The timeout of the startup probe must be longer.
+pub const STARTUP: Duration = Duration::from_secs(10);
+/// How often [`ask_after_startup`] asks.
+const POLL_PERIOD: Duration = Duration::from_millis(100);
 
 /// The kind of probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -116,6 +122,25 @@ pub async fn serve(listener: UnixListener, health: Health, stop: CancellationTok
 /// Fails if the server does not respond.
 pub fn ask(path: &Path, check: Check) -> Result<Answer, ProbeError> {
     exchange(path, check).map_err(|source| ProbeError::Ask { path: path.to_owned(), source })
+}
+
+/// Like [`ask`], but waits for a process that is starting, because the kubelet emits a Warning event for each failed probe.
+///
+/// It waits for [`TIMEOUT`] if nothing listens yet, and for readiness until the socket is as old as [`STARTUP`].
+///
+/// # Errors
+/// Fails if the server does not respond.
+pub fn ask_after_startup(path: &Path, check: Check) -> Result<Answer, ProbeError> {
+    let began = Instant::now();
+    let age = || fs::metadata(path).ok()?.modified().ok()?.elapsed().ok();
+    loop {
+        match (check, ask(path, check)) {
+            (Check::Ready, Err(_)) if began.elapsed() < TIMEOUT => {}
+            (Check::Ready, Ok(Answer::No(_))) if age().is_some_and(|age| age < STARTUP) => {}
+            (_, answer) => return answer,
+        }
+        thread::sleep(POLL_PERIOD);
+    }
 }
 
 fn exchange(path: &Path, check: Check) -> io::Result<Answer> {

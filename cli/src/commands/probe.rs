@@ -16,7 +16,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    match probe::ask(&args.socket, args.question)? {
+    match probe::ask_after_startup(&args.socket, args.question)? {
         Answer::Yes => Ok(ExitCode::SUCCESS),
         Answer::No(why) => {
             eprintln!("not {}: {why}", args.question.as_str());

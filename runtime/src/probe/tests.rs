@@ -7,7 +7,7 @@ use std::{
 
 use tokio_util::sync::CancellationToken;
 
-use super::{Answer, Check, ProbeError, ask, listen, serve};
+use super::{Answer, Check, ProbeError, ask, ask_after_startup, listen, serve};
 use crate::health::{Health, Readiness};
 
 #[tokio::test]
@@ -18,6 +18,30 @@ async fn ready_is_refused_with_the_missing_parts_until_they_are_set() {
     assert_eq!(asked(&socket.0, Check::Ready).await.unwrap(), Answer::No("waiting for watches".into()));
     watches.set();
     assert_eq!(asked(&socket.0, Check::Ready).await.unwrap(), Answer::Yes);
+}
+
+#[tokio::test]
+async fn probe_waits_for_a_starting_process_but_not_for_a_stuck_one() {
+    let socket = Socket::new("starting");
+    let probe = || {
+        let path = socket.0.clone();
+        tokio::task::spawn_blocking(move || ask_after_startup(&path, Check::Ready).unwrap())
+    };
+    let start = || {
+        let (readiness, [watches]) = Readiness::of(["watches"]);
+        tokio::spawn(serve(listen(&socket.0).unwrap(), Health::new(readiness), CancellationToken::new()));
+        watches
+    };
+    let early = probe();
+    tokio::time::sleep(Duration::from_millis(50)).await;
+    let watches = start();
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    watches.set();
+    assert_eq!(early.await.unwrap(), Answer::Yes);
+
+    let _stuck = start();
+    assert!(process::Command::new("touch").args(["-t", "200001010000"]).arg(&socket.0).status().unwrap().success());
+    assert_eq!(probe().await.unwrap(), Answer::No("waiting for watches".into()));
 }
 
 #[tokio::test]

@@ -179,6 +179,8 @@ fn container(spec: &SpeakersSpec, own: &OwnPod) -> Value {
         "readinessProbe": probe("ready", 10, 2),
         "livenessProbe": probe("live", 30, 2),
     });
+    // The command waits up to 12 s for a speaker that is starting, so that a healthy start fails no probe.
+    container["startupProbe"]["timeoutSeconds"] = json!(15);
     if let Some(policy) = own.pull_policy.as_ref().filter(|_| spec.image.is_none()) {
         container["imagePullPolicy"] = json!(policy);
     }
