@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "an unreadable file fails the test")]
 
+#[path = "docs/log_format.rs"]
+mod log_format;
 #[path = "docs/reference.rs"]
 mod reference;
 #[path = "support/files.rs"]

@@ -4,6 +4,7 @@
 //! or the API server rejects it, and shutdown waits for the queue only briefly.
 
 use crate::leader::Fence;
+use api_client::error::chain;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Resource;
 use kube::runtime::events::{Event, EventType, Recorder as KubeRecorder, Reporter};
@@ -149,7 +150,7 @@ async fn write(
         };
         let lost: String = match response {
             Ok(Ok(())) => continue,
-            Ok(Err(error)) => error.to_string(),
+            Ok(Err(error)) => chain(&error),
             Err(error) => error.to_string(),
         };
         dropped.inc();

@@ -15,6 +15,7 @@ use crate::leader::election::{Election, Step};
 use crate::log_limit::LogLimit;
 use crate::version::is_newer;
 use anyhow::{Context as _, bail, ensure};
+use api_client::error::chain;
 use crds::names::object::OPERATOR_LEASE;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
@@ -94,7 +95,7 @@ impl Leader {
                 Some(Ok(Role::Leading)) => return Ok(()),
                 Some(Ok(Role::Waiting | Role::Rewound)) | None => {}
                 Some(Err(error)) if log_limit.allows() => {
-                    tracing::warn!(error = format!("{error:#}"), "cannot read or claim the lease; retrying");
+                    tracing::warn!(error = chain(error.as_ref()), "cannot read or claim the lease; retrying");
                 }
                 Some(Err(_)) => {}
             }
@@ -141,7 +142,7 @@ impl Leader {
                     bail!("the lease {OPERATOR_LEASE} is older than it was: the API server was restored from a backup");
                 }
                 Err(error) => {
-                    tracing::warn!(error = format!("{error:#}"), "cannot renew the lease; retrying");
+                    tracing::warn!(error = chain(error.as_ref()), "cannot renew the lease; retrying");
                     RETRY_PERIOD
                 }
             };
@@ -156,7 +157,7 @@ impl Leader {
         self.fence.drop_now();
         match timeout(RELEASE_TIMEOUT, self.clear_holder()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::info!(%error, "cannot release the lease; leaving it to expire"),
+            Ok(Err(error)) => tracing::info!(error = chain(&error), "cannot release the lease; leaving it to expire"),
             Err(_) => tracing::info!("releasing the lease timed out; leaving it to expire"),
         }
     }

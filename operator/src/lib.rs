@@ -31,6 +31,7 @@ pub use preconditions::ensure_supported;
 
 use crate::context::Context;
 use crate::leader::Fence;
+use api_client::error::chain;
 use runtime::health::{Health, Readiness};
 use runtime::{http, signals, telemetry};
 use std::sync::Arc;
@@ -75,7 +76,7 @@ async fn work(args: Args, pod_name: Option<String>, stop: &CancellationToken) ->
     stop.cancel();
     let _ = server.await;
     if let Err(error) = &outcome {
-        tracing::error!(error = format!("{error:#}"), "the operator is exiting");
+        tracing::error!(error = chain(error.as_ref()), "the operator is exiting");
     }
     outcome
 }

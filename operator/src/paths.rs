@@ -8,6 +8,7 @@ use crate::context::{Context, Links};
 use crate::events::reference;
 use crate::wake::Wake;
 use crate::watch::{Slim, Stores, config, events};
+use api_client::error::chain;
 use crds::announcement::AnnouncementReason;
 use crds::configuration::TakenOut;
 use crds::names::field_manager;
@@ -69,7 +70,10 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
         }
         wake.at(paths.poll_timeout().map(Instant::from_std));
         if let Err(error) = store(&context, stored, paths.taken_out()).await {
-            tracing::warn!(%error, "cannot write {TAKEN_OUT_KEY} in ConfigMap {CONFIGURATION}; retrying");
+            tracing::warn!(
+                error = chain(error.as_ref()),
+                "cannot write {TAKEN_OUT_KEY} in ConfigMap {CONFIGURATION}; retrying"
+            );
             context.shutdown.run_until_cancelled(sleep(RETRY)).await;
             wake.at(Instant::now());
         }

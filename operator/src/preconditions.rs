@@ -99,7 +99,7 @@ pub(crate) async fn stack_crd(client: &kube::Client) {
             // The stack controller reports missing permissions.
             Err(kube::Error::Api(status)) if status.code == 403 => return,
             Err(error) if log_limit.allows() => {
-                tracing::warn!(%error, "cannot read CustomResourceDefinition {name}; retrying");
+                tracing::warn!(error = chain(&error), "cannot read CustomResourceDefinition {name}; retrying");
             }
             Err(_) => {}
         }

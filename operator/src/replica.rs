@@ -9,6 +9,7 @@ use crate::leader::{Fence, Leader};
 use crate::watch::Stores;
 use crate::{connect, dead_pods, paths, preconditions, service, shutdown, speakers, stack};
 use anyhow::anyhow;
+use api_client::error::chain;
 use runtime::health::Part;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -87,7 +88,7 @@ impl Replica {
             // Releasing the Lease while a write may still take effect would let two replicas write.
             Ok(()) if have_writes_ended => leader.release().await,
             Ok(()) => {}
-            Err(error) => tracing::warn!(%error, "lost the lease; standing for election again"),
+            Err(error) => tracing::warn!(error = chain(error.as_ref()), "lost the lease; standing for election again"),
         }
         Ok(())
     }

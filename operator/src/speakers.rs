@@ -6,6 +6,7 @@
 use crate::context::Context;
 use crate::watch::Stores;
 use anyhow::Context as _;
+use api_client::error::chain;
 use crds::names::{field_manager, label};
 use crds::{Speaker, SpeakerSpec};
 use futures::StreamExt as _;
@@ -43,7 +44,7 @@ pub(crate) async fn run(context: Context, stores: Stores) -> anyhow::Result<()> 
                 next = Instant::now() + match ensure(&context, &known).await {
                     Ok(()) => RESYNC,
                     Err(error) => {
-                        tracing::debug!(error = format!("{error:#}"), "cannot create Speakers yet; retrying");
+                        tracing::debug!(error = chain(error.as_ref()), "cannot create Speakers yet; retrying");
                         RETRY
                     }
                 };

@@ -109,22 +109,19 @@ fn without_ipv6(address: SocketAddr, error: &io::Error) -> Option<SocketAddr> {
 
 /// Opens the port as soon as it is free. During a rollout on the host network, the old pod still holds it.
 ///
-/// Retries every second and passes only the first failure to `on_error`. Returns `None` if `stop` is cancelled first.
+/// Retries every second and passes each failure to `on_error`. Returns `None` if `stop` is cancelled first.
 pub async fn bind_when_free(
     address: SocketAddr,
     setting: &str,
     stop: &CancellationToken,
-    on_error: impl FnOnce(BindError),
+    mut on_error: impl FnMut(BindError),
 ) -> Option<TcpListener> {
-    match bind(address, setting).await {
-        Ok(listener) => return Some(listener),
-        Err(error) => on_error(error),
-    }
     loop {
-        tokio::select! { () = stop.cancelled() => return None, () = time::sleep(RETRY) => {} }
-        if let Ok(listener) = bind(address, setting).await {
-            return Some(listener);
+        match bind(address, setting).await {
+            Ok(listener) => return Some(listener),
+            Err(error) => on_error(error),
         }
+        tokio::select! { () = stop.cancelled() => return None, () = time::sleep(RETRY) => {} }
     }
 }
 

@@ -41,7 +41,7 @@ pub const TRACED: &str = "lbstack::traced";
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Turns off the Kubernetes client's logs by default, because the caller of a failed request logs the error itself.
-const QUIET: &str = "kube_client::client=off";
+const QUIET: &str = "kube_client::client=off,kube_runtime::watcher=off";
 
 /// The log format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

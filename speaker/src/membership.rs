@@ -133,7 +133,7 @@ impl Driver {
         let (port, listener, alarm) = self.open().await;
         let keys = keyring.ids().collect();
         let mut membership = Membership::new(self.start_parameters(previous), keyring, now());
-        tracing::info!(port = self.port, ?previous, "membership started");
+        tracing::info!(port = self.port, previous_incarnation = previous.map(|it| it.0), "membership started");
         let input = self.wait_until_needed().await;
         self.apply(&input, &mut membership);
         let mut running = Running {
@@ -396,7 +396,7 @@ impl Running<'_> {
             if stalled {
                 tracing::warn!("announcer stalled; pausing heartbeats");
             } else {
-                tracing::warn!("announcer recovered");
+                tracing::info!("announcer recovered");
             }
             self.stalled = stalled;
             self.membership.handle_stall(stalled, now());

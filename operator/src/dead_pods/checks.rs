@@ -18,7 +18,7 @@ pub(super) async fn run(client: &Client, mut checks: Checks, controls: Option<Pr
     for (resource, check) in permissions {
         match api::may_patch(client, resource).await {
             Ok(is_permitted) => *check = Some(is_permitted),
-            Err(error) => tracing::debug!(?resource, %error, "cannot check a permission; retrying"),
+            Err(error) => tracing::debug!(resource = resource[1], %error, "cannot check a permission; retrying"),
         }
     }
     if let Some(controls) = controls.filter(|_| checks.reaches_kubelets != Some(true)) {

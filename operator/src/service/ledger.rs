@@ -7,6 +7,7 @@
 
 use crate::context::Context;
 use crate::wake::Wake;
+use api_client::error::chain;
 use crds::names::{field_manager, label, object};
 use crds::schema;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -115,7 +116,7 @@ pub(crate) async fn read(context: Context) -> Ledger {
                 return ledger;
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot read ConfigMap {}; retrying", object::LEDGER);
+                tracing::warn!(error = chain(&error), "cannot read ConfigMap {}; retrying", object::LEDGER);
                 sleep(WRITE_INTERVAL).await;
             }
         }
@@ -166,7 +167,7 @@ async fn patch(context: &Context, params: &PatchParams, patch: &Patch<Value>) ->
     let api: Api<ConfigMap> = Api::namespaced(context.client.clone(), &context.namespace);
     // The ledger records earlier changes, so it may still be written during shutdown.
     let sent = context.fence.report(api.patch(object::LEDGER, params, patch)).await;
-    sent.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    sent.map_err(|error| error.to_string())?.map_err(|error| chain(&error))
 }
 
 fn object_of(data: &Data, owner: &OwnerReference) -> Value {

@@ -7,6 +7,7 @@
 use crate::context::Context;
 use crate::watch::Stores;
 use anyhow::Context as _;
+use api_client::error::chain;
 use crds::condition::{self, ConditionType, Reason};
 use crds::names::field_manager;
 use crds::{Speaker, SpeakerStatus};
@@ -38,7 +39,7 @@ pub(crate) async fn run(context: Context, stores: Stores) -> anyhow::Result<()> 
             () = sleep_until(check_at) => {
                 let result = mark_speakers(&context, &serving).await;
                 if let Err(error) = &result {
-                    tracing::debug!(error = format!("{error:#}"), "cannot mark Speakers as not ready; retrying");
+                    tracing::debug!(error = chain(error.as_ref()), "cannot mark Speakers as not ready; retrying");
                 }
                 check_at = result.is_err().then(|| Instant::now() + DEBOUNCE);
             }

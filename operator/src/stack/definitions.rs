@@ -117,7 +117,11 @@ impl Definitions {
         let (written, action) = match action {
             CrdAction::Apply => (writer.apply(child).await?, CrdAction::Keep),
             CrdAction::Foreign { owner, current, give_up: true } => {
-                tracing::info!(definition = child.id.name, ?owner, "another tool manages this CRD; releasing it");
+                tracing::info!(
+                    definition = child.id.name,
+                    owner = owner.as_deref(),
+                    "another tool manages this CRD; releasing it"
+                );
                 let foreign_action = CrdAction::Foreign { owner: owner.clone(), current: *current, give_up: false };
                 (writer.give_up(&child.id).await?, foreign_action)
             }

@@ -1,5 +1,6 @@
 //! Reads from Flux which commit the stack came from. Flux is optional, and nothing depends on the result.
 
+use api_client::error::chain;
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use operator_core::stack::status::source::{FluxOwner, flux_owner};
@@ -32,7 +33,12 @@ async fn get(client: &kube::Client, owner: &FluxOwner) -> Option<Value> {
     match timeout(TIMEOUT, api.get_opt(&owner.name)).await {
         Ok(Ok(found)) => found.map(|object| json!(object)),
         Ok(Err(error)) => {
-            tracing::debug!(kind = owner.kind, flux_owner = owner.name, %error, "cannot read the stack's Flux owner");
+            tracing::debug!(
+                kind = owner.kind,
+                flux_owner = owner.name,
+                error = chain(&error),
+                "cannot read the stack's Flux owner"
+            );
             None
         }
         Err(_) => None,

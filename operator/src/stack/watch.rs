@@ -148,7 +148,8 @@ where
         }
         None
     };
-    watch::events(api, config, format!("{watched:?}")).filter_map(move |event| future::ready(convert(event))).boxed()
+    let resource = api.resource_url().rsplit('/').next().unwrap_or_default().to_owned();
+    watch::events(api, config, resource).filter_map(move |event| future::ready(convert(event))).boxed()
 }
 
 async fn forward(mut events: BoxStream<'static, WatchEvent>, sender: mpsc::Sender<WatchEvent>) {

@@ -104,6 +104,7 @@ fn failed_client_requests_are_logged_only_on_request() {
         let logs = log_layer(&args, move || writer.clone()).unwrap();
         with_default(tracing_subscriber::registry().with(logs), || {
             tracing::error!(target: "kube_client::client::builder", "failed with error");
+            tracing::warn!(target: "kube_runtime::watcher", "watch list error with 403");
         });
         assert_eq!(!lines.text().is_empty(), logged, "{level}");
     }

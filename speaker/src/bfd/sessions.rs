@@ -269,7 +269,7 @@ impl Entry {
         self.diagnosis.handle_state(state, now);
         let not_up = self.diagnosis.not_up(endpoints.multihop, self.session.profile(), now);
         if self.status.borrow().state != state {
-            tracing::info!(address = %endpoints.peer, ?state, "BFD session changed state");
+            tracing::info!(address = %endpoints.peer, state = state.as_str(), "BFD session changed state");
         }
         self.status.send_if_modified(|status| {
             let changed = (status.state, status.not_up) != (state, not_up);

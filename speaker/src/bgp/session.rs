@@ -248,7 +248,12 @@ impl Task {
         if let End::Shutdown(shutdown) = end {
             self.take_peer();
             self.session.handle_shutdown(shutdown);
-            tracing::info!(peer = self.status.peer, reason = ?shutdown, "closing the BGP session");
+            let reason = match shutdown {
+                Shutdown::Restart => "the speaker restarts",
+                Shutdown::Leave => "the node stops announcing",
+                Shutdown::Deconfigured => "the peer was removed",
+            };
+            tracing::info!(peer = self.status.peer, reason, "closing the BGP session");
         }
         self.apply_outputs().await;
         let Transport::Open(stream) = self.transport else { return None };

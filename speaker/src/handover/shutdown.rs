@@ -41,6 +41,16 @@ pub(crate) enum Ending {
     TimedOut,
 }
 
+impl Ending {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Superseded => "Superseded",
+            Self::GracefulLeave => "GracefulLeave",
+            Self::TimedOut => "TimedOut",
+        }
+    }
+}
+
 /// The state of another speaker of this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Sibling {
@@ -57,6 +67,16 @@ impl Shutdown {
     /// Becomes true when this node leaves, which it does only if it has no other speaker.
     pub(crate) fn leaving(&self) -> watch::Receiver<bool> {
         self.leaving.subscribe()
+    }
+
+    /// Returns a check of whether this node has another speaker pod, which may be terminating.
+    pub(crate) fn overlap_check(&self) -> impl Fn() -> bool + use<> {
+        let (node, pod, snapshots) = (self.node.clone(), self.pod.clone(), self.snapshots.clone());
+        move || {
+            let snapshot = snapshots.borrow();
+            let mut endpoints = snapshot.iter().flat_map(|snapshot| snapshot.endpoints.iter());
+            endpoints.any(|endpoint| endpoint.node == node && endpoint.pod.as_deref() != Some(pod.as_str()))
+        }
     }
 
     /// Returns when the process may exit. `released` becomes true once layer 2 has released all addresses.

@@ -22,7 +22,7 @@ impl Names<'_> {
     /// A node's name, or its id if the API server has not listed its speaker yet.
     pub(super) fn node(&self, id: NodeId) -> String {
         let found = self.seeds.iter().find(|(name, _)| NodeId::of(name) == id);
-        found.map_or_else(|| format!("{id:?}"), |(name, _)| name.to_string())
+        found.map_or_else(|| format!("{:016x}", id.0), |(name, _)| name.to_string())
     }
 
     /// This node's interface on a segment, or the segment's id if the interface is gone.
@@ -31,7 +31,7 @@ impl Names<'_> {
             return "node network".to_owned();
         }
         let found = self.interfaces.iter().find(|interface| segment_of(interface) == Some(id));
-        found.map_or_else(|| format!("{id:?}"), |interface| interface.name.to_string())
+        found.map_or_else(|| format!("{:016x}", id.0), |interface| interface.name.to_string())
     }
 }
 
@@ -73,7 +73,8 @@ pub(super) fn report(event: &Event, names: &Names<'_>, metrics: &MembershipMetri
                 Admission::Confirmed => "Welcomed",
                 Admission::Unconfirmed => "Unconfirmed",
             });
-            tracing::info!(interface = names.interface(*segment), ?admission, "joined; this node may answer");
+            let confirmed = *admission == Admission::Confirmed;
+            tracing::info!(interface = names.interface(*segment), confirmed, "joined; this node may answer");
         }
         Event::GossipIsolation { withdrawn: true } => {
             metrics.count_event("MakesWay");

@@ -26,6 +26,19 @@ pub enum State {
     Up = 3,
 }
 
+impl State {
+    /// The state's name in RFC 5880.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::AdminDown => "AdminDown",
+            Self::Down => "Down",
+            Self::Init => "Init",
+            Self::Up => "Up",
+        }
+    }
+}
+
 /// Why one end last changed its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnostic(u8);
