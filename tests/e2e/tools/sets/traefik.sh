@@ -1,0 +1,12 @@
+# shellcheck shell=bash disable=SC2154 # tools/build sets `tools` and `bin`
+# An image of Traefik, the ingress controller of docs/ingress.md.
+
+if ! has_conda; then
+  log "the set 'traefik' needs micromamba, mamba or conda on the PATH"
+  exit 1
+fi
+
+program=$(from_conda traefik=3.7.1)/bin/traefik
+files=("$program")
+for library in $(ldd "$program" | grep -oE '/[^ ]+'); do files+=("$library:$library"); done
+"$tools/image" "$bin/traefik.tar" lab.local/traefik:3.7.1 /traefik "${files[@]}"
