@@ -7,6 +7,6 @@ if ! has_conda; then
 fi
 
 program=$(from_conda traefik=3.7.1)/bin/traefik
-files=("$program")
-for library in $(ldd "$program" | grep -oE '/[^ ]+'); do files+=("$library:$library"); done
-"$tools/image" "$bin/traefik.tar" lab.local/traefik:3.7.1 /traefik "${files[@]}"
+# The program needs no library, but the dynamic loader relocates it.
+loader=$(ldd /bin/sh | grep -oE '/[^ ]+/ld-linux[^ ]+' | sed -n 1p)
+"$tools/image" "$bin/traefik.tar" lab.local/traefik:3.7.1 /traefik "$program" "$loader:$loader"
