@@ -7,8 +7,8 @@ use gitops::tree::discover;
 
 use self::clusters::ClusterChange;
 pub(crate) use self::options::Options;
-use self::outcome::Effects;
 pub(crate) use self::outcome::Impact;
+use self::outcome::{Assessment, Effects, Fix};
 use self::report::Plan;
 use self::revision::Reader;
 use self::simulate::History;
@@ -26,9 +26,12 @@ mod configuration;
 mod context;
 mod controllers;
 mod files;
+mod gaps;
+mod helm;
 mod matching;
 mod options;
 mod outcome;
+mod pods;
 pub(crate) mod render;
 mod rendered;
 pub(crate) mod report;
@@ -58,12 +61,14 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
         let ClusterChange { old, new, .. } = &mut changes[index];
         world.add_unmanaged(old, new);
     }
+    let unread = changes.iter().flat_map(|it| &it.files).find(|it| it.assessment == Assessment::Unverified(Fix::Input));
+    let fix = unread.map_or_else(|| "pass --path DIR".to_owned(), |it| format!("{}: {}", it.place, it.reason));
     changes.retain(|ClusterChange { old, new, .. }| {
         !old.objects.is_empty() || !new.objects.is_empty() || new.has_errors()
     });
     ensure!(
         !changes.is_empty(),
-        "found no LoadBalancerStack, IPAddressPool or HelmRelease of lbstack in {base} or {head}; pass --path DIR"
+        "found no LoadBalancerStack, IPAddressPool or HelmRelease of lbstack in {base} or {head}; {fix}"
     );
     let blank = || Plan { base: base.to_string(), head: head.to_string(), ..Plan::default() };
     let (mut plans, mut schemas) = (Vec::new(), Schemas::new());
@@ -89,6 +94,13 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
         plans.push(Plan { result: outcome::conclude(&[], Effects::Harmless), notes, ..blank() });
     }
     Ok(plans)
+}
+
+/// The merged Helm values of a release, which `name` gives as `old:NAMESPACE/NAME` or `new:NAMESPACE/NAME`.
+pub(crate) fn values(options: &Options, name: &str) -> anyhow::Result<serde_json::Value> {
+    let repository = discover(options.path.as_deref().unwrap_or(Path::new(".")));
+    let (base, head) = revision::resolve(repository.as_ref(), &options.base, options.head.as_deref())?;
+    helm::values(&clusters::read(&mut Reader::new(options), &base, &head)?.1, name)
 }
 
 /// The cluster or the file that has the live Services, if there is one.

@@ -54,6 +54,10 @@ mod rules;
 mod skip;
 #[path = "support/files.rs"]
 mod support;
+#[path = "commands/switches.rs"]
+mod switches;
+#[path = "commands/unread.rs"]
+mod unread;
 #[path = "commands/validate.rs"]
 mod validate;
 

@@ -9,9 +9,10 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
+pub(crate) use self::builtin::MISSING;
 use self::kustomize::Failure;
 pub use self::kustomize::NOT_INSTALLED;
-use crate::files::Files;
+use crate::files::{Files, hash};
 use crate::tree::{Tree, absolute, normalize};
 use crate::yaml::Document;
 use crate::yaml::field::{for_each_string, items};
@@ -24,7 +25,7 @@ mod patch;
 mod references;
 mod transform;
 
-const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub(crate) const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// The fields of a kustomization that list files and directories of objects.
 const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
 /// The fields that list configurations of plugins, which may name further files.
@@ -137,6 +138,21 @@ impl Build {
             }
         }
         self.explain_guesses(files, &kustomization, failure);
+        self.record_unfollowed(files, &kustomization);
+    }
+
+    /// Ties each path that was not followed to all inputs of the build, since any of them may patch the objects there.
+    fn record_unfollowed(&mut self, files: &Files<'_>, kustomization: &Document) {
+        let basis = || hash((&kustomization.value, Vec::from_iter(self.inputs.iter().map(|it| (it, files.peek(it))))));
+        let mut refused = Vec::new();
+        for problem in &mut self.contents.problems {
+            match problem {
+                Problem::Refused(error) => refused.push(Problem::NotFollowed(error.clone(), basis())),
+                Problem::NotFollowed(_, hash) => *hash = basis(),
+                Problem::Unparsable(..) | Problem::Missing(_) => {}
+            }
+        }
+        self.contents.problems.extend(refused);
     }
 
     /// Gives each document the lines of the built-in builder's object. Charts and remote parts stay as they are.

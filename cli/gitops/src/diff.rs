@@ -9,10 +9,15 @@ use crate::Object;
 use crate::tree::Tree;
 use crate::yaml::field::{items, join};
 
-/// The files that differ, by their paths below the roots.
+/// The files that differ, by their paths below the roots. A file that cannot be opened may differ.
 pub fn files(old: &Tree<'_>, new: &Tree<'_>) -> anyhow::Result<BTreeSet<PathBuf>> {
     let (old, new) = (old.ids()?, new.ids()?);
-    Ok(old.keys().chain(new.keys()).filter(|path| old.get(*path) != new.get(*path)).cloned().collect())
+    Ok(old
+        .keys()
+        .chain(new.keys())
+        .filter(|path| old.get(*path) != new.get(*path) || old[*path].is_none())
+        .cloned()
+        .collect())
 }
 
 /// Pairs the indices of the objects that have the same identity. An added or removed object has one index.

@@ -46,6 +46,21 @@ impl<'a> Files<'a> {
         self.used.borrow().contains(path)
     }
 
+    /// Whether a file at or below `path` was used.
+    pub(crate) fn was_entered(&self, path: &Path) -> bool {
+        self.used.borrow().iter().any(|file| file.starts_with(path) && self.tree.is_file(file))
+    }
+
+    /// Why the content of a file that exists is unknown.
+    pub fn why_unreadable(&self, path: &Path) -> Option<String> {
+        match self.tree.is_file(path).then(|| self.tree.read(path))? {
+            Ok(bytes) if bytes.starts_with(b"\0GITCRYPT") => Some("git-crypt has encrypted it".to_owned()),
+            Ok(bytes) if bytes.starts_with(b"version https://git-lfs") => Some("it is stored in Git LFS".to_owned()),
+            Ok(_) => None,
+            Err(error) => Some(format!("{error:#}")),
+        }
+    }
+
     pub(crate) fn mark_used(&self, path: &Path) {
         self.used.borrow_mut().insert(path.to_owned());
     }

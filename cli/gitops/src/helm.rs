@@ -42,6 +42,20 @@ fn read_values(files: &Files<'_>, paths: impl Iterator<Item = PathBuf>, problems
     paths.filter_map(|path| files.map(&path, problems)).collect()
 }
 
+/// Lists the files of values that the repository lacks under `spec.files`, so that another list is a change.
+fn add_absent<'a>(
+    release: &mut Object,
+    files: &Files<'_>,
+    names: impl Iterator<Item = &'a Value>,
+    path: impl Fn(&str) -> Option<PathBuf>,
+) {
+    let is_absent = |name: &&str| path(name).is_none_or(|path| !files.tree.is_file(&normalize(&path)));
+    let absent: Vec<_> = names.filter_map(Value::as_str).filter(is_absent).collect();
+    if !absent.is_empty() {
+        release.document.value["spec"]["files"] = absent.into();
+    }
+}
+
 /// A document without a kind, which may be values for helmfile, Fleet or a script. Its cluster is unknown.
 pub(crate) fn loose(file: &Path, values: Document) -> Object {
     let name = file.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();
@@ -71,6 +85,8 @@ pub fn of_kustomization(
         let name = fields.get("releaseName").unwrap_or(&fields["name"]);
         let metadata = json!({"name": name, "namespace": fields["namespace"]});
         let mut release = release(&chart, metadata, (&fields["name"], &fields["version"]), values);
+        let names = items(&fields["additionalValuesFiles"]).chain([&fields["valuesFile"]]);
+        add_absent(&mut release, files, names, |name| Some(directory.join(name)));
         let is_read =
             |key: &str| ["name", "version", "valuesFile", "valuesInline", "additionalValuesFiles"].contains(&key);
         let options = fields.as_object().into_iter().flatten().filter(|(key, _)| !is_read(key));
@@ -119,7 +135,9 @@ pub fn of_application(
     let name = helm["releaseName"].as_str().unwrap_or(application.name());
     let metadata = json!({"name": name, "namespace": application.value["spec"]["destination"]["namespace"]});
     let chart = fields.get("chart").or(fields.get("path").filter(|path| *path != ".")).unwrap_or(&fields["repoURL"]);
-    release(source, metadata, (chart, &fields["targetRevision"]), values)
+    let mut release = release(source, metadata, (chart, &fields["targetRevision"]), values);
+    add_absent(&mut release, files, items(&helm["valueFiles"]), path);
+    release
 }
 
 /// The objects of the chart in `directory`: its plain manifests and its release. The other files of the

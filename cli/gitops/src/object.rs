@@ -1,5 +1,6 @@
 //! The objects that a repository applies, and what is uncertain about each.
 
+use std::path::Path;
 use std::rc::Rc;
 
 use serde_json::{Value, json};
@@ -62,7 +63,7 @@ impl Object {
     /// Whether an applier that the repository does not show may skip its file. Flux lists only YAML files.
     pub fn may_be_skipped(&self) -> bool {
         let file = self.document.place().file;
-        self.applied_by.is_none() && !file.ends_with(".yaml") && !file.ends_with(".yml")
+        self.applied_by.is_none() && Path::new(&*file).extension().is_some_and(|it| it != "yaml" && it != "yml")
     }
 
     /// The [`Guess::basis`] of each guess that has one.
@@ -126,6 +127,8 @@ pub enum Problem {
     Missing(Error),
     /// Flux applies nothing of the unit: a variable cannot be substituted, or a path leaves the repository.
     Refused(Error),
+    /// A path was not followed, and may lead to any objects. The number is a hash of that path and of what is built on it.
+    NotFollowed(Error, u64),
 }
 
 /// The objects of a repository, or of a part of it.

@@ -7,14 +7,14 @@ use std::rc::Rc;
 
 use serde_json::{Value, json};
 
-use crate::build::Build;
+use crate::build::{Build, MISSING};
 use crate::cluster::{self, Root};
 use crate::files::{Files, hash};
 use crate::substitute::{Scope, Source, values_of};
-use crate::tree::name_of;
+use crate::tree::{absolute, is_hidden, name_of};
 use crate::unit::{Applier, Unit, application_set, argo, flux, is_applier};
 use crate::yaml::field::items;
-use crate::yaml::{Document, is_template};
+use crate::yaml::{Document, Error, Place, is_manifest, is_template};
 use crate::{Contents, Interest, Object, Options, Problem, helm, is_kustomization};
 
 /// How many times the source of a variable may itself get its values from variables.
@@ -43,7 +43,19 @@ impl Snapshot {
                 vec![Object::stand_in(&origin, ("submodule", &name_of(directory)), spec, "is another repository")];
             snapshot.roots.push(Root::new(files.tree, directory, Contents { objects, problems: Vec::new() }));
         }
+        snapshot.roots.extend(unfollowed_links(files, path));
         Ok(snapshot)
+    }
+
+    /// Sets `spec.supplied` in the stand-in of each missing path that the next version has and reads.
+    pub fn mark_supplied(&mut self, directory: &Path, next: &Files<'_>) {
+        let objects = self.roots.iter_mut().flat_map(|root| &mut root.contents.objects);
+        for Object { document, .. } in objects.filter(|it| it.opaque.is_some() && it.document.kind() == MISSING) {
+            let path = absolute(&document.directory().join(document.value["spec"]["url"].as_str().unwrap_or_default()));
+            if path.strip_prefix(directory).is_ok_and(|name| next.was_entered(&next.tree.root.join(name))) {
+                document.value["spec"]["supplied"] = true.into();
+            }
+        }
     }
 
     /// After [`Self::read`], reads the manifests that their kustomizations omit and whose text `is_wanted` selects.
@@ -67,6 +79,21 @@ impl Snapshot {
         let was_referenced = |path: &Path| former(path).is_ok_and(|path| before.referenced.contains(&path));
         self.roots.retain(|root| self.referenced.contains(&root.path) || !was_referenced(&root.path));
     }
+}
+
+/// A root for each link that may lead to manifests outside `path`, and that no build has followed.
+fn unfollowed_links(files: &Files<'_>, path: &Path) -> Vec<Root> {
+    let root = |(link, target): (PathBuf, PathBuf)| {
+        let name = link.strip_prefix(path).ok()?;
+        let is_input = (is_manifest(name) || name.extension().is_none()) && !name.ancestors().any(is_hidden);
+        (is_input && !target.starts_with(path) && !files.was_entered(&link)).then(|| {
+            let message = "the link leads out of the directory and is not followed; replace it by its files";
+            let error = Error::new(Place::new(&name_of(&link), 0), message);
+            let problems = vec![Problem::NotFollowed(error, hash((name, &target)))];
+            Root::new(files.tree, &link, Contents { objects: Vec::new(), problems })
+        })
+    };
+    files.tree.skipped_links().into_iter().filter_map(root).collect()
 }
 
 struct Reader<'a> {
@@ -207,7 +234,7 @@ impl<'a> Reader<'a> {
         let appliers = objects.iter_mut().map(|object| &mut object.document).filter(|document| is_applier(document));
         appliers.for_each(|application| argo::apply_overrides(self.files, application));
         if !problems.is_empty() && self.options.interest.is_some_and(|rate| rate(&objects) == Interest::None) {
-            problems.retain(|problem| matches!(problem, Problem::Unparsable(..)));
+            problems.retain(|problem| matches!(problem, Problem::Unparsable(..) | Problem::NotFollowed(..)));
         }
         Contents { objects, problems }
     }

@@ -1,4 +1,4 @@
-//! A tree of files: a directory on disk, or a commit.
+//! A tree of files: a directory on disk, a commit, or the one file that a pipe delivers.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -6,13 +6,16 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use git2::{FileMode, IndexEntryExtendedFlag, ObjectType, Oid, Repository};
 
+use crate::build::FILE_NAMES;
 use crate::yaml::{MAX_FILE_BYTES, check_size, display_name, is_manifest, read_bytes};
 
 /// Maximum number of symbolic links in one path of a commit.
 const MAX_LINKS: usize = 16;
+/// Names a version that is empty on purpose.
+pub const NO_FILE: &str = "/dev/null";
 const FETCH_ALL: &str = "this clone is partial; run `git fetch --refetch --no-filter`, or clone without --filter";
 
 /// Files, addressed by the absolute paths that they have in the working tree. The default has no files.
@@ -22,6 +25,12 @@ pub struct Tree<'repo> {
     pub root: PathBuf,
     /// The top of the repository. Files outside it and in `.git` do not exist for the tree, even through a link.
     boundary: PathBuf,
+    /// Without git, the paths beyond the boundary that [`Self::admit`] has added.
+    admitted: Option<RefCell<BTreeSet<PathBuf>>>,
+    /// The content of the root, if that is a pipe.
+    piped: Option<Vec<u8>>,
+    /// The links that listings have left out.
+    skipped_links: RefCell<BTreeSet<PathBuf>>,
     repository: Option<&'repo Repository>,
     reads_disk: bool,
     /// What git supplies: all of a commit, or the submodules and the files outside a sparse checkout.
@@ -76,6 +85,16 @@ pub fn discover(path: &Path) -> Result<Repository, git2::Error> {
     if repository.is_bare() { Err(git2::Error::from_str("the repository is bare")) } else { Ok(repository) }
 }
 
+/// Whether a path is in a git clone, even one that git refuses to open.
+fn is_in_clone(path: &Path) -> bool {
+    path.ancestors().any(|parent| parent.join(".git").exists())
+}
+
+/// Whether `name` starts at `/` or climbs to it. Such a name would lead out of the copy that kustomize gets.
+fn reaches_top(directory: &Path, name: &Path) -> bool {
+    name.ancestors().any(|step| normalize(&directory.join(step)).parent().is_none())
+}
+
 fn root_of(repository: &Repository) -> PathBuf {
     absolute(repository.workdir().unwrap_or_else(|| repository.path()))
 }
@@ -84,12 +103,29 @@ impl<'repo> Tree<'repo> {
     /// A directory or file. Without git, its repository is the current directory if that holds it, or else its own.
     pub fn directory(root: &Path) -> Self {
         let (root, current) = (absolute(root), absolute(Path::new(".")));
-        let boundary = match discover(&root) {
+        let repository = discover(&root);
+        let admitted = (repository.is_err() && !is_in_clone(&root)).then(RefCell::default);
+        let boundary = match repository {
             Ok(repository) => root_of(&repository),
             Err(_) if root.starts_with(&current) => current,
             Err(_) => root.parent().filter(|_| !root.is_dir()).unwrap_or(&root).to_owned(),
         };
-        Self { root, boundary, reads_disk: true, ..Self::default() }
+        Self { root, boundary, admitted, reads_disk: true, ..Self::default() }
+    }
+
+    /// A path from the command line: a directory, a file, a pipe or `-`.
+    pub fn named(path: &Path) -> anyhow::Result<Self> {
+        if path != Path::new("-") && path.canonicalize().is_ok_and(|it| it.is_file() || it.is_dir()) {
+            return Ok(Self::directory(path));
+        }
+        let bytes = read_bytes(path, MAX_FILE_BYTES)?;
+        ensure!(
+            !bytes.trim_ascii().is_empty() || path == Path::new(NO_FILE),
+            "{} is empty; check the command that writes it, or name {NO_FILE} for a version without objects",
+            display_name(path)
+        );
+        let root = normalize(&std::path::absolute(path)?);
+        Ok(Self { boundary: root.clone(), root, piped: Some(bytes), ..Self::default() })
     }
 
     /// The files that the next commit would have, including those outside a sparse checkout.
@@ -148,8 +184,38 @@ impl<'repo> Tree<'repo> {
         }
     }
 
+    /// Adds what the kustomization in `directory` names beyond the boundary. Without git nothing marks the top of a
+    /// repository, so kustomize's default rule applies: a base is a directory with a kustomization, and loads only the
+    /// files below itself. A link, a hidden directory and another clone are never a base.
+    pub(crate) fn admit(&self, directory: &Path, name: &Path) {
+        let Some(mut admitted) = self.admitted.as_ref().map(RefCell::borrow_mut) else { return };
+        let path = normalize(&directory.join(name));
+        let is_real = |path: &Path| path.canonicalize().is_ok_and(|resolved| resolved == path);
+        if path.starts_with(&self.boundary) || reaches_top(directory, name) || !is_real(&path) || is_in_clone(&path) {
+            return;
+        }
+        if path.is_file() && path.starts_with(directory) {
+            admitted.insert(path);
+        } else if let Some(file) = FILE_NAMES.iter().map(|name| path.join(name)).find(|file| is_real(file))
+            && !path.ancestors().take_while(|it| !directory.starts_with(it)).any(is_hidden)
+        {
+            admitted.extend([path, file]);
+        }
+    }
+
+    /// What the user can do about a path that leads outside.
+    pub(crate) fn fix_for_outside(&self) -> &'static str {
+        match self.admitted {
+            Some(_) => "name it by a relative path, and run lbstack in a directory that holds all the files",
+            None => "commit the file, and name it by a relative path",
+        }
+    }
+
     /// Whether `name`, as a file in `directory` gives it, is absolute or passes through a place outside the repository.
     pub(crate) fn leads_outside(&self, directory: &Path, name: &Path) -> bool {
+        if self.admitted.is_some() && !reaches_top(directory, name) {
+            return !self.contains(&normalize(&directory.join(name)));
+        }
         let mut steps = name.ancestors().map(|step| normalize(&directory.join(step)));
         name.is_absolute() || steps.any(|step| !step.starts_with(&self.boundary) || !self.contains(&step))
     }
@@ -160,6 +226,7 @@ impl<'repo> Tree<'repo> {
         let resolved = if self.reads_disk { on_disk() } else { self.follow(path).0 };
         let relative = resolved.strip_prefix(&self.boundary);
         relative.is_ok_and(|relative| !relative.iter().any(|name| name.eq_ignore_ascii_case(".git")))
+            || self.admitted.as_ref().is_some_and(|admitted| admitted.borrow().contains(path))
     }
 
     fn is_on_disk(&self, path: &Path, is_of_kind: fn(&Path) -> bool) -> bool {
@@ -172,7 +239,22 @@ impl<'repo> Tree<'repo> {
 
     /// Whether `path` is a file, or a link to one.
     pub fn is_file(&self, path: &Path) -> bool {
-        self.is_on_disk(path, Path::is_file) || matches!(self.find(path), Some(Stored::File(_)))
+        self.is_on_disk(path, Path::is_file)
+            || matches!(self.find(path), Some(Stored::File(_)))
+            || self.piped(path).is_some()
+    }
+
+    fn piped(&self, path: &Path) -> Option<&[u8]> {
+        self.piped.as_deref().filter(|_| path == self.root)
+    }
+
+    /// Each link that a listing has left out so far, with its target.
+    pub(crate) fn skipped_links(&self) -> Vec<(PathBuf, PathBuf)> {
+        let target = |link: &Path| match fs::read_link(link) {
+            Ok(name) if self.reads_disk => normalize(&link.with_file_name(name)),
+            _ => self.follow(link).0,
+        };
+        self.skipped_links.borrow().iter().map(|link| (link.clone(), target(link))).collect()
     }
 
     pub(crate) fn is_link(&self, path: &Path) -> bool {
@@ -194,7 +276,8 @@ impl<'repo> Tree<'repo> {
             }
         }
         let is_submodule = |path: &Path| matches!(self.stored.get(path), Some(Stored::Submodule(_)));
-        entries.retain(|path| !is_submodule(path) && (!self.is_link(path) || self.is_file(path)));
+        entries.retain(|path| !is_submodule(path));
+        self.skipped_links.borrow_mut().extend(entries.extract_if(.., |it| self.is_link(it) && !self.is_file(it)));
         let entries: Rc<[_]> = entries.into_iter().collect();
         self.listings.borrow_mut().insert(directory.to_owned(), Rc::clone(&entries));
         Ok(entries)
@@ -218,7 +301,10 @@ impl<'repo> Tree<'repo> {
     /// The git ID of each file, by its path below the root. A directory that cannot be listed is an error.
     pub(crate) fn ids(&self) -> anyhow::Result<BTreeMap<PathBuf, Option<Oid>>> {
         let with_id = |path: PathBuf| {
-            let hash = || Oid::hash_file(ObjectType::Blob, &path).ok();
+            let hash = || match self.piped(&path) {
+                Some(bytes) => Oid::hash_object(ObjectType::Blob, bytes).ok(),
+                None => Oid::hash_file(ObjectType::Blob, &path).ok(),
+            };
             let id = if let Some(Stored::File(id)) = self.find(&path) { Some(*id) } else { hash() };
             Some((path.strip_prefix(&self.root).ok()?.to_owned(), id))
         };
@@ -240,6 +326,9 @@ impl<'repo> Tree<'repo> {
 
     /// The content of a file.
     pub fn read(&self, path: &Path) -> anyhow::Result<Vec<u8>> {
+        if let Some(bytes) = self.piped(path) {
+            return Ok(bytes.to_vec());
+        }
         let blob = match self.find(path) {
             Some(Stored::File(id)) => self.blob(*id, path),
             _ if self.reads_disk && self.contains(path) => return read_bytes(path, MAX_FILE_BYTES),

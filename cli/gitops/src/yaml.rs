@@ -67,7 +67,7 @@ pub fn is_template(text: &str) -> bool {
 }
 
 /// Whether the name of a file is that of a manifest.
-pub(crate) fn is_manifest(path: &Path) -> bool {
+pub fn is_manifest(path: &Path) -> bool {
     let extension = path.extension().unwrap_or_default();
     ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use crate::output::{DISRUPTIVE, Format};
-use crate::plan::{Impact, Options, plans, render, report};
+use crate::plan::{Impact, Options, plans, render, report, values};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -24,6 +24,9 @@ pub(crate) struct Args {
     /// Also exit with 3 if the change adds a request that cannot be met
     #[arg(long)]
     strict: bool,
+    /// Print a release's merged Helm values instead of a plan: old:NAMESPACE/NAME or new:NAMESPACE/NAME
+    #[arg(long, value_name = "RELEASE")]
+    values_of: Option<String>,
     /// The output format
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     output: Output,
@@ -41,6 +44,10 @@ enum Output {
 }
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
+    if let Some(release) = &args.values_of {
+        Format::Json.print(&values(&args.options, release)?, |_| String::new())?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let plans = plans(&args.options)?;
     let format = match args.output {
         Output::Table | Output::Markdown => Format::Table,

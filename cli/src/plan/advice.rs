@@ -6,6 +6,7 @@ use std::path::Path;
 use gitops::Object;
 use gitops::yaml::Document;
 
+use super::helm;
 use super::options::Options;
 use super::outcome::{Assessment, Fix, Line};
 use crate::output::list;
@@ -15,19 +16,29 @@ use crate::repository::desired::Desired;
 const MAX_DIFFS: usize = 3;
 
 /// The notes for the unverified changes. `removes` tells that Services which the plan cannot see may lose something.
-pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, version: &Desired) -> Vec<String> {
+pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: [&Desired; 2]) -> Vec<String> {
     let fix = |line: &Line| if let Assessment::Unverified(fix) = line.assessment { Some(fix) } else { None };
     let fixes: BTreeSet<_> = lines.iter().filter_map(fix).chain(removes.then_some(Fix::Live)).collect();
-    let steps: Vec<_> = fixes.iter().filter_map(|fix| step(*fix, options)).collect();
+    let titles = |wanted| BTreeSet::from_iter(lines.iter().filter(|it| fix(it) == Some(wanted)).map(|it| &it.object));
+    let helm = |fix| helm::commands(&titles(fix), versions, &reading(&fixes, options).join(" "));
+    let render = helm(Fix::Render).filter(|_| options.rendered.is_empty()).map(|it| it + " && ").unwrap_or_default();
+    let steps: Vec<_> = fixes
+        .iter()
+        .filter(|fix| **fix != Fix::Render || render.is_empty())
+        .filter_map(|fix| step(*fix, options))
+        .collect();
     let mut notes = Vec::new();
-    if fixes.iter().any(|fix| *fix != Fix::Review) {
+    if fixes.iter().any(|fix| ![Fix::Input, Fix::Review].contains(fix)) {
         let steps = if steps.is_empty() { String::new() } else { steps.join("; ") + "; then " };
-        notes.push(format!("For a certain answer, {steps}run `{}`.", command(&fixes, options)));
+        let outputs = if render.is_empty() { "old.yaml new.yaml" } else { helm::OUTPUTS };
+        notes.push(format!("For a certain answer, {steps}run `{render}{}`.", command(&fixes, options, outputs)));
     }
     if fixes.contains(&Fix::Review) {
-        let titles: BTreeSet<_> = lines.iter().filter(|it| fix(it) == Some(Fix::Review)).map(|it| &it.object).collect();
+        let (titles, version) = (titles(Fix::Review), versions[0]);
+        let has_values = lines.iter().any(|it| fix(it) == Some(Fix::Review) && it.reason.starts_with("spec.values"));
+        let charts = helm(Fix::Review).filter(|_| has_values).map(|it| format!("`{it} && diff {}`", helm::OUTPUTS));
         let objects = version.entries.iter().filter(|it| titles.contains(&it.document.qualified_title()));
-        let diffs: BTreeSet<_> = objects.filter_map(|object| diff(object, version)).collect();
+        let diffs: BTreeSet<_> = objects.filter_map(|object| diff(object, version)).chain(charts).collect();
         let help = if diffs.is_empty() {
             String::new()
         } else {
@@ -51,13 +62,16 @@ fn step(fix: Fix, options: &Options) -> Option<&'static str> {
         Fix::Decrypt => {
             "write the secret variables of the two versions into old-vars.yaml and vars.yaml, for example with `sops -d`"
         }
-        Fix::Live | Fix::Review => return None,
+        Fix::Live | Fix::Input | Fix::Review => return None,
     })
 }
 
-/// The command of this plan, with the inputs that the `fixes` need.
-fn command(fixes: &BTreeSet<Fix>, options: &Options) -> String {
-    let flag = |name: &str, path: &Path| format!("--{name} {}", quote(&path.to_string_lossy()));
+fn flag(name: &str, path: &Path) -> String {
+    format!("--{name} {}", quote(&path.to_string_lossy()))
+}
+
+/// The words of the command that select the two versions and their variables.
+fn reading(fixes: &BTreeSet<Fix>, options: &Options) -> Vec<String> {
     let mut words = vec!["lbstack plan".to_owned(), quote(&options.base)];
     words.extend(options.head.as_deref().map(quote));
     words.extend(options.path.iter().map(|path| flag("path", path)));
@@ -70,10 +84,16 @@ fn command(fixes: &BTreeSet<Fix>, options: &Options) -> String {
     } else if fixes.contains(&Fix::Variables) {
         words.push("--vars-from vars.yaml".to_owned());
     }
+    words
+}
+
+/// The command of this plan, with the inputs that the `fixes` need.
+fn command(fixes: &BTreeSet<Fix>, options: &Options, outputs: &str) -> String {
+    let mut words = reading(fixes, options);
     if let [old, new] = &options.rendered[..] {
         words.extend([flag("rendered", old), quote(&new.to_string_lossy())]);
     } else if fixes.contains(&Fix::Render) {
-        words.push("--rendered old.yaml new.yaml".to_owned());
+        words.push(format!("--rendered {outputs}"));
     }
     if fixes.contains(&Fix::Live) {
         return format!("kubectl get svc,nodes,ns,lbspeaker -A -o yaml | {} --services -", words.join(" "));
@@ -100,7 +120,7 @@ fn diff(object: &Object, version: &Desired) -> Option<String> {
 }
 
 /// One word for the shell. A backtick or a line break would end the code span of a note, so each becomes `?`.
-fn quote(word: &str) -> String {
+pub(super) fn quote(word: &str) -> String {
     if !word.is_empty() && word.chars().all(|it| it.is_ascii_alphanumeric() || "-_./~@:".contains(it)) {
         return word.to_owned();
     }

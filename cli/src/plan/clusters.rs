@@ -5,7 +5,7 @@ use operator_core::address::ServiceFacts;
 
 use super::outcome::Line;
 use super::revision::{Reader, Version};
-use super::{files, rendered};
+use super::{files, gaps, rendered};
 use crate::repository::desired::Desired;
 
 /// One cluster in both versions.
@@ -16,7 +16,7 @@ pub(super) struct ClusterChange {
     pub(super) name: Option<String>,
     pub(super) old: Desired,
     pub(super) new: Desired,
-    /// The assessments of the changed files from which no objects come.
+    /// The assessments of the changed files from which no objects come, and of the input that was not read.
     pub(super) files: Vec<Line>,
 }
 
@@ -44,18 +44,20 @@ pub(super) fn read(
         layout.clusters = vec![Cluster::default()];
     }
     let change = |index| {
-        let mut versions = [&old, &new].map(|roots| layout.contents(index, roots));
+        let roots = [&old[..], &new[..]];
+        let mut versions = roots.map(|roots| layout.contents(index, roots));
         rendered::expand(&mut versions, &rendered);
         let [old, new] = versions.map(|contents| Desired::collect(contents, options.cluster.namespace.as_deref()));
         let name = layout.name(index).display().to_string();
         let name = (layout.clusters.len() > 1).then(|| if name.is_empty() { ".".to_owned() } else { name });
         let ranges = old.ranges();
+        let gaps = gaps::assess(base, roots, gaps::gains_load_balancer(&old, &new));
         ClusterChange {
             index,
             name,
             old,
             new,
-            files: changed.iter().map(|file| files::assess(file, &ranges)).collect(),
+            files: changed.iter().map(|file| files::assess(file, &ranges)).chain(gaps).collect(),
         }
     };
     let changes = (0..layout.clusters.len()).map(change).collect();

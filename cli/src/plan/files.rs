@@ -19,10 +19,15 @@ pub(super) struct ChangedFile {
     pub(super) path: PathBuf,
     /// The old and the new text; empty if the file is absent.
     pub(super) texts: [String; 2],
+    /// Why the content of a manifest, or of another input of a build, is unknown in one of the versions.
+    pub(super) unreadable: Option<String>,
 }
 
 /// `ranges` are those of the old version's pools.
-pub(super) fn assess(ChangedFile { name, path, texts: [old, new] }: &ChangedFile, ranges: &[AddressRange]) -> Line {
+pub(super) fn assess(
+    ChangedFile { name, path, texts: [old, new], unreadable }: &ChangedFile,
+    ranges: &[AddressRange],
+) -> Line {
     let lines = edited_lines(old, new);
     let is_documentation = path.extension().is_some_and(|it| DOCUMENTATION.iter().any(|known| it == *known));
     let is_setting =
@@ -31,6 +36,8 @@ pub(super) fn assess(ChangedFile { name, path, texts: [old, new] }: &ChangedFile
     let is_about_services = mentions_service(old) || lines.iter().any(|(_, line)| has_address(line, ranges));
     let (assessment, reason) = if is_documentation || path.starts_with(".github") {
         (Assessment::Harmless, "documentation and CI are not applied")
+    } else if let Some(why) = unreadable {
+        (Assessment::Unverified(Fix::Input), why.as_str())
     } else if is_setting {
         (Assessment::Unverified(Fix::Review), "it changes how other files are read")
     } else if old.is_empty() {
@@ -48,7 +55,7 @@ pub(super) fn assess(ChangedFile { name, path, texts: [old, new] }: &ChangedFile
 }
 
 /// The numbered lines of both texts from the first difference to the last, without comments and images.
-fn edited_lines<'a>(old: &'a str, new: &'a str) -> Vec<(usize, &'a str)> {
+pub(super) fn edited_lines<'a>(old: &'a str, new: &'a str) -> Vec<(usize, &'a str)> {
     let is_inert = |line: &str| line.is_empty() || ["#", "image:", "tag:"].iter().any(|start| line.starts_with(start));
     let [old, new] = [old, new].map(|it| Vec::from_iter((1..).zip(it.lines()).filter(|it| !is_inert(it.1.trim()))));
     let start = old.iter().zip(&new).take_while(|(a, b)| a.1 == b.1).count();

@@ -7,7 +7,7 @@ use crate::repository::vars::VarArgs;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The old version: a commit, a directory or a file. A...B compares B with the point where it left A
+    /// The old version: a commit, a directory, a file or a pipe. A...B compares B with the point where it left A
     #[arg(value_name = "BASE[..HEAD]", default_value = "HEAD")]
     pub(super) base: String,
     /// The new version [default: the working tree]

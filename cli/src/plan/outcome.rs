@@ -32,7 +32,7 @@ impl Assumption {
                 "This plan assumes that a chart or remote source has no LoadBalancer Service if the repository shows none."
             }
             Self::OtherSettings => {
-                "This plan assumes that a setting changes no Service unless it is about Services, ports, names or labels."
+                "This plan assumes that a setting changes no Service unless it is a boolean, a zero, or about Services, ports, names or labels."
             }
             Self::ControllerUpgrade => "This plan assumes that another version of a controller keeps its Services.",
             Self::Upgrade => "This plan assumes that another version of lbstack keeps every address.",
@@ -52,6 +52,8 @@ pub(super) enum Fix {
     Decrypt,
     /// The cluster's Services and nodes.
     Live,
+    /// Input that could not be read. The reason of the line has the fix.
+    Input,
     /// No input settles the change.
     Review,
 }

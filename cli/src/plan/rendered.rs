@@ -10,7 +10,8 @@ use gitops::yaml::field::for_each_string;
 use gitops::yaml::{self, Document};
 use gitops::{Contents, LeftOut, Object};
 
-use crate::repository::desired::inferred::{installed_as, owner_of};
+use super::pods::is_workload;
+use crate::repository::desired::inferred::{installed_as, owner_of, prefixed_name};
 use crate::repository::kinds::{
     Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
 };
@@ -57,11 +58,11 @@ pub(super) fn expand(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
                 Some(source) => adopt(source, &mut object),
                 None => object.left_out = Some(LeftOut::Unused),
             }
-            let is_config = is_lbstack(document) && source.is_some();
+            let is_needed = (is_lbstack(document) || is_workload(document)) && source.is_some();
             if is_core(document, "Service")
                 || is_gateway(document)
                 || embeds_load_balancer(document) && !is_lbstack(document)
-                || is_config
+                || is_needed
             {
                 contents.objects.push(object);
             }
@@ -91,7 +92,8 @@ fn claimant(sources: &[(usize, &Object)], document: &Document) -> Option<usize> 
     let is_named = |source: &Object| {
         let (namespace, name) = installed_as(&source.document);
         let is_there = namespace.zip(document.namespace()).is_none_or(|(its, ours)| its == ours);
-        is_there && document.name().strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
+        let begins_with = |name: &str| format!("{}-", document.name()).starts_with(&format!("{name}-"));
+        is_there && (begins_with(name) || prefixed_name(&source.document).as_deref().is_some_and(begins_with))
     };
     let by_name =
         || sources.iter().filter(|(_, it)| is_named(it)).max_by_key(|(_, it)| installed_as(&it.document).1.len());

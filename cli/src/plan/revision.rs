@@ -10,7 +10,7 @@ use gitops::cluster::Root;
 use gitops::files::{Cache, Files};
 use gitops::snapshot::Snapshot;
 use gitops::tree::{Tree, absolute, name_of, normalize};
-use gitops::yaml::{MAX_FILE_BYTES, read_bytes};
+use gitops::yaml::{MAX_FILE_BYTES, is_manifest, read_bytes};
 
 use super::files::ChangedFile;
 use super::options::Options;
@@ -48,7 +48,7 @@ impl<'repo> Version<'repo> {
         match self {
             Self::Commit { repository, commit, .. } => Tree::commit(repository, commit),
             Self::WorkingTree(repository) => Tree::working_tree(repository),
-            Self::Path(root) => Ok(Tree::directory(root)),
+            Self::Path(root) => Tree::named(root),
             Self::Empty => Ok(Tree::default()),
         }
     }
@@ -86,7 +86,7 @@ pub(super) fn resolve<'repo>(
 fn version<'repo>(repository: Discovered<'repo>, name: &str) -> anyhow::Result<Version<'repo>> {
     let commit =
         repository.ok().and_then(|found| found.revparse_single(name).and_then(|object| object.peel_to_commit()).ok());
-    if commit.is_none() && Path::new(name).exists() {
+    if name == "-" || (commit.is_none() && Path::new(name).exists()) {
         return Ok(Version::Path(name.into()));
     }
     let repository = repository.map_err(|error| {
@@ -167,18 +167,27 @@ impl<'a> Reader<'a> {
         let (options, trees, cache) = (self.options, [base.tree()?, head.tree()?], Cache::default());
         let changed = gitops::diff::files(&trees[0], &trees[1])?;
         let files = trees.each_ref().map(|tree| Files::new(tree, &cache));
-        let old = self.read_version((base, &trees[0], &files[0]), &changed, &options.base_vars_from)?;
+        let mut old = self.read_version((base, &trees[0], &files[0]), &changed, &options.base_vars_from)?;
         let mut new = self.read_version((head, &trees[1], &files[1]), &changed, &[])?;
         new.snapshot.drop_orphans(&old.snapshot, (&old.directory, &new.directory));
+        old.snapshot.mark_supplied(&old.directory, &files[1]);
 
         let named = options.vars.vars_from.iter().chain(&options.services).chain(&options.rendered);
         let (named, scope): (Vec<_>, _) = (named.map(|file| absolute(file)).collect(), self.path(base, &trees[0])?);
         let unused = changed.into_iter().filter_map(|path| {
             let [before, after] = trees.each_ref().map(|tree| normalize(&tree.root.join(&path)));
             let is_used = files[0].was_used(&before) || files[1].was_used(&after);
-            let counts = !is_used && before.starts_with(&scope) && !named.iter().any(|it| after.starts_with(it));
+            // If the directory of `--path` is new, its cluster may have moved there from any deleted file.
+            let is_in_scope =
+                before.starts_with(&scope) || (old.snapshot.roots.is_empty() && !trees[1].is_file(&after));
+            let is_input = is_used || (is_in_scope && is_manifest(&before));
+            let unreadable = is_input
+                .then(|| files[0].why_unreadable(&before).or_else(|| files[1].why_unreadable(&after)))
+                .flatten();
+            let counts =
+                (unreadable.is_some() || (!is_used && is_in_scope)) && !named.iter().any(|it| after.starts_with(it));
             let texts = counts.then(|| [files[0].peek(&before), files[1].peek(&after)])?;
-            Some(ChangedFile { name: name_of(&after), path, texts })
+            Some(ChangedFile { name: name_of(&after), path, texts, unreadable })
         });
         let (unused, with_omitted) = (unused.collect(), old.omitted.is_some() && new.omitted.is_some());
         trees.iter().try_for_each(Tree::ensure_delivered)?;

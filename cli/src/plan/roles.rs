@@ -8,8 +8,8 @@ use gitops::{Object, is_applier};
 use operator_core::address::ServiceFacts;
 use serde_json::Value;
 
-use super::controllers;
 use super::text::{has_address, mentions_service};
+use super::{controllers, pods};
 use crate::repository::desired::Desired;
 use crate::repository::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
 use crate::repository::kinds::{
@@ -148,8 +148,11 @@ fn mark_input_providers(version: &Desired, roles: &mut [Role]) {
 fn mark_controllers(version: &Desired, roles: &mut [Role]) {
     let controlled = version.entries.iter().zip(&*roles).filter(|(_, role)| **role == Role::Controlled);
     let words = controlled.flat_map(|(entry, _)| controllers::words(version, &entry.document)).collect();
-    for index in version.sources.keys() {
-        let (entry, role) = (&version.entries[*index], &mut roles[*index]);
+    // The rendered output of a controller's chart does not show what the controller will do.
+    let sources =
+        version.entries.iter().enumerate().filter(|(index, it)| it.is_expanded || version.sources.contains_key(index));
+    for (index, entry) in sources {
+        let role = &mut roles[index];
         let is_candidate = matches!(role, Role::Unread | Role::Application) && entry.left_out.is_none();
         if is_candidate && controllers::is_controller(version, entry, &words) {
             *role = Role::Controller;
@@ -218,11 +221,16 @@ fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
             true if entry.opaque.is_some() => Role::Dependency,
             true if is_any_release(document) => Role::Release,
             true => Role::Controlled,
-            false if live.is_known || entry.left_out.is_some() => Role::Application,
+            false if (live.is_known && !pods::is_selected(version, entry)) || entry.left_out.is_some() => {
+                Role::Application
+            }
             false => Role::Unread,
         }
     } else if entry.is_expanded && mentions_service(&spec["postRenderers"].to_string()) {
         Role::Expanded
+    } else if document.kind().starts_with("ENC[") && spec.is_object() {
+        // SOPS has encrypted even the kind. A Secret has no spec.
+        Role::Unrecognized
     } else if is_core(document, "Node")
         || (RESTRICTIONS.iter().any(|kind| document.kind().ends_with(kind))
             && document.namespace().is_some()

@@ -9,7 +9,7 @@ use super::changes::Change;
 use super::changes::Kind::{self, *};
 use super::outcome::Assessment::{self, *};
 use super::outcome::Assumption::*;
-use super::outcome::Fix::*;
+use super::outcome::Fix::{Decrypt, Kustomize, Live, Render, Review, Variables};
 use super::outcome::Line;
 use super::roles::Role::{self, *};
 
@@ -41,6 +41,7 @@ const SIMULATED: &str = "the simulation shows its effect";
 const NO_EFFECT: &str = "it moves no address and stops no announcement";
 const NONE_SHOWN: &str = "the repository shows no load balancer in it";
 const MAY_CONFIGURE: &str = "it may configure a Service";
+const MAY_STOP: &str = "a switch or a count of zero may turn off a load balancer or its pods";
 const UNCOVERED: &str = "no rule covers this field";
 /// Stands for [`Change::cause`].
 const CAUSE: &str = "";
@@ -57,6 +58,9 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Removed], ANY).when(holds_live_service), Unverified(Review), "it is removed with its Services"),
     (on(&[Removed, Edited], &[Application]), Harmless, "no load balancer depends on it"),
     (on(&[Removed, Edited], &[BehindUnread]), Assumed(NoLoadBalancer), NONE_SHOWN),
+    (on(&[Removed], &[Unread]).when(is_supplied), Harmless, "the missing path now exists, and has no load balancer"),
+    (on(&[Removed], &[Unread]).when(carries_traffic), Unverified(Review), "it is removed, and a load balancer selects its pods"),
+    (on(&[Field], &[Unread]).at(VALUES).when(|it| is_switch(it) && carries_traffic(it)), Unverified(Render), MAY_STOP),
     (on(&[Removed], &[Unread]), Unverified(Live), "it is removed, and the plan cannot read whether it has a load balancer"),
     (on(&[Edited, Unbuilt], &[Unread]), Built, BUILT),
     (on(&[Field], &[Unread]).when(named_load_balancer), Unverified(Render), MAY_CONFIGURE),
@@ -91,7 +95,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Input, Field, Hidden], ANY).at(TOOL_KEYS), Unverified(Review), "it tells a deployment tool how to apply the object"),
 
     // Fields that the simulation reads
-    (on(&[Input], &[Container]).at(r"metadata\.labels\.pod-security.*"), Unverified(Review), "it may keep pods from starting"),
+    (on(&[Input], &[Container]).at(r"metadata\.labels\.pod-security.*").when(may_refuse_pods), Unverified(Review), "it may keep pods from starting"),
     (on(&[Input], &[Stack]).at(r"spec\.suspend").when(is_resumed), Unverified(Review), "resuming also applies every change that was made in the meantime"),
     (on(&[Input], &[Container, Service]).at(r"metadata\.labels").when(is_unselected), Harmless, "no selector of the stack names this label"),
     (on(&[Input], ANY).when(is_secret), Unverified(Variables), "the configuration is secret, so nothing was simulated"),
@@ -134,6 +138,10 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Field], &[Controlled]).at(r"spec\.listeners").when(keeps_ports), Harmless, "the Gateway keeps its ports"),
     (on(&[Field], &[Release]).at(RENDERED).when(is_about_services), Unverified(Render), MAY_CONFIGURE),
     (on(&[Field], &[Release, Controlled, Controller, Unrecognized]).when(is_about_services), Unverified(Review), MAY_CONFIGURE),
+    (on(&[Field], &[Release, Controller]).at(r"spec\.(values\.unparsed|files)"), Unverified(Render), "these values cannot be read"),
+    (on(&[Field], &[Release]).at(VALUES).when(is_switch), Unverified(Render), MAY_STOP),
+    (on(&[Field], &[Controller]).at(VALUES).when(is_switch), Unverified(Review), MAY_STOP),
+    (on(&[Field], &[Controlled]).when(|it| it.values[1] == 0), Unverified(Review), MAY_STOP),
     (on(FIELDS, &[Controlled]).at(r"spec\.(.*\.)?(envoyDeployment|envoyDaemonSet|telemetry|logging)"), Assumed(OtherSettings), "it configures pods"),
     (on(FIELDS, &[Release, Controller, Unrecognized]).at(POD_SETTINGS), Assumed(OtherSettings), "it configures pods"),
     (on(FIELDS, &[Release]).at(VALUES).when(|it| !may_reach_service(it) && !pinned_address(it)), Assumed(OtherSettings), "it is not about a Service"),

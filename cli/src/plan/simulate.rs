@@ -14,7 +14,7 @@ use super::outcome::{Effects, Impact};
 use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
-use super::{advice, approval, changes, requests, rules, services, unknown};
+use super::{advice, approval, changes, pods, requests, rules, services, unknown};
 use crate::repository::desired::Desired;
 use crate::repository::finding::Finding;
 use crate::repository::schema::Schemas;
@@ -42,14 +42,14 @@ pub(super) fn fill(
     let live = world.live_services().map(|all| Vec::from_iter(all.iter().filter(|it| it.load_balancer).cloned()));
     let live = live.as_deref();
     let Matches { matched, unmatched } = live.map(|live| matching::adopt(&mut old, &mut new, live)).unwrap_or_default();
-    lines.extend(unmatched);
+    lines.extend(unmatched.into_iter().chain(pods::stopped(&old, &new)));
     if is_sealed_and_unchanged(&old, &new) {
         new.findings = new.findings.into_iter().map(Finding::into_warning).collect();
         new.report(app_findings(&old, &new));
         let context = Context { old: &old, new: &new, live, matched: &matched, waiting: None, nodes: &[] };
         lines.extend(changes::of_objects(&context).iter().map(rules::classify));
         plan.notes.push("The configuration has a secret variable, so no address was simulated.".to_owned());
-        plan.notes.extend(advice::notes(&lines, false, history.reader.options, &old));
+        plan.notes.extend(advice::notes(&lines, false, history.reader.options, [&old, &new]));
         plan.conclude(lines, Effects::Harmless);
         plan.result = if new.has_errors() { Impact::Invalid } else { plan.result };
         plan.findings = new.findings;
@@ -105,7 +105,7 @@ pub(super) fn fill(
         let (unmet, warnings) = requests::unmet((&old, &before), (&new, &after));
         plan.unmet = unmet;
         new.report(warnings);
-        plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, &old));
+        plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, [&old, &new]));
         plan.conclude(lines, effects);
         approval::add_hold(plan, &simulation, [&running, &before, &after], &nodes);
         approval::add(plan, &before, &after, new.stack().is_some());

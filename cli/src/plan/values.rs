@@ -1,7 +1,11 @@
 //! Decides whether a Helm value can reach a `LoadBalancer` Service, without the chart.
 //!
 //! A chart builds a Service from the values that describe it, from the switches above those, and from the names, labels
-//! and ports that the Service shares with other objects. The keys for these use the same few words in all charts.
+//! and ports that the Service shares with other objects. The keys for these use the same few words in all charts, but a
+//! switch can have any name, so it is recognized by its value.
+
+use gitops::yaml::field::items;
+use serde_json::Value;
 
 /// Words of the keys that describe, name or select a Service, at any depth.
 const SERVICE_WORDS: &str = "service services svc lb balancer loadbalancer vip expose exposed exposure fullname family families \
@@ -45,6 +49,22 @@ pub(super) fn may_reach_controller(path: &str) -> bool {
             && (has_word(path, TOP_WORDS) || has_word(leaf, SWITCH_WORDS) || has_word(path, "watch"))
         || has_word(path, SERVICE_WORDS)
         || has_word(top, "enabled override namespace revision")
+}
+
+/// Whether an edit sets, changes or removes a boolean, or sets a number to zero.
+pub(super) fn is_switch(field: &str, [old, new]: &[Value; 2]) -> bool {
+    // A chart passes these texts on without reading them.
+    let reads_text = !has_word(field, "env annotations labels");
+    let is_text =
+        |value: &Value, word: &str| reads_text && value.as_str().is_some_and(|it| it.eq_ignore_ascii_case(word));
+    let is_boolean = |value: &Value| value.is_boolean() || is_text(value, "true") || is_text(value, "false");
+    let is_zero = |value: &Value| value.as_f64() == Some(0.0) || is_text(value, "0");
+    contains(old, &is_boolean) || contains(new, &is_boolean) || contains(new, &is_zero)
+}
+
+fn contains(value: &Value, is_wanted: &dyn Fn(&Value) -> bool) -> bool {
+    let fields = value.as_object().into_iter().flat_map(|map| map.values());
+    is_wanted(value) || fields.chain(items(value)).any(|inner| contains(inner, is_wanted))
 }
 
 /// Whether `path` turns on a controller that a chart with another purpose can bring along, as Cilium's does.

@@ -127,7 +127,15 @@ fn steps(renderer: &Value, role: Role) -> Vec<Value> {
         kind.is_none_or(|kind| {
             let is_service =
                 ["Service", "Gateway", "Namespace"].contains(&kind) || patch.to_string().contains("oadBalancer");
+            let has = |word| {
+                patch["patch"]
+                    .as_str()
+                    .unwrap_or_default()
+                    .split(|it: char| !it.is_alphanumeric() && it != '.')
+                    .any(|it| it == word)
+            };
             role == Role::OwnRelease
+                || (has("replicas") && has("0"))
                 || if role == Role::Installation { INSTALLED_KINDS.contains(&kind) } else { is_service }
         })
     };

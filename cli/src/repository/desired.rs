@@ -210,6 +210,11 @@ impl Desired {
         let (error, text) = match problem {
             Problem::Missing(error) => return self.findings.push(Finding::from(error).into_warning()),
             Problem::Refused(error) => return self.apps.malformed.push(error.into()),
+            Problem::NotFollowed(error, _) => {
+                let finding = Finding::from(error);
+                self.unread.push(Unread::new(finding.place.clone(), "file", "leads to files that were not read"));
+                return self.findings.extend((!self.apps.malformed.contains(&finding)).then(|| finding.into_warning()));
+            }
             Problem::Unparsable(error, text) => (error, text),
         };
         let is_essential = error.is_over_limit || is_kustomization(Path::new(&*error.place.file));
@@ -275,6 +280,9 @@ impl Desired {
     fn add_service(&mut self, entry: &Entry) {
         let document = &entry.document;
         let (place, facts) = (document.place(), service::facts(&mut document.clone()));
+        if entry.left_out.is_none() && mentions_load_balancer(&document.value) {
+            self.findings.extend(service::unknown_fields(document));
+        }
         let unset = unset_errors(entry, service::affects_address);
         let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
         let reason = why_unread(entry).or(unset.first().map(|finding| finding.message.clone()));

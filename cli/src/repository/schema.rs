@@ -17,7 +17,7 @@ use crate::output::list;
 
 const RULES: &str = "x-kubernetes-validations";
 /// The fields of `metadata` that are accepted without a check.
-const OTHER_METADATA: &str = "creationTimestamp deletionGracePeriodSeconds deletionTimestamp finalizers generateName \
+pub(super) const OTHER_METADATA: &str = "creationTimestamp deletionGracePeriodSeconds deletionTimestamp finalizers generateName \
     generation managedFields ownerReferences resourceVersion selfLink uid";
 const OBJECT_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
 
@@ -245,7 +245,7 @@ fn identity(schema: &JSONSchemaProps, item: &Value) -> Option<String> {
 }
 
 /// The fix for a name that is not among `known`.
-fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a String>) -> String {
+pub(super) fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a String>) -> String {
     let known: Vec<_> = known.collect();
     let distance = |other: &str| strsim::damerau_levenshtein(&name.to_lowercase(), &other.to_lowercase());
     match known.iter().min_by_key(|other| distance(other)).filter(|other| distance(other) <= 1 + other.len() / 4) {

@@ -125,7 +125,10 @@ pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) 
             values.unread.push(("spec.valuesFrom".to_owned(), data.map_or_else(|| reference.clone(), |it| json!(it))));
         }
     }
-    values.layers.extend(release.embedded(&["spec", "valuesContent"]).and_then(Result::ok).unwrap_or_default());
+    match release.embedded(&["spec", "valuesContent"]).transpose() {
+        Ok(documents) => values.layers.extend(documents.unwrap_or_default()),
+        Err(_) => values.layers.push(release.with_value(json!({"unparsed": release.value["spec"]["valuesContent"]}))),
+    }
     values.layers.extend(release.part("spec.values").into_iter().chain(targeted));
     values.layers.retain(|layer| layer.value.is_object());
     values.layers.iter().for_each(|layer| merge(&mut values.merged, &layer.value));

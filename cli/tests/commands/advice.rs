@@ -7,7 +7,7 @@ use crate::layouts::{flux, pinned, release, with_stack};
 use crate::rules::manifest;
 
 /// A directory with `lbstack` and one shell script.
-fn path_with(name: &str, script: &str) -> Checkout {
+pub(crate) fn path_with(name: &str, script: &str) -> Checkout {
     let directory = Checkout(TempDir::new().unwrap());
     let file = directory.write(name, &format!("#!/bin/sh\n{script}\n")).0.path().join(name);
     fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap();

@@ -15,7 +15,7 @@ fn case(name: &str) -> Checkout {
 }
 
 impl Checkout {
-    fn edit(&self, name: &str, from: &str, to: &str) -> &Self {
+    pub(crate) fn edit(&self, name: &str, from: &str, to: &str) -> &Self {
         let text = fs::read_to_string(self.0.path().join(name)).unwrap();
         assert!(text.contains(from), "{from} is not in {name}");
         self.write(name, &text.replace(from, to))
@@ -174,7 +174,7 @@ fn convert_warns_that_kube_vip_keeps_its_session() {
     case("convert-kube-vip-bgp-api").run("convert kube-vip.yaml").expect(0, &["only one session per node address"]);
 }
 
-fn plan_of(name: &str, flags: &str) -> Run {
+pub(crate) fn plan_of(name: &str, flags: &str) -> Run {
     case(&format!("plan-{name}")).run(&format!("plan ./before ./after --offline{flags}"))
 }
 
@@ -226,6 +226,40 @@ fn edit_that_cannot_reach_a_service_is_safe_and_has_one_row() {
     }
     let run = plan_of("list-entry-inserted", "");
     assert_eq!(run.expect(0, &["This plan assumes", "Safe: "]).text.matches("HelmRelease shop/dns").count(), 1);
+}
+
+#[test]
+fn pod_security_label_is_safe_unless_it_may_refuse_a_pod() {
+    plan_of("harmless-pod-security-relaxed", "").expect(0, &["Safe: "]);
+    for (old, new, code) in [
+        ("enforce: restricted", "enforce: baseline", 0),
+        ("warn: baseline", "audit: restricted", 0),
+        ("enforce: privileged", "enforce: baseline", 3),
+        ("enforce: privileged", "warn: privileged", 3),
+        ("enforce-version: v1.30", "enforce-version: latest", 3),
+    ] {
+        let (clone, file) = (case("plan-harmless-pod-security-relaxed/after"), "apps/namespace.yaml");
+        clone.edit(file, "enforce: privileged", old).commit().edit(file, old, new).run("plan").expect(code, &[]);
+    }
+}
+
+#[test]
+fn missing_file_that_appears_is_safe_unless_it_has_a_load_balancer() {
+    plan_of("harmless-file-name-fixed", "").expect(0, &["Safe: "]);
+    let clone = case("plan-harmless-file-name-fixed/before");
+    clone.git("mv apps/notes/setings.yaml apps/notes/settings.yaml");
+    clone.run("plan").expect(0, &["Safe: "]);
+    clone.write("apps/notes/settings.yaml", &crate::service("a", "")).run("plan").expect(3, &["Unknown: "]);
+}
+
+#[test]
+fn unknown_field_of_a_service_gets_a_suggestion() {
+    let warning = "web.yaml:6: warning: Service web: metadata.annotation: unknown field; did you mean annotations?";
+    plan_of("annotations-key-misspelt", "").expect(3, &[warning, "Unknown: "]);
+    let clone = case("plan-annotations-key-misspelt/after");
+    clone.run("validate .").expect(0, &[warning]);
+    clone.edit("apps/web.yaml", "  type:", "  loadBalancerIp: 192.0.2.245\n  type:");
+    clone.run("validate .").expect(0, &["did you mean loadBalancerIP?"]);
 }
 
 #[test]

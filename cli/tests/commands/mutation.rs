@@ -1,5 +1,5 @@
 //! Changes or deletes each file and field of the repositories in `tests/commits`, one at a time. `plan` must not call a
-//! mutation safe if, by the [`oracle`], it takes an address or an announcement away.
+//! mutation safe if, by the [`oracle`], it takes an address, an announcement or all pods of a load balancer away.
 //!
 //! These tests need the real kustomize, so `make kustomize` and `make kustomize-all` run them.
 
@@ -60,7 +60,8 @@ fn variants(value: &Value) -> Vec<(String, Value)> {
                 let mut without = fields.clone();
                 without.remove(key);
                 all.push((format!("/{key} deleted"), without.into()));
-                for (description, variant) in variants(field) {
+                let zero = (key == "replicas" && field.is_number()).then(|| (" = 0".to_owned(), json!(0)));
+                for (description, variant) in variants(field).into_iter().chain(zero) {
                     let mut with = fields.clone();
                     with[key] = variant;
                     all.push((format!("/{key}{description}"), with.into()));

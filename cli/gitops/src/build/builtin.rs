@@ -23,6 +23,9 @@ const EXACT_FIELDS: &str = "apiVersion kind metadata resources bases components 
 /// The kind of the stand-in for the output of a kustomization's built-in `generators`.
 pub(super) const GENERATORS: &str = "generators of";
 
+/// The kind of the stand-in for a listed path that does not exist.
+pub(crate) const MISSING: &str = "resource";
+
 /// An object during a build.
 pub(super) struct Resource {
     pub(super) object: Object,
@@ -134,11 +137,17 @@ impl Builder<'_> {
             } else if let Some(entry) = owner.part(&format!("{field}[{index}]")) {
                 // A URL may hold a token, so the stand-in is named after the directory that lists it.
                 let directory = layer.name();
-                let title = if is_remote(name) { ("remote resource of", &*directory) } else { ("resource", name) };
+                let title = if is_remote(name) { ("remote resource of", &*directory) } else { (MISSING, name) };
                 layer.add([Object::stand_in(&entry, title, json!({"url": name}), "is not in the repository")]);
                 if !is_remote(name) && !tree.leads_outside(layer.directory, Path::new(name)) {
                     let message = format!("{name:?} is not in the repository, so kustomize cannot build this; add it");
-                    self.problems.push(Problem::Missing(Error::new(entry.place(), message)));
+                    // The copy of an overlay may lack a base that the original has.
+                    let (error, is_inside) = (Error::new(entry.place(), message), path.starts_with(&tree.root));
+                    self.problems.push(if is_inside {
+                        Problem::Missing(error)
+                    } else {
+                        Problem::NotFollowed(error, 0)
+                    });
                 }
             }
         }

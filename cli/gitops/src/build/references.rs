@@ -39,9 +39,11 @@ pub(super) fn of(document: &Document) -> Vec<(String, String)> {
 
 /// Fails if `document`, whose paths are relative to `directory`, names a path outside the repository.
 pub(super) fn ensure_inside(tree: &Tree<'_>, directory: &Path, document: &Document) -> Result<(), Error> {
-    match of(document).into_iter().find(|(_, name)| tree.leads_outside(directory, Path::new(name))) {
+    let names = of(document);
+    names.iter().for_each(|(_, name)| tree.admit(directory, Path::new(name)));
+    match names.into_iter().find(|(_, name)| tree.leads_outside(directory, Path::new(name))) {
         Some((field, name)) => {
-            let fix = "commit the file, and name it by a relative path";
+            let fix = tree.fix_for_outside();
             Err(Error::new(document.place_of(&field), format!("{field}: {name:?} is outside the repository; {fix}")))
         }
         None => Ok(()),

@@ -12,8 +12,8 @@ use crate::plan::changes::Change;
 use crate::plan::context::inferred_from;
 use crate::plan::roles::Role;
 use crate::plan::text::{has_address, mentions_service};
-use crate::plan::values;
 use crate::plan::view::may_make_service;
+use crate::plan::{gaps, pods, values};
 use crate::repository::desired::{Desired, Service, inferred, service};
 use crate::repository::kinds::{STACK, is_any_release, is_gateway};
 use crate::repository::unread::{LoadBalancer, Unread};
@@ -184,6 +184,28 @@ pub(super) fn may_reach_service(Change { field, old, new, .. }: &Change<'_>) -> 
         || values::may_reach_service(path, &blocks)
         || templates.filter(|text| may_make_service(text)).chain([&*inline]).any(reads)
         || items(&spec["dependencies"]).any(|it| it["condition"].as_str().is_some_and(|paths| paths.contains(path)))
+}
+
+pub(super) fn is_switch(change: &Change<'_>) -> bool {
+    values::is_switch(&change.field, &change.values)
+}
+
+/// Whether a load balancer that the change keeps selects the pods of the release.
+pub(super) fn carries_traffic(change: &Change<'_>) -> bool {
+    pods::is_selected(change.context.new, change.old.object)
+}
+
+/// Whether the change adds a path that a kustomization has listed already, and no load balancer comes with it.
+pub(super) fn is_supplied(Change { old, context, .. }: &Change<'_>) -> bool {
+    old.object.document.value["spec"]["supplied"] == true && !gaps::gains_load_balancer(context.old, context.new)
+}
+
+/// Whether a Pod Security label may refuse a pod that was allowed. Without the label, the cluster's default level
+/// applies, which may be any.
+pub(super) fn may_refuse_pods(Change { field, values: [old, _], new, .. }: &Change<'_>) -> bool {
+    let level = &new.object.document.value["metadata"]["labels"]["pod-security.kubernetes.io/enforce"];
+    let is_relaxed = *level == "privileged" || (*old == "restricted" && (*level == "baseline" || level.is_null()));
+    field.contains("/enforce") && !is_relaxed
 }
 
 pub(super) fn may_reach_controller(change: &Change<'_>) -> bool {

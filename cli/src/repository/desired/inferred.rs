@@ -143,6 +143,14 @@ pub(crate) fn installed_as(document: &Document) -> (Option<&str>, &str) {
     (namespace.or(document.namespace()), spec["releaseName"].as_str().unwrap_or(document.name()))
 }
 
+/// The name that Flux gives to a release which has a `targetNamespace` and no `releaseName`.
+pub(crate) fn prefixed_name(release: &Document) -> Option<String> {
+    let spec = &release.value["spec"];
+    let namespace = spec["targetNamespace"].as_str()?;
+    (release.kind() == "HelmRelease" && spec["releaseName"].is_null())
+        .then(|| format!("{namespace}-{}", release.name()))
+}
+
 /// The labels by which the objects of a source are recognized.
 pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
     let (prefix, labels) = if is_gateway(document) {
@@ -153,7 +161,11 @@ pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
         (prefix, ["app.kubernetes.io/instance", "release"])
     };
     let (namespace, name) = installed_as(document);
-    labels.iter().fold(Owner::default().or_labels(prefix, document), |it, label| it.or_label(label, name, namespace))
+    let mut owner = Owner::default().or_labels(prefix, document);
+    if let Some(name) = prefixed_name(document) {
+        owner = labels.iter().fold(owner, |it, label| it.or_label(label, &name, namespace));
+    }
+    labels.iter().fold(owner, |it, label| it.or_label(label, name, namespace))
 }
 
 /// The name of a release's chart. A `HelmChartConfig` of k3s is named after its chart.

@@ -3,12 +3,34 @@
 use std::net::IpAddr;
 
 use gitops::yaml::Document;
+use gitops::yaml::field::{follow, join};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
 use serde_json::Value;
 
 use crate::repository::finding::Finding;
+use crate::repository::schema::{OTHER_METADATA, suggest};
+
+const SPEC_FIELDS: &str = "allocateLoadBalancerNodePorts clusterIP clusterIPs externalIPs externalName \
+    externalTrafficPolicy healthCheckNodePort internalTrafficPolicy ipFamilies ipFamilyPolicy loadBalancerClass \
+    loadBalancerIP loadBalancerSourceRanges ports publishNotReadyAddresses selector sessionAffinity \
+    sessionAffinityConfig trafficDistribution type";
+
+/// The fields that a Service does not have. They are only warnings, because a later Kubernetes may know them.
+pub(super) fn unknown_fields(document: &Document) -> Vec<Finding> {
+    let (metadata, mut found) = (format!("name namespace labels annotations {OTHER_METADATA}"), Vec::new());
+    for (path, known) in [("", "apiVersion kind metadata spec status"), ("metadata", &metadata), ("spec", SPEC_FIELDS)]
+    {
+        let known: Vec<_> = known.split_whitespace().map(str::to_owned).collect();
+        let fields = follow(&document.value, path).1.and_then(Value::as_object).into_iter().flatten();
+        for (name, _) in fields.filter(|(name, _)| !known.contains(name) && *name != "sops") {
+            let message = format!("unknown field; {}", suggest(name, known.iter()));
+            found.push(Finding::error(document, &join(path, name), message).into_warning());
+        }
+    }
+    found
+}
 
 /// Extracts the facts for the allocator. A Service without a namespace is in `default`.
 pub(crate) fn facts(document: &mut Document) -> Result<ServiceFacts, Finding> {

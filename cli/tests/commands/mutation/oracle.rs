@@ -47,7 +47,8 @@ impl Oracle {
         let change = commit(&second, &first);
         let has_speakers = change.stack.is_some();
         let mut has = held(&simulation.apply(change));
-        has.retain(|(.., place)| has_speakers || place == STATUS);
+        let stopped = &with_pods(&first) - &with_pods(&second);
+        has.retain(|(service, _, place)| (has_speakers && !stopped.contains(service)) || place == STATUS);
         had.difference(&has).next().map(|(service, address, place)| format!("{service} loses {address} from {place}"))
     }
 
@@ -204,6 +205,18 @@ fn commit(cluster: &Cluster, former: &Cluster) -> Commit {
     let stack = of_kind(cluster, "LoadBalancerStack").next().map(Stack::read);
     let manifests = cluster.values().flatten().cloned().collect();
     Commit { stack, manifests, namespaces, services, deleted, assumes_approval: true }
+}
+
+/// The Services that select the pods of a Deployment. A Service without endpoints is not announced.
+fn with_pods(cluster: &Cluster) -> BTreeSet<ServiceKey> {
+    let has_pods = |service: &&Value| {
+        let Some(selector) = service["spec"]["selector"].as_object().filter(|it| !it.is_empty()) else { return false };
+        let nearby =
+            of_kind(cluster, "Deployment").filter(|it| it["metadata"]["namespace"] == service["metadata"]["namespace"]);
+        let mut pods = nearby.filter(|it| it["spec"]["replicas"] != 0).map(|it| &it["spec"]["template"]["metadata"]);
+        pods.any(|pod| selector.iter().all(|(key, value)| pod["labels"][key] == *value))
+    };
+    of_kind(cluster, "Service").filter(has_pods).map(|it| facts(it).key).collect()
 }
 
 fn facts(service: &Value) -> ServiceFacts {

@@ -1,0 +1,62 @@
+//! Finds the workloads and releases whose pods carry the traffic of a load balancer.
+
+use std::collections::HashMap;
+
+use gitops::Object;
+use gitops::yaml::Document;
+use serde_json::Value;
+
+use super::outcome::{Assessment, Fix, Line};
+use crate::repository::desired::Desired;
+use crate::repository::desired::inferred::{chart_of, installed_as};
+use crate::repository::kinds::{is_any_release, is_load_balancer};
+
+/// Whether an object has a template of pods that keep running, as a Deployment does.
+pub(super) fn is_workload(document: &Document) -> bool {
+    document.value["spec"]["template"]["metadata"]["labels"].is_object() && document.group() != "batch"
+}
+
+/// The load balancers that select running pods in the old version, and none in the new one.
+pub(super) fn stopped(old: &Desired, new: &Desired) -> Vec<Line> {
+    let is_running = |it: &&Document| is_workload(it) && it.value["spec"]["replicas"] != 0;
+    let [before, after] = [old, new].map(|version| Vec::from_iter(applied(version).filter(is_running)));
+    let remaining: HashMap<_, _> = load_balancers(new).map(|it| (it.id(), it)).collect();
+    let line = |former: &Document| {
+        let (now, workload) = (remaining.get(&former.id())?, before.iter().find(|it| selects(former, it))?);
+        (!after.iter().any(|it| selects(now, it))).then(|| Line {
+            place: workload.place_of("spec.replicas"),
+            object: workload.qualified_title(),
+            reason: format!("{} loses these pods, and may have no others", former.qualified_title()),
+            assessment: Assessment::Unverified(Fix::Review),
+        })
+    };
+    load_balancers(old).filter_map(line).collect()
+}
+
+/// Whether a load balancer seems to select the pods of a release. Charts label pods with their own name or the release's.
+pub(super) fn is_selected(version: &Desired, Object { document, left_out, .. }: &Object) -> bool {
+    let ((namespace, name), chart) = (installed_as(document), chart_of(document, &version.entries));
+    let nearby =
+        load_balancers(version).filter(|it| it.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours));
+    let mut labels = nearby.flat_map(selector).filter_map(|(_, value)| value.as_str());
+    let is_named = |label: &str| format!("-{label}-").contains(&format!("-{name}-")) || label == chart;
+    is_any_release(document) && left_out.is_none() && labels.any(is_named)
+}
+
+fn applied(version: &Desired) -> impl Iterator<Item = &Document> {
+    version.entries.iter().filter(|it| it.left_out.is_none()).map(|it| &it.document)
+}
+
+fn load_balancers(version: &Desired) -> impl Iterator<Item = &Document> {
+    applied(version).filter(|it| is_load_balancer(it))
+}
+
+fn selector(service: &Document) -> impl Iterator<Item = (&String, &Value)> {
+    service.value["spec"]["selector"].as_object().into_iter().flatten()
+}
+
+fn selects(service: &Document, workload: &Document) -> bool {
+    service.namespace().unwrap_or("default") == workload.namespace().unwrap_or("default")
+        && selector(service).next().is_some()
+        && selector(service).all(|(key, value)| workload.value["spec"]["template"]["metadata"]["labels"][key] == *value)
+}
