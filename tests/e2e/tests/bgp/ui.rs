@@ -38,7 +38,7 @@ fn page(lab: &Lab) -> Result<()> {
     let viewer = viewer(lab, &proxy)?;
     let ui = lab.spawn("ui", lbstack(lab, &viewer).arg("ui"))?;
     until("the page", DEFAULT_TIMEOUT, || command::output(lab.command("curl").args(["--fail", URL])))?;
-    let browser = &mut Browser::open(lab, URL)?;
+    let browser = &mut Browser::open(lab, "chromium", URL)?;
 
     browser.wait_text("#services", &address)?;
     browser.evaluate("window.sameDocument = true")?;
@@ -49,8 +49,7 @@ fn page(lab: &Lab) -> Result<()> {
     follow_a_service_by_keyboard(browser)?;
     let owner = cluster.platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
     browser.wait_text("#chain", &format!("{owner}: answering ARP"))?;
-    browser.evaluate("scrollTo(0, 0)")?;
-    browser.screenshot(lab, &repository().join("target/ui.png"))?;
+    screenshot(lab, "ui", "app=web: 3 of 3 ready")?;
 
     dead_service_and_full_pool_stand_out(lab, browser)?;
     lab.node(&owner)?.power_off()?;
@@ -60,7 +59,7 @@ fn page(lab: &Lab) -> Result<()> {
     browser.wait("document.querySelectorAll('#sessions .good').length == 4")?;
     cluster.platform.wait_speaker(&owner, "Unknown")?;
     dead_node_is_one_dated_problem(browser)?;
-    browser.screenshot(lab, &repository().join("target/ui-fault.png"))?;
+    screenshot(lab, "ui-fault", &format!("is on the dead node {owner}"))?;
     lab.log(cluster.platform.shows(&["status"], &[" Dead ", "2/3 speakers", "pool spare is full", "(12 in total)"])?);
     lab.repair()?;
     browser.wait("document.querySelectorAll('#sessions .good').length == 6")?;
@@ -86,6 +85,18 @@ fn page(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "services", "--all", "-n", NAMESPACE])?;
     cluster.platform.restore()?;
     cluster.platform.wait_speakers()
+}
+
+/// Saves the page of an administrator, who may read pods too, once the chain of `web` shows `text`.
+fn screenshot(lab: &Lab, name: &str, text: &str) -> Result<()> {
+    let mut ui = lab.command("lbstack");
+    let _ui = lab.spawn(&format!("admin-{name}"), ui.args(["ui", "--port=7481"]).current_dir(&lab.site().directory))?;
+    let url = format!("http://127.0.0.1:7481/#why/{NAMESPACE}/web");
+    until("the page", DEFAULT_TIMEOUT, || command::output(lab.command("curl").args(["--fail", &url])))?;
+    let mut browser = Browser::open(lab, &format!("chromium-{name}"), &url)?;
+    browser.wait_text("#pools", "office")?;
+    browser.wait_text("#chain", text)?;
+    browser.screenshot(lab, &repository().join(format!("target/{name}.png")))
 }
 
 /// Configures a pool for each protocol and creates the Services. Returns the address of `web`, which is in layer 2.

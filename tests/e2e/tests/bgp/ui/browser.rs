@@ -30,15 +30,15 @@ pub(super) struct Browser {
 }
 
 impl Browser {
-    pub(super) fn open(lab: &Lab, url: &str) -> Result<Self> {
+    pub(super) fn open(lab: &Lab, name: &str, url: &str) -> Result<Self> {
         command::output(lab.command("chromium").arg("--version"))
             .context("this test needs Chromium; run `tests/e2e/tools/setup chromium:chromium`")?;
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_read_timeout(Some(DEFAULT_TIMEOUT))?;
-        let (log, home) = (lab.site().log("chromium"), lab.site().directory.join("chromium"));
+        let (log, home) = (lab.site().log(name), lab.site().directory.join(name));
         let mut shell = lab.command("sh");
         shell.args(["-c", START]).env("HOME", home).stdin(OwnedFd::from(theirs)).stderr(File::create(&log)?);
-        let _process = Process::watch("chromium", shell.spawn()?, &log)?;
+        let _process = Process::watch(name, shell.spawn()?, &log)?;
         // The command holds the browser's end of the pipe, which would hide a crash.
         drop(shell);
         let mut browser = Self { pipe: BufReader::new(ours), session: None, last_id: 0, events: Vec::new(), _process };
@@ -47,7 +47,7 @@ impl Browser {
         browser.session = Some(attached["sessionId"].take());
         browser.call("Network.enable", json!({}))?;
         browser.call("Runtime.enable", json!({}))?;
-        let screen = json!({"width": 1280, "height": 684, "deviceScaleFactor": 1, "mobile": false});
+        let screen = json!({"width": 1280, "height": 820, "deviceScaleFactor": 1, "mobile": false});
         browser.call("Emulation.setDeviceMetricsOverride", screen)?;
         browser.call("Page.navigate", json!({"url": url}))?;
         Ok(browser)
