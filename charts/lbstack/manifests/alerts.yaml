@@ -16,6 +16,7 @@ spec:
             / (last_over_time(lbstack_allocator_ipv4_addresses_total[2m]) > 0)) >= 0.9
             or max by (pool) (last_over_time(lbstack_allocator_ipv6_addresses_in_use_total[2m])
             / (last_over_time(lbstack_allocator_ipv6_addresses_total[2m]) > 0)) >= 0.9
+            or max by (pool) (label_replace(max_over_time(lbstack_problem{kind="Pool"}[2m]), "pool", "$1", "object", "(.*)") > bool 0)
           for: 10m
           labels: {severity: warning}
           annotations:

@@ -188,3 +188,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, condition: Suspended, reason: Suspended}
             exp_annotations: {summary: "The stack's condition Suspended has reported Suspended for an hour."}
+  - name: a pool whose other addresses are blocked is full
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_allocator_ipv4_addresses_total{pool="lan"}', values: 10x10}
+      - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="lan"}', values: 7x10}
+      - {series: 'lbstack_problem{kind="Pool", object="lan", reason="PoolExhausted"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LbstackPoolNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: lan}
+            exp_annotations: {summary: Pool lan is 100% full. Add addresses to it.}

@@ -34,12 +34,10 @@ impl Metrics {
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let series = limited(self.of_stack.borrow().iter().chain(&*self.of_speakers_and_services.borrow()));
-        let help = "1 for each problem of the stack, a node, a session or a Service";
+        let help = "1 for each problem of the stack, a pool, a node, a session or a Service";
         let mut family = encoder.encode_descriptor("problem", help, None, MetricType::Gauge)?;
         for (Subject { kind, reason, object }, count) in series {
-            // The encoder escapes nothing, and one quote in a status would make the whole scrape unreadable.
-            let labels = [("kind", kind), ("object", &object), ("reason", &reason)]
-                .map(|(name, value)| (name, value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")));
+            let labels = [("kind", kind), ("object", object.as_str()), ("reason", reason.as_str())];
             ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
         }
         Ok(())

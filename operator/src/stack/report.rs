@@ -200,7 +200,9 @@ impl Reporter {
         self.context.metrics.stack.set_conditions(&wanted.conditions);
         let warnings = degraded::warnings(&observed_state);
         self.context.metrics.stack.set_warnings(&warnings);
-        self.context.metrics.problems.of_stack.send_replace(Subject::of_stack(&wanted.conditions, &warnings, &fleet));
+        let mut problems = Subject::of_stack(&wanted.conditions, &warnings, &fleet);
+        problems.extend(observed_state.holdings.into_iter().flat_map(Subject::of_pools));
+        self.context.metrics.problems.of_stack.send_replace(problems);
         self.wake.at(look_again.map(Instant::from_std));
         if let Some(until) = self.hold_back(&report) {
             return self.wake.at(until);

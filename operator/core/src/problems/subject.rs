@@ -6,11 +6,11 @@ use crds::SpeakerStatus;
 use crds::condition::{ConditionType, Reason};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::{ServiceState, needs_attention, of_node, of_service, of_session};
+use super::{ServiceState, is_full, needs_attention, of_node, of_service, of_session};
 use crate::address::input::view::ObservedStatus;
 use crate::address::status::liveness::Liveness;
 use crate::address::status::warnings::Warning;
-use crate::address::{Announcements, ServiceKey};
+use crate::address::{Announcements, Holdings, ServiceKey};
 use crate::stack::status::fleet::Fleet;
 
 /// The most objects that are named for one kind and reason. Each reason has its own limit, so that a thousand Services
@@ -22,11 +22,11 @@ const OTHERS: &str = "(others)";
 /// An object with one of its problems.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
-    /// `Stack`, `Node`, `Session`, `WaitingService` or `UnreachableService`.
+    /// `Stack`, `Pool`, `Node`, `Session`, `WaitingService` or `UnreachableService`.
     pub kind: &'static str,
     /// The reason of the problem.
     pub reason: String,
-    /// The stack's condition, the node, `node/peer`, or the Service as `namespace/name`.
+    /// The stack's condition, the pool, the node, `node/peer`, or the Service as `namespace/name`.
     pub object: String,
 }
 
@@ -53,6 +53,16 @@ impl Subject {
         }
         all.extend(fleet.missing.iter().map(|node| Self::new("Node", node, Reason::SpeakersNotReady.as_str())));
         all
+    }
+
+    /// The pools that have no address left in one family.
+    #[must_use]
+    pub fn of_pools(holdings: &Holdings) -> Vec<Self> {
+        let full = holdings.user_pools().filter(|(_, it)| {
+            is_full(it.assigned_v4, it.total_v4, it.available_v4)
+                || is_full(it.assigned_v6, it.total_v6, it.available_v6)
+        });
+        full.map(|(pool, _)| Self::new("Pool", pool, Reason::PoolExhausted.as_str())).collect()
     }
 
     /// The problems of a live speaker and its sessions. [`Self::of_stack`] reports a speaker that does not run, because

@@ -151,6 +151,7 @@ fn check_dashboard(server: &Prometheus<'_>, victim: &str, survivor: &str) -> Res
     let expected = [
         format!("Node {victim}"),
         format!("Session {survivor}/router"),
+        "Pool tiny".to_owned(),
         "Stack PeersEstablished".to_owned(),
         "UnreachableService served/port".to_owned(),
         "WaitingService served/ingress".to_owned(),
