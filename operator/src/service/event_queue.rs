@@ -21,7 +21,7 @@ const MAX_QUEUED: usize = 100_000;
 /// The delay for warnings that are normal during a first install. A first stack becomes active, and its speakers start,
 /// in less time.
 const INSTALL_DELAY: Duration = Duration::from_secs(15);
-/// How long the pods of a new Service may take to pull their images and become ready.
+/// How long new pods may take to pull their images and become ready.
 pub(super) const START_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How often a waiting Service gets its warning again.
 pub(super) const REMINDER_PERIOD: Duration = Duration::from_secs(45 * 60);
@@ -56,7 +56,9 @@ impl EventQueue {
             if let Some(warning) = event.warning_if_it_lasts() {
                 self.delay(now + START_DELAY, queued(warning));
             }
-            if event.is_normal_during_install() {
+            if event.awaits_speakers() {
+                self.delay(now + START_DELAY, queued(event));
+            } else if event.is_normal_during_install() {
                 self.delay(now + INSTALL_DELAY, queued(event));
             } else {
                 self.ready.push_back(queued(event));

@@ -140,12 +140,16 @@ impl ServiceEvent {
         let starts = [
             WaitingReason::NoConfiguration.as_str(),
             WaitingReason::PoolNotFound.as_str(),
-            WaitingReason::WaitingForSpeakers.as_str(),
             AnnouncementReason::NoSpeaker.as_str(),
             AnnouncementReason::SpeakerNotAlive.as_str(),
             AnnouncementReason::NoSession.as_str(),
         ];
         self.severity == EventType::Warning && starts.contains(&self.reason.as_str())
+    }
+
+    /// Whether the Service waits for the first speakers, whose nodes may still be pulling the image.
+    pub(crate) fn awaits_speakers(&self) -> bool {
+        self.reason == WaitingReason::WaitingForSpeakers.as_str()
     }
 
     /// The warning for a state that is normal only while an application starts, such as a lack of ready pods.

@@ -67,6 +67,8 @@ async fn possible_network_addresses_are_withheld_for_at_most_a_minute() {
 async fn a_service_that_predates_the_first_stack_waits_for_the_speakers_and_skips_the_gateway() {
     let mut world = first_configuration(true).await;
     assert_eq!(world.view("a").observed_status().allocated.unwrap().reason, "WaitingForSpeakers");
+    sleep(TIMEOUT / 2).await;
+    world.run().await;
     report(&mut world, "192.0.2.100/24");
     world.run().await;
     assert_eq!(world.addresses("a"), ["192.0.2.2"]);
