@@ -68,6 +68,14 @@ pub(crate) fn markdown(text: &str) -> String {
     format!("{fence}{space}{text}{space}{fence}")
 }
 
+/// One word for the shell. A backtick or a line break would end the code span of a note, so each becomes `?`.
+pub(crate) fn quote(word: &str) -> String {
+    if !word.is_empty() && word.chars().all(|it| it.is_ascii_alphanumeric() || "-_./~@:".contains(it)) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace(|it: char| it == '`' || it.is_control(), "?").replace('\'', r"'\''"))
+}
+
 /// The meaning of a colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {

@@ -14,6 +14,7 @@ use gitops::yaml::{self, Document};
 use super::notes::Notes;
 use super::source::Object;
 use super::{cilium, from_cluster, placement};
+use crate::output::quote;
 
 pub(super) const FROM_CLUSTER: &str = "run `lbstack convert --from-cluster`, which reads what is installed";
 const LEFT_OUT: &str = "seems to have settings of the old load balancer, which are left out";
@@ -158,9 +159,4 @@ fn render_advice(chart: &Path) -> String {
         others if others.is_empty() => command,
         others => format!("{command}, with the values of your cluster; the chart also has{others}"),
     }
-}
-
-fn quote(word: &str) -> String {
-    let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "-_./".contains(it));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

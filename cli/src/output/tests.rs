@@ -10,3 +10,8 @@ fn markdown_cannot_leave_its_code_span_or_cell() {
     assert_eq!(markdown("<b>@team</b>"), "`<b>@team</b>`");
     assert_eq!(markdown("a`` | b\n# c"), "``` a`` \\| b\\n# c ```");
 }
+
+#[test]
+fn quoted_text_is_one_shell_word_on_one_line() {
+    assert_eq!(["a/b.yaml", "", "it's b", "a`\n"].map(quote), ["a/b.yaml", "''", r"'it'\''s b'", "'a??'"]);
+}

@@ -9,7 +9,7 @@ use gitops::yaml::Document;
 use super::helm;
 use super::options::Options;
 use super::outcome::{Assessment, Fix, Line};
-use crate::output::list;
+use crate::output::{list, quote};
 use crate::repository::desired::Desired;
 
 /// A note names this many commands at most.
@@ -117,12 +117,4 @@ fn diff(object: &Object, version: &Desired) -> Option<String> {
         "Application" => Some(format!("`argocd app diff {name} --revision \"$(git rev-parse HEAD)\"`")),
         _ => None,
     }
-}
-
-/// One word for the shell. A backtick or a line break would end the code span of a note, so each becomes `?`.
-pub(super) fn quote(word: &str) -> String {
-    if !word.is_empty() && word.chars().all(|it| it.is_ascii_alphanumeric() || "-_./~@:".contains(it)) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace(|it: char| it == '`' || it.is_control(), "?").replace('\'', r"'\''"))
 }

@@ -10,8 +10,8 @@ use gitops::yaml::Document;
 use gitops::yaml::field::text;
 use serde_json::Value;
 
-use super::advice::quote;
 use super::clusters::ClusterChange;
+use crate::output::quote;
 use crate::repository::desired::inferred::{installed_as, prefixed_name};
 use crate::repository::desired::{Desired, find};
 use crate::repository::kinds::is_any_release;
