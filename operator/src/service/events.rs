@@ -5,7 +5,7 @@
 use crate::context::Context;
 use crate::events::reference;
 use crate::service::status::Change;
-use crds::announcement::{AnnouncementReason, Severity};
+use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, ConditionType, WaitingReason};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -31,6 +31,9 @@ const ANNOUNCING: &str = "Announcing";
 const ANNOTATIONS_DISAGREE: &str = "AnnotationsDisagree";
 /// Reason: an annotation or `spec.externalIPs` has no effect. The message names the key to use.
 const REQUEST_IGNORED: &str = "RequestIgnored";
+/// The states of a new Service that need no fix: its pods are starting, or its pool is meant to be silent.
+const NORMAL_AT_FIRST: [AnnouncementReason; 3] =
+    [AnnouncementReason::NoEndpoints, AnnouncementReason::NoLocalEndpoints, AnnouncementReason::PoolSilenced];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ServiceEvent {
@@ -38,6 +41,8 @@ pub(crate) struct ServiceEvent {
     pub(crate) reason: String,
     pub(crate) action: &'static str,
     pub(crate) message: String,
+    /// The Service was announced until this event.
+    pub(crate) ends_announcement: bool,
 }
 
 /// Returns the events for `change`, which applies to the status `before`.
@@ -82,9 +87,9 @@ fn announced(condition: &Condition, is_new: bool, before: &ObservedStatus) -> Op
         let was_announced = before.announced.as_ref().is_some_and(|known| known.status == "True");
         let has_stopped = was_announced && !is_new;
         let is_notable = has_stopped || condition.reason != AnnouncementReason::NotYetAnnounced.as_str();
-        let is_normal = !was_announced && Severity::of(&condition.reason) == Severity::Info;
-        return is_notable
-            .then(|| event(if is_normal { EventType::Normal } else { EventType::Warning }, &condition.reason));
+        let is_normal = !was_announced && NORMAL_AT_FIRST.iter().any(|it| it.as_str() == condition.reason);
+        let event = event(if is_normal { EventType::Normal } else { EventType::Warning }, &condition.reason);
+        return is_notable.then_some(ServiceEvent { ends_announcement: was_announced, ..event });
     }
     if condition.reason != AnnouncementReason::Announced.as_str() {
         return Some(event(EventType::Warning, &condition.reason));
@@ -132,7 +137,7 @@ fn released(change: &Change, before: &ObservedStatus) -> Option<ServiceEvent> {
 
 impl ServiceEvent {
     fn new(severity: EventType, reason: &str, action: &'static str, message: &str) -> Self {
-        Self { severity, reason: reason.to_owned(), action, message: message.to_owned() }
+        Self { severity, reason: reason.to_owned(), action, message: message.to_owned(), ends_announcement: false }
     }
 
     /// Whether this is a warning that appears briefly when one commit has a Service and its stack or pool.
@@ -142,9 +147,9 @@ impl ServiceEvent {
             WaitingReason::PoolNotFound.as_str(),
             AnnouncementReason::NoSpeaker.as_str(),
             AnnouncementReason::SpeakerNotAlive.as_str(),
-            AnnouncementReason::NoSession.as_str(),
         ];
-        self.severity == EventType::Warning && starts.contains(&self.reason.as_str())
+        let awaits_session = self.reason == AnnouncementReason::NoSession.as_str() && !self.ends_announcement;
+        self.severity == EventType::Warning && (awaits_session || starts.contains(&self.reason.as_str()))
     }
 
     /// Whether the Service waits for the first speakers, whose nodes may still be pulling the image.

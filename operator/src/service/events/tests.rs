@@ -130,8 +130,7 @@ fn a_yield_event_names_the_new_holder() {
 
 #[test]
 fn an_announcement_warning_is_not_a_refusal() {
-    let warning =
-        |action| ServiceEvent { severity: EventType::Warning, reason: "X".to_owned(), action, message: String::new() };
+    let warning = |action| ServiceEvent::new(EventType::Warning, "X", action, "");
     assert!(warning(ALLOCATE).is_refusal());
     assert!(!warning("Announce").is_refusal());
     assert!(!ServiceEvent { severity: EventType::Normal, ..warning(ALLOCATE) }.is_refusal());
@@ -151,5 +150,24 @@ fn every_delayed_refusal_still_applies_until_the_service_gets_what_it_requests()
             assert!(event.still_applies(&observe(&waiting)), "{waiting:?}");
             assert!(!event.still_applies(&observe(&keep("192.0.2.1"))), "{waiting:?}");
         }
+    }
+}
+
+#[test]
+fn a_lost_session_and_a_missing_advertisement_warn_at_once() {
+    let condition = |status, reason| crds::condition::condition(ConditionType::ServiceAnnounced, status, reason, "");
+    for (reason, was_announced, is_delayed) in [
+        ("NoSession", false, true),
+        ("NoSession", true, false),
+        ("NoAdvertisement", false, false),
+        ("NoAdvertisement", true, false),
+        ("EndpointsDown", false, false),
+    ] {
+        let before = ObservedStatus {
+            announced: was_announced.then(|| condition(true, "Announced")),
+            ..ObservedStatus::default()
+        };
+        let event = announced(&condition(false, reason), false, &before).unwrap();
+        assert_eq!((event.severity, event.is_normal_during_install()), (EventType::Warning, is_delayed), "{reason}");
     }
 }

@@ -85,6 +85,7 @@ async fn events_beyond_the_recorder_capacity_are_not_lost() {
         reason: "IPAllocated".to_owned(),
         action: "Allocate",
         message: format!("{number}"),
+        ends_announcement: false,
     };
     world.controller.events.push(&ServiceKey::new("web", "a"), "uid", (0..MANY).map(event).collect());
     for _ in 0..MANY / 500 {
