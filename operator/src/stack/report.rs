@@ -444,7 +444,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
         condition_updates,
         configuration: outcome.active,
         holdings: outcome.holdings.as_deref(),
-        speakers: Some(observed_state.speakers_summary()),
+        speakers: Some(observed_state.fleet.summary()),
         peers: observed_state.sessions.by_peer(),
         sessions: observed_state.sessions.summary(),
         ..blank(stack, stack_state)

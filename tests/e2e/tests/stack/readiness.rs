@@ -112,9 +112,9 @@ fn powered_off_node(lab: &Lab) -> Result<()> {
     let node = lab.node("c")?;
     node.power_off()?;
     lab.wait_node("c", false, DEFAULT_TIMEOUT)?;
-    until("the node to be missing from a Ready stack", DEFAULT_TIMEOUT, || {
+    until("the node not to be counted", DEFAULT_TIMEOUT, || {
         let stack = platform.stack()?;
-        ensure!(stack["status"]["summary"]["speakers"] == "2/3", "{}", stack["status"]["summary"]);
+        ensure!(stack["status"]["summary"]["speakers"] == "2/2", "{}", stack["status"]["summary"]);
         ensure!(condition(&stack, "Ready").0 == "True", "{}", stack["status"]["conditions"]);
         Ok(())
     })?;

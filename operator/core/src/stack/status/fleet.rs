@@ -46,8 +46,14 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// The numbers of ready and desired speakers, such as `2/3`. Those of `down` Nodes are desired too.
-    pub(super) fn summary(&self, down: usize) -> String {
+    /// The numbers of ready and desired speakers on the counted Nodes, such as `2/3`.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        self.summary_with(0)
+    }
+
+    /// The same, with the speakers of `down` further Nodes among the desired ones.
+    pub(super) fn summary_with(&self, down: usize) -> String {
         format!("{}/{}", self.wanted.len() - self.missing.len(), self.wanted.len() + down)
     }
 

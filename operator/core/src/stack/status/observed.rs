@@ -85,9 +85,8 @@ impl ObservedState<'_> {
         self.fleet.down.iter().filter(|node| self.acting.contains_key(*node)).cloned().collect()
     }
 
-    /// The numbers of ready and desired speakers. A Node that is down shows here, although `Ready` does not wait for it.
-    #[must_use]
-    pub fn speakers_summary(&self) -> String {
-        self.fleet.summary(self.nodes_down().len())
+    /// The ready and desired speakers for messages. A Node that is down counts, although `Ready` does not wait for it.
+    pub(super) fn speakers_summary(&self) -> String {
+        self.fleet.summary_with(self.nodes_down().len())
     }
 }

@@ -448,6 +448,7 @@ fn node_that_ran_a_speaker_and_is_down_makes_the_stack_degraded_but_not_unready(
     assert_eq!(holds(&world.condition_update(ConditionType::Degraded)), Some((true, Reason::TrafficAtRisk)));
     assert!(matches!(world.stack_state(), StackState::Good(message) if message.ends_with("Degraded: NodeDown")));
     assert!(matches!(world.stack_state(), StackState::Good(message) if message.contains("2/3 speakers")));
+    assert_eq!(world.fleet.summary(), "2/2");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn simple(nodes: &[Node], ready: &[&str]) -> Fleet {
 #[test]
 fn every_counted_node_needs_a_ready_speaker() {
     let fleet = simple(&[node("a"), node("b")], &["a"]);
-    assert_eq!((fleet.summary(0).as_str(), fleet.is_ready()), ("1/2", false));
+    assert_eq!((fleet.summary().as_str(), fleet.is_ready()), ("1/2", false));
     assert_eq!(fleet.missing, ["b"]);
     assert!(simple(&[node("a"), node("b")], &["a", "b", "foreign"]).is_ready());
 }
@@ -47,7 +47,7 @@ fn nodes_that_are_not_ready_cordoned_or_leaving_are_not_counted() {
     let cordoned = Node { is_cordoned: true, ..node("cordoned") };
     let leaving = Node { is_leaving: true, ..node("leaving") };
     let fleet = simple(&[node("a"), dead, cordoned, leaving], &["a"]);
-    assert_eq!((fleet.summary(0).as_str(), fleet.is_ready()), ("1/1", true));
+    assert_eq!((fleet.summary().as_str(), fleet.is_ready()), ("1/1", true));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn where_nobody_else_is_left_cordoned_and_leaving_nodes_count_by_their_ready_spe
     let cordoned = Node { is_cordoned: true, ..node("cordoned") };
     let leaving = Node { is_leaving: true, ..node("leaving") };
     let fleet = simple(&[cordoned.clone(), leaving], &["cordoned"]);
-    assert_eq!((fleet.summary(0).as_str(), fleet.is_ready()), ("1/1", true));
+    assert_eq!((fleet.summary().as_str(), fleet.is_ready()), ("1/1", true));
     let joined = Node { since: Some("2026-01-01T00:00:50Z".parse().unwrap()), ..node("new") };
     let now = Some("2026-01-01T00:01:00Z".parse().unwrap());
     let replaced = evaluate(&[cordoned.clone(), joined], Some(&daemonset(json!({}))), &names(&["cordoned"]), now);
@@ -109,14 +109,14 @@ fn a_node_that_became_ready_a_moment_ago_is_spared_in_a_working_cluster() {
         |nodes: &[Node], ready: &[&str], spared| evaluate(nodes, Some(&daemonset(json!({}))), &names(ready), spared);
     let fresh = joined("2026-01-01T00:00:50Z");
     let fleet = evaluated(&fresh, &["a"], Some(now));
-    assert_eq!((fleet.summary(0).as_str(), fleet.look_again), ("1/1", Some(SignedDuration::from_secs(50))));
-    assert_eq!(evaluated(&fresh, &["a", "new"], Some(now)).summary(0), "2/2", "with a speaker it counts");
-    assert_eq!(evaluated(&fresh, &["a"], None).summary(0), "1/2", "a first installation waits for all");
-    assert_eq!(evaluated(&joined("2026-01-01T00:00:00Z"), &["a"], Some(now)).summary(0), "1/2", "its time is up");
+    assert_eq!((fleet.summary().as_str(), fleet.look_again), ("1/1", Some(SignedDuration::from_secs(50))));
+    assert_eq!(evaluated(&fresh, &["a", "new"], Some(now)).summary(), "2/2", "with a speaker it counts");
+    assert_eq!(evaluated(&fresh, &["a"], None).summary(), "1/2", "a first installation waits for all");
+    assert_eq!(evaluated(&joined("2026-01-01T00:00:00Z"), &["a"], Some(now)).summary(), "1/2", "its time is up");
     let ahead = evaluated(&joined("2026-01-01T00:01:05Z"), &["a"], Some(now));
-    assert_eq!((ahead.summary(0).as_str(), ahead.look_again), ("1/1", Some(SignedDuration::from_secs(65))));
+    assert_eq!((ahead.summary().as_str(), ahead.look_again), ("1/1", Some(SignedDuration::from_secs(65))));
     assert_eq!(
-        evaluated(&joined("2026-01-01T01:00:00Z"), &["a"], Some(now)).summary(0),
+        evaluated(&joined("2026-01-01T01:00:00Z"), &["a"], Some(now)).summary(),
         "1/2",
         "its clock is an hour ahead"
     );
@@ -211,6 +211,6 @@ fn node_is_down_from_its_death_until_it_is_cordoned() {
     let noticed = tainted(Node { is_ready: false, ..node("noticed") }, "node.kubernetes.io/unreachable", "NoSchedule");
     let cordoned = Node { is_ready: false, is_cordoned: true, ..node("cordoned") };
     let fleet = simple(&[node("a"), declared, noticed, cordoned], &["a", "declared"]);
-    assert_eq!(fleet.summary(0), "1/1");
+    assert_eq!(fleet.summary(), "1/1");
     assert_eq!(fleet.down, ["declared", "noticed"]);
 }
