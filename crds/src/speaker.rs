@@ -117,6 +117,10 @@ pub struct SpeakerStatus {
     /// The number of addresses in `withheld`, including those beyond the first 200. `kubectl get` shows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unannounced_count: Option<i64>,
+    /// The first 200 Services, as `namespace/name`, that have pods of which none is ready. Their addresses may still be
+    /// announced. Only a few speakers report them, because all would report the same.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unready_services: Vec<String>,
 }
 
 /// A Service that gets no traffic on one of its addresses.

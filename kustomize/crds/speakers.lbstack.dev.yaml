@@ -21,7 +21,7 @@ spec:
     - jsonPath: .status.announcingCount
       name: Announcing
       type: integer
-    - jsonPath: .status.unannouncedCount
+    - jsonPath: .status.withheldCount
       name: Withheld
       type: integer
     - jsonPath: .status.sessions
@@ -43,6 +43,9 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.unannouncedCount
+      name: Unannounced
+      type: integer
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -432,6 +435,14 @@ spec:
                   `kubectl get` shows it.
                 format: int64
                 type: integer
+              unreadyServices:
+                description: >-
+                  The first 200 Services, as `namespace/name`, that have pods of which none is
+                  ready. Their addresses may still be announced. Only a few speakers report them,
+                  because all would report the same.
+                items:
+                  type: string
+                type: array
               unserved:
                 description: >-
                   The first 200 Services that get no traffic on an address even if it is

@@ -4,19 +4,17 @@
 //! its only timestamps are the conditions' transition times. Lists are sorted and capped; the remaining addresses go
 //! into `addressGroups`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::{self, ConditionType, Reason};
 use crds::names::object::CONFIGURATION;
-use crds::speaker::{
-    AddressGroup, AnnouncedAddress, Protocol, SpeakerStatus, UnservedService, WithheldAddress, WithheldCount,
-};
+use crds::speaker::{AddressGroup, AnnouncedAddress, Protocol, SpeakerStatus, WithheldAddress, WithheldCount};
 use crds::status::LIST_CAP;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
-use speaker_core::layer2::election::{AddressDecision, Announcements, Outcome};
+use speaker_core::layer2::election::{AddressDecision, Announcements, Cause, Outcome, Unserved};
 use speaker_core::view::{NodeName, ServiceName};
 
 use crate::cluster::rank::Rank;
@@ -86,7 +84,8 @@ pub(crate) fn status(
         warnings: warnings::of_layer2(decision, present),
         report_only: false,
         lost_nodes: names(&decision.lost_nodes),
-        unserved: unserved(decision),
+        unserved: unserved(decision).iter().filter_map(reasons::of_unserved).take(LIST_CAP).collect(),
+        unready_services: unready_services(decision),
         probes: Vec::new(),
         open_connections: None,
         suspect_settings: decision.suspect_settings.as_ref().unwrap_or(&present.suspect_settings).clone(),
@@ -98,9 +97,14 @@ fn names(nodes: &[NodeName]) -> Vec<String> {
 }
 
 /// Every speaker finds the same Services, so only the reporters list them.
-fn unserved(decision: &Decision) -> Vec<UnservedService> {
-    let listed = if decision.rank.is_reporter() { LIST_CAP } else { 0 };
-    decision.unserved.iter().take(listed).map(reasons::of_unserved).collect()
+fn unserved(decision: &Decision) -> &[Unserved] {
+    if decision.rank.is_reporter() { &decision.unserved } else { &[] }
+}
+
+fn unready_services(decision: &Decision) -> Vec<String> {
+    let unready = unserved(decision).iter().filter(|it| it.cause == Cause::NoReadyEndpoints);
+    let services: BTreeSet<_> = unready.map(|it| &it.service).collect();
+    services.into_iter().take(LIST_CAP).map(ToString::to_string).collect()
 }
 
 fn ready(decision: &Decision) -> Condition {

@@ -13,7 +13,9 @@ const WIDE: &str = "*";
 
 /// Returns the columns of `kind` in order.
 pub(super) fn of(kind: &str) -> Vec<CustomResourceColumnDefinition> {
-    own(kind).iter().chain(&CLOSING).map(definition).collect()
+    // Scripts read columns by position, so a column that a released kind gains comes last.
+    let added = (kind == "Speaker").then_some(&("Unannounced", "integer", ".status.unannouncedCount"));
+    own(kind).iter().chain(&CLOSING).chain(added).map(definition).collect()
 }
 
 fn definition(&(name, type_, json_path): &Column) -> CustomResourceColumnDefinition {
@@ -79,7 +81,7 @@ fn own(kind: &str) -> &'static [Column] {
         "Community" => &[("Communities", "string", ".spec.communities[*].name")],
         "Speaker" => &[
             ("Announcing", "integer", ".status.announcingCount"),
-            ("Withheld", "integer", ".status.unannouncedCount"),
+            ("Withheld", "integer", ".status.withheldCount"),
             ("Sessions", "string", ".status.sessions"),
             ("Routed", "integer", ".status.bgp.announcingCount"),
             ("Configuration*", "integer", ".status.configuration"),

@@ -168,9 +168,13 @@ fn a_rule_of_a_kind_holds_inline_as_well() {
 }
 
 #[test]
-fn every_kind_ends_in_ready_status_and_age() {
+fn only_added_columns_follow_ready_status_and_age() {
     for crd in all() {
-        let columns = crd.spec.versions[0].additional_printer_columns.clone().unwrap();
+        let mut columns = crd.spec.versions[0].additional_printer_columns.clone().unwrap();
+        if crd.spec.names.kind == "Speaker" {
+            assert_eq!(columns.pop().unwrap().json_path, ".status.unannouncedCount");
+            assert_eq!([&columns[1].name, &columns[1].json_path], ["Withheld", ".status.withheldCount"]);
+        }
         let last: Vec<_> = columns.iter().rev().take(3).map(|column| column.name.clone()).collect();
         assert_eq!(last, ["Age", "Status", "Ready"], "{}", crd.spec.names.kind);
     }

@@ -314,5 +314,6 @@ const SPEAKER_STATUS: &[Row] = &[
     ("reportOnly", Proven("speaker: only_a_write_that_other_speakers_need_lacks_report_only")),
     ("deadNodes[]", Proven("speaker: dead_nodes_are_published")),
     ("lostNodes[]", Proven("speaker: dead_nodes_are_published")),
+    ("unreadyServices[]", Proven("speaker: unready_services_have_their_own_capped_list")),
     ("unserved[].*", Proven("speaker: unserved_services_are_published")),
 ];

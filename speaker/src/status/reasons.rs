@@ -1,7 +1,6 @@
 //! Maps the decisions of `speaker-core`, which does not know the API, to the table of public reasons.
 
 use crds::announcement::AnnouncementReason;
-use crds::reachability::ReachableReason;
 use crds::speaker::UnservedService;
 use speaker_core::bgp::routes::Reason;
 use speaker_core::eligibility::Withheld;
@@ -44,17 +43,14 @@ pub(super) const fn of_route(reason: Reason) -> AnnouncementReason {
     }
 }
 
-pub(super) fn of_unserved(unserved: &Unserved) -> UnservedService {
+/// Operators read every entry as "not announced", so unready pods give none.
+pub(super) fn of_unserved(unserved: &Unserved) -> Option<UnservedService> {
     let (reason, nodes) = match &unserved.cause {
-        Cause::NoEndpoints | Cause::NoReadyEndpoints => (AnnouncementReason::NoEndpoints, &[][..]),
+        Cause::NoReadyEndpoints => return None,
+        Cause::NoEndpoints => (AnnouncementReason::NoEndpoints, &[][..]),
         Cause::NoLocalEndpoints => (AnnouncementReason::NoLocalEndpoints, &[][..]),
         Cause::EndpointsDown(nodes) => (AnnouncementReason::EndpointsDown, nodes.as_slice()),
     };
     let nodes = nodes.iter().map(ToString::to_string).collect();
-    let mut entry = UnservedService::new(unserved.service.to_string(), unserved.address, reason, nodes);
-    // This cause does not affect the condition `Announced`, so its reason comes from the table of `Reachable`.
-    if unserved.cause == Cause::NoReadyEndpoints {
-        ReachableReason::NoReadyEndpoints.as_str().clone_into(&mut entry.reason);
-    }
-    entry
+    Some(UnservedService::new(unserved.service.to_string(), unserved.address, reason, nodes))
 }

@@ -190,8 +190,22 @@ fn dead_nodes_are_published() {
 }
 
 #[test]
+fn unready_services_have_their_own_capped_list() {
+    let entry = |number: usize, address, cause| Unserved {
+        service: ServiceName::new("web", &format!("s{number:03}")),
+        address: addr(address),
+        cause,
+    };
+    let unready =
+        (0..=LIST_CAP).flat_map(|number| [1, 2].map(|address| entry(number, address, Cause::NoReadyEndpoints)));
+    let status = of(&Decision { unserved: unready.chain([entry(0, 1, Cause::NoEndpoints)]).collect(), ..decision() });
+    assert_eq!(Vec::from_iter(status.unserved.iter().map(|it| it.reason.as_str())), ["NoEndpoints"]);
+    assert_eq!(status.unready_services.len(), LIST_CAP);
+    assert_eq!(status.unready_services[..2], ["web/s000", "web/s001"]);
+}
+
+#[test]
 fn unserved_services_are_published() {
-    use speaker_core::layer2::election::{Cause, Unserved};
     let cause = Cause::EndpointsDown(vec!["c".into()]);
     let unserved = vec![Unserved { service: ServiceName::new("web", "shop"), address: [192, 0, 2, 1].into(), cause }];
     let expected =

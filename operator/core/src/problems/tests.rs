@@ -14,9 +14,8 @@ fn dated(type_: ConditionType, status: bool, reason: &str) -> Condition {
 
 /// The state of a Service without probes, whose condition `Announced` has this reason.
 fn state(announced: &str, has_unready_pods: bool) -> ServiceState {
-    let entry = json!({"service": "web/shop", "address": "192.0.2.1", "reason": "NoReadyEndpoints"});
-    let unserved = Value::from_iter(has_unready_pods.then_some(entry));
-    let status = from_value(json!({"announcing": [{"address": "192.0.2.1"}], "unserved": unserved})).unwrap();
+    let unready = Value::from_iter(has_unready_pods.then_some("web/shop"));
+    let status = from_value(json!({"announcing": [{"address": "192.0.2.1"}], "unreadyServices": unready})).unwrap();
     let shown = ObservedStatus {
         addresses: vec![[192, 0, 2, 1].into()],
         allocated: Some(dated(ConditionType::ServiceAllocated, true, "Allocated")),
