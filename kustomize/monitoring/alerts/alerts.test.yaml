@@ -130,8 +130,8 @@ tests:
       - eval_time: 11m
         alertname: LbstackServiceWaiting
         exp_alerts:
-          - exp_labels: {severity: warning, service: web/ingress, reason: NoEndpoints}
-            exp_annotations: {summary: "Service web/ingress lacks an address or is not announced (NoEndpoints). `lbstack why` has the cause and the fix."}
+          - exp_labels: {severity: warning, service: web/ingress}
+            exp_annotations: {summary: "Service web/ingress lacks an address or is not announced. `lbstack why` has the cause and the fix."}
       - eval_time: 11m
         alertname: LbstackPoolNearlyFull
         exp_alerts:
@@ -168,8 +168,8 @@ tests:
       - eval_time: 5m
         alertname: LbstackNodeProblem
         exp_alerts:
-          - exp_labels: {severity: warning, node: b, reason: SpeakersNotReady}
-            exp_annotations: {summary: "The speaker of node b has a problem (SpeakersNotReady). `lbstack status` has the details."}
+          - exp_labels: {severity: warning, node: b}
+            exp_annotations: {summary: "The speaker of node b has a problem. `lbstack status` has the details."}
   - name: other conditions fire later, a suspended stack is a notice, and a long rollout fires nothing
     interval: 1m
     input_series:
@@ -180,14 +180,14 @@ tests:
       - eval_time: 15m
         alertname: LbstackStackProblem
         exp_alerts:
-          - exp_labels: {severity: warning, condition: Ready, reason: NoStack}
-            exp_annotations: {summary: "The stack's condition Ready reports NoStack. `lbstack status` has the details."}
+          - exp_labels: {severity: warning, condition: Ready}
+            exp_annotations: {summary: "The stack's condition Ready reports a problem. `lbstack status` has the details."}
       - {eval_time: 40m, alertname: LbstackStackNotice, exp_alerts: []}
       - eval_time: 60m
         alertname: LbstackStackNotice
         exp_alerts:
-          - exp_labels: {severity: info, condition: Suspended, reason: Suspended}
-            exp_annotations: {summary: "The stack's condition Suspended has reported Suspended for an hour."}
+          - exp_labels: {severity: info, condition: Suspended}
+            exp_annotations: {summary: "The stack's condition Suspended has reported a temporary state for an hour. `lbstack status` has the details."}
   - name: a pool whose other addresses are blocked is full
     interval: 1m
     input_series:
@@ -200,3 +200,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, pool: lan}
             exp_annotations: {summary: Pool lan is 100% full. Add addresses to it.}
+  - name: a change of reason ends no alert
+    interval: 1m
+    input_series:
+      - {series: 'lbstack_problem{kind="WaitingService", object="web/shop", reason="NoEndpoints"}', values: 1x19 stale}
+      - {series: 'lbstack_problem{kind="WaitingService", object="web/shop", reason="NoSession"}', values: _x20 1x5}
+      - {series: 'lbstack_problem{kind="Node", object="b", reason="SpeakersNotReady"}', values: 1x19 stale}
+      - {series: 'lbstack_problem{kind="Node", object="b", reason="KernelAnswers"}', values: _x20 1x5}
+      - {series: 'lbstack_problem{kind="Stack", object="Ready", reason="NoStack"}', values: 1x19 stale}
+      - {series: 'lbstack_problem{kind="Stack", object="Ready", reason="SpeakersNotReady"}', values: _x20 1x5}
+    alert_rule_test:
+      - eval_time: 23m
+        alertname: LbstackServiceWaiting
+        exp_alerts:
+          - exp_labels: {severity: warning, service: web/shop}
+            exp_annotations: {summary: "Service web/shop lacks an address or is not announced. `lbstack why` has the cause and the fix."}
+      - eval_time: 23m
+        alertname: LbstackNodeProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, node: b}
+            exp_annotations: {summary: "The speaker of node b has a problem. `lbstack status` has the details."}
+      - eval_time: 23m
+        alertname: LbstackStackProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, condition: Ready}
+            exp_annotations: {summary: "The stack's condition Ready reports a problem. `lbstack status` has the details."}

@@ -7,7 +7,8 @@ spec:
   groups:
     - name: lbstack
       # Only the leader reports pools, conditions and problems. The rules look back in time, so that a change of leader or
-      # a pause of the probes neither ends an alert nor restarts its `for`.
+      # a pause of the probes neither ends an alert nor restarts its `for`. A change of a label does both, so only
+      # LbstackServiceUnreachable and LbstackDegraded have `reason`, on which existing silences rely.
       rules:
         # Each family is counted separately: a large IPv6 range would hide a full IPv4 range.
         - alert: LbstackPoolNearlyFull
@@ -35,13 +36,13 @@ spec:
             summary: No node announces an address that a Service holds. The stack's condition Announced names it and the fix.
         - alert: LbstackServiceWaiting
           expr: >-
-            max by (service, reason) (label_replace(
+            max by (service) (label_replace(
             max_over_time(lbstack_problem{kind="WaitingService"}[2m]),
             "service", "$1", "object", "(.*)"))
           for: 4m
           labels: {severity: warning}
           annotations:
-            summary: "Service {{ $labels.service }} lacks an address or is not announced ({{ $labels.reason }}). `lbstack why` has the cause and the fix."
+            summary: "Service {{ $labels.service }} lacks an address or is not announced. `lbstack why` has the cause and the fix."
         - alert: LbstackServiceUnreachable
           expr: >-
             max by (service, reason) (label_replace(
@@ -65,14 +66,14 @@ spec:
             summary: "Traffic is at risk ({{ $labels.reason }}{{ with $labels.node }} on node {{ . }}{{ end }}). `lbstack status` has the details. Fix: {{ $labels.fix }}."
         - alert: LbstackNodeProblem
           expr: >-
-            max by (node, reason) (label_replace(
+            max by (node) (label_replace(
             max_over_time(lbstack_problem{kind="Node"}[2m]),
-            "node", "$1", "object", "(.*)"))
-            unless on (reason) max_over_time(lbstack_stack_warning[2m]) == 1
+            "node", "$1", "object", "(.*)")
+            unless on (reason) max_over_time(lbstack_stack_warning[2m]) == 1)
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The speaker of node {{ $labels.node }} has a problem ({{ $labels.reason }}). `lbstack status` has the details."
+            summary: "The speaker of node {{ $labels.node }} has a problem. `lbstack status` has the details."
         - alert: LbstackSlowFailover
           expr: max by (condition) (last_over_time(lbstack_stack_condition{condition=~"MembershipPartial|FastFailoverUnavailable"}[2m])) == 1
           for: 5m
@@ -88,25 +89,25 @@ spec:
         # Every condition that no other alert reads.
         - alert: LbstackStackProblem
           expr: >-
-            max by (condition, reason) (label_replace(
+            max by (condition) (label_replace(
             max_over_time(lbstack_problem{kind="Stack", reason!="Progressing",
             object!~"Announced|Degraded|MembershipPartial|FastFailoverUnavailable|Draining|Suspended|NotYetSupported"}[2m]),
             "condition", "$1", "object", "(.*)"))
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: "The stack's condition {{ $labels.condition }} reports {{ $labels.reason }}. `lbstack status` has the details."
+            summary: "The stack's condition {{ $labels.condition }} reports a problem. `lbstack status` has the details."
         # These states are intended, but not meant to last.
         - alert: LbstackStackNotice
           expr: >-
-            max by (condition, reason) (label_replace(
+            max by (condition) (label_replace(
             max_over_time(lbstack_problem{kind="Stack", object=~"Draining|Suspended|NotYetSupported"}[2m])
             or max_over_time(lbstack_problem{kind="Stack", reason="Progressing"}[2m]),
             "condition", "$1", "object", "(.*)"))
           for: 60m
           labels: {severity: info}
           annotations:
-            summary: "The stack's condition {{ $labels.condition }} has reported {{ $labels.reason }} for an hour."
+            summary: "The stack's condition {{ $labels.condition }} has reported a temporary state for an hour. `lbstack status` has the details."
         - alert: LbstackNoLeader
           expr: (sum(lbstack_operator_leading) or vector(0)) == 0
           for: 5m

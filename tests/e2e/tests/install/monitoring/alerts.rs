@@ -31,8 +31,8 @@ pub(crate) const SUITE: Suite = Suite {
 /// Longer than the 100 s after which the alert about a pool fires.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const NAMES: &[&str] = &["alertname", "node", "service", "pool", "condition", "reason"];
-/// The only address of the pool `tiny`.
-const TINY: &str = "192.168.33.245";
+/// The IPv4 addresses of the pool `tiny`. With only one, a full pool would be no problem.
+const TINY: [&str; 2] = ["192.168.33.244", "192.168.33.245"];
 
 fn faults(lab: &Lab) -> Result<()> {
     let router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, "neighbor nodes bfd"))?;
@@ -45,10 +45,10 @@ fn faults(lab: &Lab) -> Result<()> {
     wait(&servers, "a healthy cluster after the rollout", ensure_healthy)?;
 
     cluster
-        .create("port", merged(web(), json!({"ports": [{"port": 80, "targetPort": 81}], "loadBalancerIP": TINY})))?;
+        .create("port", merged(web(), json!({"ports": [{"port": 80, "targetPort": 81}], "loadBalancerIP": TINY[1]})))?;
     cluster.create("ingress", local("unready"))?;
     let mut late = workload::service(SERVED, "late");
-    late["spec"]["loadBalancerIP"] = json!(TINY);
+    late["spec"]["loadBalancerIP"] = json!(TINY[1]);
     lab.apply(&late.to_string())?;
     let neighbor = NODES.iter().zip(NODE_ADDRESSES).find(|(node, _)| **node == survivor).context("no address")?.1;
     router.daemon.configure(&format!("router bgp 64501\nneighbor {neighbor} shutdown"))?;
@@ -57,7 +57,7 @@ fn faults(lab: &Lab) -> Result<()> {
         format!("LbstackDegraded {victim} NodeDown"),
         format!("LbstackSessionDown {survivor}"),
         "LbstackServiceUnreachable served/port Refused".to_owned(),
-        "LbstackServiceWaiting served/ingress NoEndpoints".to_owned(),
+        "LbstackServiceWaiting served/ingress".to_owned(),
         "LbstackServiceWaiting served/late".to_owned(),
         "LbstackPoolNearlyFull tiny".to_owned(),
     ];
@@ -97,13 +97,13 @@ fn serve(cluster: &Cluster<'_>, node: &str) -> Result<()> {
     cluster.configure(json!({
         "pools": [
             spec::usual_pool(),
-            {"name": "tiny", "addresses": [format!("{TINY}/32"), "fd00:32::/112"], "autoAssign": false},
+            {"name": "tiny", "addresses": [TINY.join("-"), "fd00:32::/112"], "autoAssign": false},
         ],
         "l2Advertisements": [{"name": "all"}],
         "bfdProfiles": [bfd_profile()],
         "bgpPeers": [peer("router", 2, json!({"bfdProfile": "bfd"}))],
     }))?;
-    cluster.create("zero", local("zero"))?;
+    cluster.create("zero", merged(local("zero"), json!({"loadBalancerIP": TINY[0]})))?;
     cluster.expose("good")?;
     cluster.platform.wait_reason((SERVED, "good"), REACHABLE, "Answered").map(drop)
 }
@@ -143,7 +143,7 @@ fn check_dashboard(server: &Prometheus<'_>, victim: &str, survivor: &str) -> Res
     for panel in items(&dashboard["panels"]) {
         for target in items(&panel["targets"]) {
             let query = target["expr"].as_str().context("no query")?.replace("$__rate_interval", "5m");
-            let series = server.query(&query, &["kind", "object"])?;
+            let series = server.query(&query, &["kind", "object", "reason"])?;
             ensure!(!series.is_empty(), "{query} of the panel {} returns no data", panel["title"]);
             first_row.extend(series.into_iter().filter(|_| panel["gridPos"]["y"] == 0));
         }
@@ -154,7 +154,7 @@ fn check_dashboard(server: &Prometheus<'_>, victim: &str, survivor: &str) -> Res
         "Pool tiny".to_owned(),
         "Stack PeersEstablished".to_owned(),
         "UnreachableService served/port".to_owned(),
-        "WaitingService served/ingress".to_owned(),
+        "WaitingService served/ingress NoEndpoints".to_owned(),
         "WaitingService served/late".to_owned(),
     ];
     values(&first_row, &expected).map(drop)
