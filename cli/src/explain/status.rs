@@ -63,13 +63,13 @@ pub(crate) struct Status {
     sessions: Vec<Session>,
     /// The number of Services that lbstack serves.
     services: usize,
-    /// All of those Services. Each is in at most one of the three lists below.
+    /// All of those Services.
     served: Vec<Served>,
     /// The Services that lack an address or an announcement.
     waiting: Vec<ServiceProblem>,
-    /// The Services that are announced and do not answer.
+    /// The Services that do not answer. One that fails its probes is listed even if it is waiting too.
     unreachable: Vec<ServiceProblem>,
-    /// The Services that are not meant to be announced, such as those without a pod.
+    /// The waiting Services that are not meant to be announced, such as those without a pod.
     idle: Vec<ServiceProblem>,
 }
 
@@ -227,13 +227,15 @@ impl Status {
                 (AddressFamily::IPv6, "IPv6", [pool.assigned_ipv6, pool.total_ipv6, pool.available_ipv6]),
             ] {
                 let [assigned, offered, available] = counts.map(Option::unwrap_or_default);
-                if problems::is_full(assigned, offered, available) {
-                    let full = FullPool { name: pool.name.clone(), family };
+                let full = FullPool { name: pool.name.clone(), family };
+                if problems::has_run_out(assigned, offered, available) {
                     self.attention.push(Shown {
                         reason: Reason::PoolExhausted.as_str().to_owned(),
                         message: format!("pool {} is full; add {label} addresses for further Services", pool.name),
                         since: last_allocation(&reach, &full, services),
                     });
+                }
+                if problems::is_full(assigned, offered, available) {
                     self.full_pools.push(full);
                 }
             }
@@ -244,14 +246,19 @@ impl Status {
         let (service, shown) = (view.key(), view.observed_status());
         let state = problems::of_service(&service, &shown, announcements);
         self.services += 1;
+        let entry = |problem: Problem| ServiceProblem { service: service.to_string(), problem: problem.into() };
+        if let ServiceState::Idle(problem) = &state {
+            self.idle.push(entry(problem.clone()));
+        }
+        match state {
+            ServiceState::Working => {}
+            ServiceState::Idle(problem) | ServiceState::Waiting(problem) => {
+                self.waiting.push(entry(problem));
+                self.unreachable.extend(problems::of_probes(&shown).map(entry));
+            }
+            ServiceState::Unreachable(problem) => self.unreachable.push(entry(problem)),
+        }
         self.served.push(Served { service: service.to_string(), addresses: shown.addresses });
-        let (list, problem) = match state {
-            ServiceState::Working => return,
-            ServiceState::Idle(problem) => (&mut self.idle, problem),
-            ServiceState::Waiting(problem) => (&mut self.waiting, problem),
-            ServiceState::Unreachable(problem) => (&mut self.unreachable, problem),
-        };
-        list.push(ServiceProblem { service: service.to_string(), problem: problem.into() });
     }
 
     /// The status of a speaker that is not ready may be out of date, so its figures and sessions are left out.

@@ -101,6 +101,12 @@ pub const fn is_full(assigned: i64, offered: i64, available: i64) -> bool {
     assigned > 0 && offered > 0 && available == 0
 }
 
+/// Whether a full pool is a problem. One with a single address of the family is meant to be full.
+#[must_use]
+pub const fn has_run_out(assigned: i64, offered: i64, available: i64) -> bool {
+    offered > 1 && is_full(assigned, offered, available)
+}
+
 /// The state of a Service that lbstack serves. Each Service is in exactly one, so their counts add up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceState {
@@ -128,11 +134,16 @@ pub fn of_service(service: &ServiceKey, shown: &ObservedStatus, announcements: &
             _ => ServiceState::Waiting(problem),
         };
     }
-    let failed = shown.reachable.as_ref().filter(|it| it.status == "False").map(Problem::from);
     // A Service whose probes are turned off has no condition that reports its unready pods.
     let unready = ReachableReason::NoReadyEndpoints;
-    let failed = failed.or_else(|| is_unready.then(|| Problem::new(unready.as_str(), unready.meaning())));
+    let failed = of_probes(shown).or_else(|| is_unready.then(|| Problem::new(unready.as_str(), unready.meaning())));
     failed.map_or(ServiceState::Working, ServiceState::Unreachable)
+}
+
+/// The failure that a Service's probes have found, whether or not it is announced.
+#[must_use]
+pub fn of_probes(shown: &ObservedStatus) -> Option<Problem> {
+    shown.reachable.as_ref().filter(|it| it.status == "False").map(Problem::from)
 }
 
 fn of_allocation(shown: &ObservedStatus) -> Option<Problem> {

@@ -25,9 +25,10 @@ pub(crate) fn text(status: &Status, all: bool) -> String {
     nodes.sort_by_key(|node| node.ready && node.problems.is_empty());
     let mut sessions: Vec<_> = status.sessions.iter().collect();
     sessions.sort_by_key(|session| (session.status.state == SessionState::Established, &session.status.peer));
-    let services = |title, all: &[ServiceProblem]| {
-        section(&[title, "REASON", "FOR", "MESSAGE"], all.iter().map(service_row).collect())
+    let services = |title, all: Vec<&ServiceProblem>| {
+        section(&[title, "REASON", "FOR", "MESSAGE"], all.into_iter().map(service_row).collect())
     };
+    let [waiting, unreachable, idle] = disjoint(status);
     [
         heading(status),
         section(
@@ -39,9 +40,9 @@ pub(crate) fn text(status: &Status, all: bool) -> String {
             &["PEER", "NODE", "ADDRESS", "STATE", "FOR", "PREFIXES", "BFD", "LAST ERROR"],
             sessions.into_iter().map(session_row).collect(),
         ),
-        services("WAITING SERVICE", &status.waiting),
-        services("UNREACHABLE SERVICE", &status.unreachable),
-        services("IDLE SERVICE", &status.idle),
+        services("WAITING SERVICE", waiting),
+        services("UNREACHABLE SERVICE", unreachable),
+        services("IDLE SERVICE", idle),
     ]
     .concat()
 }
@@ -85,7 +86,16 @@ fn heading(status: &Status) -> String {
     lines.into_iter().map(|(label, text)| format!("{:<11}{text}\n", format!("{label}:"))).collect()
 }
 
-fn service_counts(Status { services, waiting, unreachable, idle, .. }: &Status) -> String {
+/// The waiting, unreachable and idle Services. The lists of the JSON form overlap; the text shows each Service once.
+fn disjoint(Status { waiting, unreachable, idle, .. }: &Status) -> [Vec<&ServiceProblem>; 3] {
+    let mut seen = BTreeSet::new();
+    let [idle, waiting, unreachable] =
+        [idle, waiting, unreachable].map(|all| all.iter().filter(|it| seen.insert(&it.service)).collect());
+    [waiting, unreachable, idle]
+}
+
+fn service_counts(status: &Status) -> String {
+    let (services, [waiting, unreachable, idle]) = (status.services, disjoint(status));
     let served = services - waiting.len() - unreachable.len() - idle.len();
     let rare = [(unreachable, "unreachable"), (idle, "idle")].into_iter().filter(|(all, _)| !all.is_empty());
     let rare: String = rare.map(|(all, state)| format!(", {} {state}", all.len())).collect();

@@ -6,7 +6,7 @@ use crds::SpeakerStatus;
 use crds::condition::{ConditionType, Reason};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::{ServiceState, is_full, needs_attention, of_node, of_service, of_session};
+use super::{ServiceState, has_run_out, needs_attention, of_node, of_service, of_session};
 use crate::address::input::view::ObservedStatus;
 use crate::address::status::liveness::Liveness;
 use crate::address::status::warnings::Warning;
@@ -55,12 +55,12 @@ impl Subject {
         all
     }
 
-    /// The pools that have no address left in one family.
+    /// The pools that have run out of addresses in one family.
     #[must_use]
     pub fn of_pools(holdings: &Holdings) -> Vec<Self> {
         let full = holdings.user_pools().filter(|(_, it)| {
-            is_full(it.assigned_v4, it.total_v4, it.available_v4)
-                || is_full(it.assigned_v6, it.total_v6, it.available_v6)
+            has_run_out(it.assigned_v4, it.total_v4, it.available_v4)
+                || has_run_out(it.assigned_v6, it.total_v6, it.available_v6)
         });
         full.map(|(pool, _)| Self::new("Pool", pool, Reason::PoolExhausted.as_str())).collect()
     }

@@ -87,6 +87,21 @@ function showNotice(headline, detail) {
   drawHealth("", "Unknown");
 }
 
+/**
+ * The server's lists of Services overlap; the page shows each Service once.
+ * @param {Status} status
+ * @returns {Status}
+ */
+function disjoint(status) {
+  const idle = new Set(status.idle.map((it) => it.service));
+  const waiting = new Set(status.waiting.map((it) => it.service));
+  return {
+    ...status,
+    waiting: status.waiting.filter((it) => !idle.has(it.service)),
+    unreachable: status.unreachable.filter((it) => !waiting.has(it.service)),
+  };
+}
+
 async function poll() {
   const headers = tag ? { "If-None-Match": tag } : undefined;
   const response = await fetch("api/status", { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
@@ -95,8 +110,7 @@ async function poll() {
   if (response.status >= 400) return showNotice("Cannot read the cluster.", body);
   confirmed = new Date();
   if (response.status === 304) return;
-  /** @type {Status} */
-  const status = JSON.parse(body);
+  const status = disjoint(JSON.parse(body));
   shown = { status, index: index(status) };
   draw();
   drawHealth(...health(status));

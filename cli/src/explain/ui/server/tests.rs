@@ -255,16 +255,29 @@ fn services_are_counted_once_and_problems_have_their_time() {
         service("port", &[&allocated, &refused]),
         service("both", &[&allocated, &refused, &withheld("NoInterface")]),
         service("zero", &[&allocated, &withheld("NoEndpoints")]),
+        service("silent", &[&allocated, &refused, &withheld("PoolSilenced")]),
     ];
     let pools = json!([
-        {"name": "web", "totalIPv4": 1, "assignedIPv4": 1, "totalIPv6": 9, "assignedIPv6": 1, "availableIPv6": 8},
+        {"name": "web", "totalIPv4": 2, "assignedIPv4": 2, "totalIPv6": 9, "assignedIPv6": 1, "availableIPv6": 8},
+        {"name": "single", "totalIPv6": 1, "assignedIPv6": 1},
         {"name": "removed", "assignedIPv4": 1},
         {"name": "apiServer", "totalIPv4": 1, "assignedIPv4": 1},
     ]);
     let (status, text) = status_with(&[stack(&json!({"pools": pools}))], &services);
-    assert!(text.contains("1 served, 1 waiting, 1 unreachable, 1 idle (4 in total)"), "{text}");
+    assert!(text.contains("1 served, 1 waiting, 1 unreachable, 2 idle (5 in total)"), "{text}");
+    for (name, expected) in [
+        ("shop/port", &["unreachable"][..]),
+        ("shop/both", &["waiting", "unreachable"]),
+        ("shop/zero", &["waiting", "idle"]),
+        ("shop/silent", &["waiting", "unreachable", "idle"]),
+    ] {
+        let has = |list: &&str| status[list].as_array().unwrap().iter().any(|it| it["service"] == name);
+        assert_eq!(Vec::from_iter(["waiting", "unreachable", "idle"].into_iter().filter(has)), expected, "{name}");
+        assert_eq!(text.matches(name).count(), 1, "{text}");
+    }
+    assert!(!text.contains("pool single is full"), "{text}");
     assert!(text.contains("PoolExhausted") && text.contains("d: pool web is full"), "{text}");
-    assert_eq!(status["fullPools"], json!([{"name": "web", "family": "IPv4"}]));
+    assert_eq!(status["fullPools"], json!([{"name": "web", "family": "IPv4"}, {"name": "single", "family": "IPv6"}]));
     for (list, minute) in [("attention", 1), ("unreachable", 2), ("waiting", 3)] {
         assert_eq!(status[list][0]["since"], at(minute), "{list}");
     }
