@@ -1,7 +1,7 @@
 //! Parses the files of a tree. Clusters and versions share most files, so each content is parsed once.
 
 use std::cell::RefCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -49,6 +49,11 @@ impl<'a> Files<'a> {
     /// Whether a file at or below `path` was used.
     pub(crate) fn was_entered(&self, path: &Path) -> bool {
         self.used.borrow().iter().any(|file| file.starts_with(path) && self.tree.is_file(file))
+    }
+
+    /// A hash of the names and lines of the used files. A checkout may have other line endings than its commit.
+    pub(crate) fn hash_of_used(&self) -> u64 {
+        hash(BTreeMap::from_iter(self.used.borrow().iter().map(|it| (it, hash(Vec::from_iter(self.peek(it).lines()))))))
     }
 
     /// Why the content of a file that exists is unknown.

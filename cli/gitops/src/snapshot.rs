@@ -43,7 +43,7 @@ impl Snapshot {
                 vec![Object::stand_in(&origin, ("submodule", &name_of(directory)), spec, "is another repository")];
             snapshot.roots.push(Root::new(files.tree, directory, Contents { objects, problems: Vec::new() }));
         }
-        snapshot.roots.extend(unfollowed_links(files, path));
+        snapshot.roots.extend(unfollowed_links(files, path, options)?);
         Ok(snapshot)
     }
 
@@ -82,18 +82,39 @@ impl Snapshot {
 }
 
 /// A root for each link that may lead to manifests outside `path`, and that no build has followed.
-fn unfollowed_links(files: &Files<'_>, path: &Path) -> Vec<Root> {
-    let root = |(link, target): (PathBuf, PathBuf)| {
-        let name = link.strip_prefix(path).ok()?;
-        let is_input = (is_manifest(name) || name.extension().is_none()) && !name.ancestors().any(is_hidden);
-        (is_input && !target.starts_with(path) && !files.was_entered(&link)).then(|| {
+fn unfollowed_links(files: &Files<'_>, path: &Path, options: &Options) -> anyhow::Result<Vec<Root>> {
+    let mut roots = Vec::new();
+    for (link, target) in files.tree.skipped_links() {
+        let Ok(name) = link.strip_prefix(path) else { continue };
+        let is_input = is_manifest(name) || name.extension().is_none() || files.tree.is_dir(&link);
+        if is_input && !name.ancestors().any(is_hidden) && !target.starts_with(path) && !files.was_entered(&link) {
             let message = "the link leads out of the directory and is not followed; replace it by its files";
             let error = Error::new(Place::new(&name_of(&link), 0), message);
-            let problems = vec![Problem::NotFollowed(error, hash((name, &target)))];
-            Root::new(files.tree, &link, Contents { objects: Vec::new(), problems })
-        })
-    };
-    files.tree.skipped_links().into_iter().filter_map(root).collect()
+            let problems =
+                vec![Problem::NotFollowed(error, hash((name, &target, hash_behind(files, &target, options)?)))];
+            roots.push(Root::new(files.tree, &link, Contents { objects: Vec::new(), problems }));
+        }
+    }
+    Ok(roots)
+}
+
+/// A hash of the repository's manifests at the target of a link, and of what they include, apply or link to.
+fn hash_behind(&Files { tree, cache, .. }: &Files<'_>, target: &Path, options: &Options) -> anyhow::Result<u64> {
+    // The snapshot gets no objects from these files, so it must not count them as used.
+    let files = Files::new(tree, cache);
+    let (mut pending, mut targets) = (vec![target.to_owned()], BTreeSet::new());
+    while let Some(target) = pending.pop() {
+        let target = tree.resolve(&target);
+        if targets.insert(target.clone()) {
+            let scanned = Unit::scan(&files, &target)?;
+            Reader { files: &files, scanned: &scanned, options, built: RefCell::default() }.entry_points()?;
+            tree.manifests(&target)?.iter().for_each(|file| files.mark_used(file));
+            pending.extend(tree.skipped_links().into_iter().filter(|it| it.0.starts_with(&target)).map(|it| it.1));
+        }
+    }
+    let mut submodules = tree.submodules();
+    submodules.retain(|module, _| targets.iter().any(|it| it.starts_with(module) || module.starts_with(it)));
+    Ok(hash((files.hash_of_used(), targets, submodules)))
 }
 
 struct Reader<'a> {

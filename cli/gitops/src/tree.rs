@@ -222,11 +222,15 @@ impl<'repo> Tree<'repo> {
 
     /// Whether `path` is in the repository once its links are resolved. `.git` is not, because it may hold a token.
     fn contains(&self, path: &Path) -> bool {
-        let on_disk = || path.canonicalize().unwrap_or_else(|_| absolute(path));
-        let resolved = if self.reads_disk { on_disk() } else { self.follow(path).0 };
+        let resolved = self.resolve(path);
         let relative = resolved.strip_prefix(&self.boundary);
         relative.is_ok_and(|relative| !relative.iter().any(|name| name.eq_ignore_ascii_case(".git")))
             || self.admitted.as_ref().is_some_and(|admitted| admitted.borrow().contains(path))
+    }
+
+    /// The path to which the links in `path` lead.
+    pub(crate) fn resolve(&self, path: &Path) -> PathBuf {
+        if self.reads_disk { path.canonicalize().unwrap_or_else(|_| absolute(path)) } else { self.follow(path).0 }
     }
 
     fn is_on_disk(&self, path: &Path, is_of_kind: fn(&Path) -> bool) -> bool {

@@ -154,3 +154,23 @@ fn other_values_that_cannot_be_read_are_unknown() {
         clone.edit("a.yaml", "first", "second").run("plan").expect(3, &["values cannot be read", "Unknown: "]);
     }
 }
+
+#[test]
+fn change_behind_a_link_that_is_not_followed_is_unknown() {
+    for (link, file) in [("ext", "shared"), ("ext.d", "shared"), ("ext", "base"), ("ext", "further")] {
+        let file = format!("{file}/a.yaml");
+        let clone = Checkout::with(&[
+            ("prod/stack.yaml", &stack(&pool(1, 9))),
+            ("shared/app/kustomization.yaml", "resources: [../../base]"),
+            ("base/kustomization.yaml", "resources: [a.yaml]"),
+            (&file, &at(5)),
+        ]);
+        for (target, link) in [("../shared", &*format!("prod/{link}")), ("../further", "shared/b"), (".", "shared/c")] {
+            symlink(target, clone.0.path().join(link)).unwrap();
+        }
+        clone.commit().write("shared/README.md", "text").write("prod/stack.yaml", &stack(&pool(1, 20)));
+        clone.run("plan --path prod").expect(0, &["is not followed", "Safe: "]);
+        clone.write(&file, &at(6)).run("plan --path prod").expect(3, &["prod/ext", "Unknown: "]);
+        clone.commit().run("plan HEAD~1..HEAD --path prod").expect(3, &["prod/ext", "Unknown: "]);
+    }
+}
