@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::outcome::{Assessment, Fix, Line};
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::{chart_of, installed_as};
+use crate::repository::desired::inferred::{chart_of, installed_as, owner_of};
 use crate::repository::kinds::{is_any_release, is_load_balancer};
 
 /// Whether an object has a template of pods that keep running, as a Deployment does.
@@ -18,8 +18,7 @@ pub(super) fn is_workload(document: &Document) -> bool {
 
 /// The load balancers that select running pods in the old version, and none in the new one.
 pub(super) fn stopped(old: &Desired, new: &Desired) -> Vec<Line> {
-    let is_running = |it: &&Document| is_workload(it) && it.value["spec"]["replicas"] != 0;
-    let [before, after] = [old, new].map(|version| Vec::from_iter(applied(version).filter(is_running)));
+    let [before, after] = [old, new].map(|version| Vec::from_iter(running(version)));
     let remaining: HashMap<_, _> = load_balancers(new).map(|it| (it.id(), it)).collect();
     let line = |former: &Document| {
         let (now, workload) = (remaining.get(&former.id())?, before.iter().find(|it| selects(former, it))?);
@@ -33,14 +32,31 @@ pub(super) fn stopped(old: &Desired, new: &Desired) -> Vec<Line> {
     load_balancers(old).filter_map(line).collect()
 }
 
-/// Whether a load balancer seems to select the pods of a release. Charts label pods with their own name or the release's.
+/// Whether a load balancer may select the pods of a release. A chart can give its pods any labels, so every selector in
+/// the namespace counts, unless it selects other pods and names neither the release nor its chart.
 pub(super) fn is_selected(version: &Desired, Object { document, left_out, .. }: &Object) -> bool {
     let ((namespace, name), chart) = (installed_as(document), chart_of(document, &version.entries));
-    let nearby =
+    let mut nearby =
         load_balancers(version).filter(|it| it.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours));
-    let mut labels = nearby.flat_map(selector).filter_map(|(_, value)| value.as_str());
     let is_named = |label: &str| format!("-{label}-").contains(&format!("-{name}-")) || label == chart;
-    is_any_release(document) && left_out.is_none() && labels.any(is_named)
+    let may_select = |service: &Document| {
+        selector(service).filter_map(|(_, value)| value.as_str()).any(is_named)
+            || (selector(service).next().is_some() && !selects_others(version, service, document))
+    };
+    is_any_release(document) && left_out.is_none() && nearby.any(may_select)
+}
+
+/// Whether a Service selects a running workload of the repository, or the instance label of another release.
+fn selects_others(version: &Desired, service: &Document, release: &Document) -> bool {
+    let label = |key: &str| service.value["spec"]["selector"][key].as_str();
+    let is_other =
+        |it: &&Object| is_any_release(&it.document) && it.left_out.is_none() && it.document.id() != release.id();
+    running(version).any(|it| selects(service, it))
+        || version.entries.iter().filter(is_other).any(|it| owner_of(it).matches(label, service.namespace()))
+}
+
+fn running(version: &Desired) -> impl Iterator<Item = &Document> {
+    applied(version).filter(|it| is_workload(it) && it.value["spec"]["replicas"] != 0)
 }
 
 fn applied(version: &Desired) -> impl Iterator<Item = &Document> {
