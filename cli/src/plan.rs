@@ -85,7 +85,7 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
             plan.notes.push(note.to_owned());
         }
         let world = world.unwrap_or_else(|| World::from_repository(&change.old));
-        let history = History { base: &base, reader: &mut reader, layout: &layout };
+        let history = History { base: &base, head: &head, reader: &mut reader, layout: &layout };
         simulate::fill(&mut plan, change, world, history, &mut schemas)?;
         plans.push(plan);
     }
@@ -97,10 +97,11 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
 }
 
 /// The merged Helm values of a release, which `name` gives as `old:NAMESPACE/NAME` or `new:NAMESPACE/NAME`.
-pub(crate) fn values(options: &Options, name: &str) -> anyhow::Result<serde_json::Value> {
+pub(crate) fn values(options: &Options, name: &str, secrets: Option<&Path>) -> anyhow::Result<serde_json::Value> {
     let repository = discover(options.path.as_deref().unwrap_or(Path::new(".")));
     let (base, head) = revision::resolve(repository.as_ref(), &options.base, options.head.as_deref())?;
-    helm::values(&clusters::read(&mut Reader::new(options), &base, &head)?.1, name)
+    let secrets = secrets.map(gitops::yaml::read).transpose()?;
+    helm::values(&clusters::read(&mut Reader::new(options), &base, &head)?.1, name, secrets.as_deref())
 }
 
 /// The cluster or the file that has the live Services, if there is one.

@@ -120,16 +120,7 @@ pub fn of_application(
     }
     for (index, parameter) in items(&helm["parameters"]).enumerate() {
         let [path, text] = ["name", "value"].map(|field| yaml::field::text(&parameter[field]));
-        let mut layer = json!({});
-        // An index changes one item of a list that earlier values define, while a layer replaces the whole list.
-        values.iter().filter(|_| path.contains('[')).for_each(|earlier| merge(&mut layer, &earlier.value));
-        let is_typed = ["true", "false", "null"].contains(&&*text) || text.parse::<i64>().is_ok();
-        let value = match text.strip_prefix('{').and_then(|list| list.strip_suffix('}')) {
-            Some(list) => list.split(',').collect(),
-            None if is_typed && parameter["forceString"] != true => yaml::plain(&text),
-            None => text.into(),
-        };
-        set(&mut layer, &path, value);
+        let layer = parameter_layer(&values, &path, &text, parameter["forceString"] == true);
         values.extend(source.part(&format!("helm.parameters[{index}]")).map(|place| place.with_value(layer)));
     }
     let name = helm["releaseName"].as_str().unwrap_or(application.name());
@@ -138,6 +129,21 @@ pub fn of_application(
     let mut release = release(source, metadata, (chart, &fields["targetRevision"]), values);
     add_absent(&mut release, files, items(&helm["valueFiles"]), path);
     release
+}
+
+/// The values that `--set PATH=TEXT` adds to the `earlier` ones. `is_string` selects `--set-string`.
+pub fn parameter_layer(earlier: &[Document], path: &str, text: &str, is_string: bool) -> Value {
+    let mut layer = json!({});
+    // An index changes one item of a list that earlier values define, while a layer replaces the whole list.
+    earlier.iter().filter(|_| path.contains('[')).for_each(|earlier| merge(&mut layer, &earlier.value));
+    let is_typed = ["true", "false", "null"].contains(&text) || text.parse::<i64>().is_ok();
+    let value = match text.strip_prefix('{').and_then(|list| list.strip_suffix('}')) {
+        Some(list) => list.split(',').collect(),
+        None if is_typed && !is_string => yaml::plain(text),
+        None => text.into(),
+    };
+    set(&mut layer, path, value);
+    layer
 }
 
 /// The objects of the chart in `directory`: its plain manifests and its release. The other files of the
@@ -177,6 +183,7 @@ pub fn local(
     let (name, needed) = (&chart.value["name"], &chart.value["dependencies"]);
     let fields = json!({"chartName": name, "dependencies": needed, "templates": templates});
     merge(&mut release.document.value, &json!({"spec": fields}));
+    release.local_chart = directory.strip_prefix(&files.tree.root).ok().map(Into::into);
     release.is_expanded = !has_templates && dependencies(&release).next().is_none();
     objects.iter_mut().for_each(|object| object.applied_by = Some(release.document.id().into()));
     objects.push(release);

@@ -17,6 +17,8 @@ pub struct Object {
     pub applied_by: Option<Rc<str>>,
     /// For a Helm release, its files of values, weakest first.
     pub values: Vec<Document>,
+    /// For a Helm release whose chart is in the repository, the path of that chart below the root.
+    pub local_chart: Option<Rc<Path>>,
     /// For a Helm release: its output is among the objects, so the release hides nothing.
     pub is_expanded: bool,
     /// The variables in it whose values the repository does not prove.
@@ -39,6 +41,7 @@ impl Object {
             variables,
             guesses,
             applied_by: None,
+            local_chart: None,
             is_expanded: false,
             opaque: None,
             left_out: None,

@@ -1,5 +1,6 @@
 //! `lbstack plan`: shows what a change of the manifests will do.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use crate::output::{DISRUPTIVE, Format};
@@ -27,6 +28,9 @@ pub(crate) struct Args {
     /// Print a release's merged Helm values instead of a plan: old:NAMESPACE/NAME or new:NAMESPACE/NAME
     #[arg(long, value_name = "RELEASE")]
     values_of: Option<String>,
+    /// For --values-of, the Secrets and ConfigMaps that the repository encrypts or lacks
+    #[arg(long, value_name = "FILE", requires = "values_of")]
+    secrets: Option<PathBuf>,
     /// The output format
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     output: Output,
@@ -45,7 +49,7 @@ enum Output {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if let Some(release) = &args.values_of {
-        Format::Json.print(&values(&args.options, release)?, |_| String::new())?;
+        Format::Json.print(&values(&args.options, release, args.secrets.as_deref())?, |_| String::new())?;
         return Ok(ExitCode::SUCCESS);
     }
     let plans = plans(&args.options)?;

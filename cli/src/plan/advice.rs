@@ -1,6 +1,7 @@
 //! Tells the user how to get a certain answer, with commands that can be run as they are printed.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use gitops::Object;
@@ -16,17 +17,20 @@ use crate::repository::desired::Desired;
 const MAX_DIFFS: usize = 3;
 
 /// The notes for the unverified changes. `removes` tells that Services which the plan cannot see may lose something.
-pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: [&Desired; 2]) -> Vec<String> {
+pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: helm::Versions<'_>) -> Vec<String> {
     let fix = |line: &Line| if let Assessment::Unverified(fix) = line.assessment { Some(fix) } else { None };
     let fixes: BTreeSet<_> = lines.iter().filter_map(fix).chain(removes.then_some(Fix::Live)).collect();
     let titles = |wanted| BTreeSet::from_iter(lines.iter().filter(|it| fix(it) == Some(wanted)).map(|it| &it.object));
     let helm = |fix| helm::commands(&titles(fix), versions, &reading(&fixes, options).join(" "));
-    let render = helm(Fix::Render).filter(|_| options.rendered.is_empty()).map(|it| it + " && ").unwrap_or_default();
-    let steps: Vec<_> = fixes
-        .iter()
-        .filter(|fix| **fix != Fix::Render || render.is_empty())
-        .filter_map(|fix| step(*fix, options))
-        .collect();
+    let script = helm(Fix::Render).filter(|_| options.rendered.is_empty());
+    let render = script.as_ref().map(|it| format!("{} && ", it.command)).unwrap_or_default();
+    let save = |(path, name): (&Path, String)| {
+        format!("save the input {} in a file, and set {name} to its path", quote(&path.to_string_lossy()))
+    };
+    let saves = || pipes(options).into_iter().map(save);
+    let steps =
+        fixes.iter().filter(|fix| **fix != Fix::Render || render.is_empty()).filter_map(|fix| step(*fix, options));
+    let steps = Vec::from_iter(saves().chain(steps.map(str::to_owned)).chain(script.and_then(|it| it.step)));
     let mut notes = Vec::new();
     if fixes.iter().any(|fix| ![Fix::Input, Fix::Review].contains(fix)) {
         let steps = if steps.is_empty() { String::new() } else { steps.join("; ") + "; then " };
@@ -34,9 +38,13 @@ pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: 
         notes.push(format!("For a certain answer, {steps}run `{render}{}`.", command(&fixes, options, outputs)));
     }
     if fixes.contains(&Fix::Review) {
-        let (titles, version) = (titles(Fix::Review), versions[0]);
+        let (titles, version) = (titles(Fix::Review), versions[0].1);
         let has_values = lines.iter().any(|it| fix(it) == Some(Fix::Review) && it.reason.starts_with("spec.values"));
-        let charts = helm(Fix::Review).filter(|_| has_values).map(|it| format!("`{it} && diff {}`", helm::OUTPUTS));
+        let charts = helm(Fix::Review).filter(|_| has_values).map(|helm::Script { command, step }| {
+            let steps = Vec::from_iter(saves().chain(step)).join("; ");
+            let first = if steps.is_empty() { steps } else { format!(" (first {steps})") };
+            format!("`{command} && diff {}`{first}", helm::OUTPUTS)
+        });
         let objects = version.entries.iter().filter(|it| titles.contains(&it.document.qualified_title()));
         let diffs: BTreeSet<_> = objects.filter_map(|object| diff(object, version)).chain(charts).collect();
         let help = if diffs.is_empty() {
@@ -66,19 +74,39 @@ fn step(fix: Fix, options: &Options) -> Option<&'static str> {
     })
 }
 
-fn flag(name: &str, path: &Path) -> String {
-    format!("--{name} {}", quote(&path.to_string_lossy()))
+/// The inputs that another command cannot read again, each with the shell variable that names its copy.
+fn pipes(options: &Options) -> Vec<(&Path, String)> {
+    let versions = [("OLD", Some(&options.base)), ("NEW", options.head.as_ref())];
+    let versions = versions.into_iter().filter_map(|(name, path)| Some((Path::new(path?), name.to_owned())));
+    let files =
+        options.vars.vars_from.iter().chain(&options.base_vars_from).chain(&options.rendered).chain(&options.services);
+    let files = files.zip(1..).map(|(path, number)| (path.as_path(), format!("FILE{number}")));
+    let is_pipe = |path: &Path| {
+        ["-", "/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|it| path.starts_with(it))
+            || path.metadata().is_ok_and(|it| it.file_type().is_fifo())
+    };
+    versions.chain(files).filter(|(path, _)| is_pipe(path)).collect()
+}
+
+/// The word that names one of this plan's inputs in another command.
+fn input(path: &Path, options: &Options) -> String {
+    let pipe = pipes(options).into_iter().find(|(pipe, _)| *pipe == path);
+    pipe.map_or_else(|| quote(&path.to_string_lossy()), |(_, name)| format!("\"${{{name}:?}}\""))
+}
+
+fn flag(name: &str, path: &Path, options: &Options) -> String {
+    format!("--{name} {}", input(path, options))
 }
 
 /// The words of the command that select the two versions and their variables.
 fn reading(fixes: &BTreeSet<Fix>, options: &Options) -> Vec<String> {
-    let mut words = vec!["lbstack plan".to_owned(), quote(&options.base)];
-    words.extend(options.head.as_deref().map(quote));
-    words.extend(options.path.iter().map(|path| flag("path", path)));
+    let mut words = vec!["lbstack plan".to_owned(), input(options.base.as_ref(), options)];
+    words.extend(options.head.iter().map(|head| input(head.as_ref(), options)));
+    words.extend(options.path.iter().map(|path| flag("path", path, options)));
     // A value may be a secret, and the note may end up in a public comment.
     words.extend(options.vars.names().map(|name| format!("--var {name}=\"${name}\"")));
-    words.extend(options.vars.vars_from.iter().map(|path| flag("vars-from", path)));
-    words.extend(options.base_vars_from.iter().map(|path| flag("base-vars-from", path)));
+    words.extend(options.vars.vars_from.iter().map(|path| flag("vars-from", path, options)));
+    words.extend(options.base_vars_from.iter().map(|path| flag("base-vars-from", path, options)));
     if fixes.contains(&Fix::Decrypt) {
         words.push("--base-vars-from old-vars.yaml --vars-from vars.yaml".to_owned());
     } else if fixes.contains(&Fix::Variables) {
@@ -91,16 +119,16 @@ fn reading(fixes: &BTreeSet<Fix>, options: &Options) -> Vec<String> {
 fn command(fixes: &BTreeSet<Fix>, options: &Options, outputs: &str) -> String {
     let mut words = reading(fixes, options);
     if let [old, new] = &options.rendered[..] {
-        words.extend([flag("rendered", old), quote(&new.to_string_lossy())]);
+        words.extend([flag("rendered", old, options), input(new, options)]);
     } else if fixes.contains(&Fix::Render) {
         words.push(format!("--rendered {outputs}"));
     }
     if fixes.contains(&Fix::Live) {
         return format!("kubectl get svc,nodes,ns,lbspeaker -A -o yaml | {} --services -", words.join(" "));
     }
-    words.extend(options.services.iter().map(|path| flag("services", path)));
+    words.extend(options.services.iter().map(|path| flag("services", path, options)));
     words.extend(options.offline.then(|| "--offline".to_owned()));
-    words.extend(options.cluster.flags().map(|(name, value)| flag(name, value)));
+    words.extend(options.cluster.flags().map(|(name, value)| flag(name, value, options)));
     words.join(" ")
 }
 

@@ -84,8 +84,10 @@ impl<'a> View<'a> {
             self.hidden.entry(field.clone()).or_default().0.push(origin.clone());
         }
         let spec = &mut self.value["spec"];
-        (spec["values"], spec["valuesFrom"], spec["valuesContent"]) =
-            (self.values.merged.clone(), Value::Null, Value::Null);
+        spec["values"] = self.values.merged.clone();
+        for merged in ["valuesFrom", "valuesContent", "set"] {
+            spec[merged] = Value::Null;
+        }
     }
 
     fn hide(&mut self, field: String, variable: &'a Variable) {

@@ -1,8 +1,9 @@
 //! Merges the values of Helm releases, and derives the stack that a release of lbstack's chart installs.
 
 use crds::names::{GROUP, VERSION};
+use gitops::helm::parameter_layer;
 use gitops::substitute::values_of;
-use gitops::yaml::field::{follow, items, merge, nest};
+use gitops::yaml::field::{follow, items, merge, nest, text};
 use gitops::yaml::{Document, Place, parse};
 use gitops::{Contents, Object};
 use serde_json::{Value, json};
@@ -102,7 +103,8 @@ impl Values {
     }
 }
 
-/// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both.
+/// Merges as helm-controller does: `valuesFrom` in order, then `values`. An entry with `targetPath` overrides both,
+/// and so does `set` of a k3s HelmChart.
 pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) -> Option<&'a Document>) -> Values {
     let mut values = Values { merged: json!({}), layers: release.values.clone(), unread: Vec::new() };
     let (release, mut targeted) = (&release.document, Vec::new());
@@ -130,9 +132,23 @@ pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) 
         Err(_) => values.layers.push(release.with_value(json!({"unparsed": release.value["spec"]["valuesContent"]}))),
     }
     values.layers.extend(release.part("spec.values").into_iter().chain(targeted));
+    for (path, value) in release.value["spec"]["set"].as_object().into_iter().flatten() {
+        // k3s passes a quoted number as a string, but not a quoted boolean.
+        let is_string = value.as_str().is_some_and(|it| it.parse::<i64>().is_ok());
+        let layer = parameter_layer(&values.layers, path, &text(value), is_string);
+        values.layers.extend(release.part("spec.set").map(|place| place.with_value(layer)));
+    }
     values.layers.retain(|layer| layer.value.is_object());
     values.layers.iter().for_each(|layer| merge(&mut values.merged, &layer.value));
     values
+}
+
+/// Whether `source` has the values that one entry of `valuesFrom` names.
+pub(crate) fn supplies(reference: &Value, source: &Document) -> bool {
+    if reference["targetPath"].is_string() {
+        return !source.is_encrypted() && values_of(source).contains_key(&text(&reference["valuesKey"]));
+    }
+    read(reference, Some(source)).is_ok()
 }
 
 enum Problem {

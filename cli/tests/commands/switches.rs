@@ -112,3 +112,91 @@ fn rendered_output_may_have_the_release_name_that_flux_derives() {
     clone.edit("a.yaml", "false", "true").write("output.yaml", &service("web-a", ""));
     clone.run("plan --rendered output.yaml output.yaml").expect(0, &["Safe: "]);
 }
+
+#[test]
+fn selector_without_known_pods_may_select_any_release_of_its_namespace() {
+    let pods = |count: u8| {
+        let spec = format!("spec: {{replicas: {count}, template: {{metadata: {{labels: {{app: mc}}}}}}}}");
+        manifest("apps/v1", "Deployment", "mc, namespace: web", &spec)
+    };
+    for (value, label, other, code) in [
+        ("nameOverride: mc", "app.kubernetes.io/name", String::new(), 3),
+        ("fullnameOverride: mc", "app", String::new(), 3),
+        ("podLabels: {role: mc}", "role", String::new(), 3),
+        ("", "app", pods(0), 3),
+        ("", "app", pods(1), 0),
+        ("", "app.kubernetes.io/instance", release("other", "").replace("name: a", "name: mc"), 0),
+    ] {
+        let text = release("app-template", &format!("values: {{global: {{stopAll: false}}, {value}}}"));
+        let service = selecting().replace("app.kubernetes.io/instance: a", &format!("{label}: mc"));
+        let clone = with_stack(&[("a.yaml", &text), ("b.yaml", &service), ("c.yaml", &other)]);
+        clone.edit("a.yaml", "false", "true").run("plan").expect(code, &[if code == 0 { "Safe: " } else { MAY_STOP }]);
+    }
+}
+
+const LOSES: [&str; 1] = ["Disruptive: 1 Service loses"];
+
+/// Runs `plan`, and then its advice after `prepare`. The chart has a load balancer if `expose` is true and `stop` is not.
+fn follow(clone: &Checkout, plan: &str, prepare: &str) -> Run {
+    let chart = r#"case $1 in repo) exit;; dependency) exec mkdir "$3/charts";; esac
+        case $3 in /*) [ -f "$3/Chart.yaml" ] && [ -d "$3/charts" ] || exit 1;; esac
+        type=ClusterIP; case $(cat) in *'"stop": true'*) ;; *'"expose": true'*) type=LoadBalancer;; esac"#;
+    let output = service("a", "").replace("LoadBalancer", "$type");
+    let path = path_with("helm", &format!("{chart}\necho \"{output}\""));
+    let run = |line: &str| {
+        let mut shell = Command::new("/bin/bash");
+        shell.env_clear().env("PATH", format!("{}:/usr/bin:/bin", path.0.path().display()));
+        Run::of(shell.env("TMPDIR", path.0.path()).current_dir(&clone.0).args(["-c", line]))
+    };
+    let unknown = run(&format!("{plan} --offline"));
+    let advice = unknown.expect(3, &[MAY_STOP, "run `out="]).text.split_once("run `").unwrap().1;
+    run(&format!("{prepare}\n{}", advice.split_once('`').unwrap().0))
+}
+
+#[test]
+fn values_in_an_unreadable_secret_must_be_supplied() {
+    let secret = |data| manifest("v1", "Secret", "v", data);
+    let encrypted = secret("stringData: {values.yaml: 'ENC[a]'}\nsops: {mac: a}");
+    let plain = secret("stringData: {values.yaml: 'expose: true'}\ndata: {flag: dHJ1ZQ==}");
+    let prepare = format!("OLD_SECRETS=$(mktemp); NEW_SECRETS=$OLD_SECRETS; echo \"{plain}\" > $OLD_SECRETS");
+    for (more, stored) in
+        [("", &*encrypted), ("", ""), ("optional: true", ""), ("valuesKey: flag, targetPath: expose", "")]
+    {
+        let values = format!("values: {{stop: false}}, valuesFrom: [{{kind: Secret, name: v, {more}}}]");
+        let clone = with_stack(&[("a.yaml", &release("'oci://example.com/traefik'", &values)), ("v.yaml", stored)]);
+        clone.edit("a.yaml", "false", "true").run("plan").expect(3, &["write Secret web/v", "set OLD_SECRETS"]);
+        clone.run("plan --values-of old:web/a").expect(1, &["Secret web/v", "--secrets FILE"]);
+        clone.run("plan --values-of old:web/a --secrets v.yaml").expect(i32::from(more != "optional: true"), &[]);
+        follow(&clone, "lbstack plan", &prepare).expect(3, &LOSES);
+    }
+}
+
+#[test]
+fn advice_replaces_a_pipe_by_a_saved_file() {
+    let text = release("'oci://example.com/traefik'", "values: {expose: true, stop: false}") + &stack(&pool(1, 9));
+    let clone = Checkout::with(&[("1.yaml", &text), ("2.yaml", &text.replace("false", "true")), ("vars", "A: b")]);
+    for inputs in ["<(cat 1.yaml) <(cat 2.yaml)", "- 2.yaml < 1.yaml", "1.yaml 2.yaml --vars-from <(cat vars)"] {
+        follow(&clone, &format!("lbstack plan {inputs}"), "OLD=1.yaml NEW=2.yaml FILE1=vars").expect(3, &LOSES);
+    }
+}
+
+#[test]
+fn advice_renders_a_copy_of_a_wrapper_chart() {
+    let application = argo("Application", "a", "source: {path: a}, destination: {namespace: web}");
+    for other in [("a/Chart.lock", "digest: a"), ("app.yaml", &application)] {
+        let chart = "name: a\ndependencies: [{name: traefik, version: 1.x, repository: 'https://example.com'}]";
+        let clone =
+            with_stack(&[("a/Chart.yaml", chart), ("a/values.yaml", "traefik: {expose: true, stop: false}"), other]);
+        follow(clone.edit("a/values.yaml", "false", "true"), "lbstack plan", "").expect(3, &LOSES);
+        follow(clone.commit(), "cd lb; lbstack plan HEAD~1...HEAD", "cd lb").expect(3, &LOSES);
+        assert!(!clone.0.path().join("a/charts").exists());
+    }
+}
+
+#[test]
+fn advice_renders_the_set_values_of_k3s() {
+    let spec =
+        "spec: {chart: traefik, repo: 'https://example.com', valuesContent: 'expose: true', set: {a.stop: 'false'}}";
+    let clone = with_stack(&[("a.yaml", &manifest("helm.cattle.io/v1", "HelmChart", "a", spec))]);
+    follow(clone.edit("a.yaml", "false", "true"), "lbstack plan", "").expect(3, &LOSES);
+}
