@@ -22,7 +22,7 @@ binaries = $(if $(BINARIES),"$(BINARIES)",$$(release/build $(or $(ARCHES),$(1)))
 AREA ?=
 # The parts of that area, and further arguments: make bench AREA=layer2 PART="drains crashes --quick"
 PART ?=
-# How long `make sim` runs 500 nodes on a lossy network.
+# How long `make chaos` runs, and how long `make sim` runs 500 nodes on a lossy network.
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
@@ -33,6 +33,8 @@ BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
 # All builds select the whole workspace and then targets within it: dependencies are compiled once, with one set of features.
 # Selecting an example also enables the features that tests add, so programs and tests share their dependencies.
 BUILD = $(CARGO) build $(LOCKED) --example cases
+# Both fail if a filter of test names, or a `--skip`, matches no test.
+FILTERED_TESTS = .ci/filtered $(CARGO) test $(LOCKED)
 LAB_TESTS = $(CARGO) test $(LOCKED) --test suites --
 RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 # The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
@@ -55,7 +57,7 @@ CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_rem
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-hosts e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-hosts chaos e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
@@ -102,11 +104,11 @@ test-long: ## Run the cores' tests with their large simulations and all random c
 
 # `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
-	@programs=$(INSTALLER_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
+	@programs=$(INSTALLER_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
 	  --include-ignored advice:: cases:: commits:: confinement:: works_with_helm mutation:: unread::overlay --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
-	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(CARGO) test $(LOCKED) --test commands -- \
+	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
 	  --ignored --nocapture mutation::long_
 
 doc: ## Build the documentation; a broken link fails
@@ -130,7 +132,7 @@ crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and
 	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin
 
 docs: ## Generate the tables of docs/conditions.md and docs/metrics.md from the code
-	@LBSTACK_WRITE_DOCS=1 $(CARGO) test $(LOCKED) --quiet --lib --test docs -- generated_docs
+	@LBSTACK_WRITE_DOCS=1 $(FILTERED_TESTS) --quiet --lib --test docs -- generated_docs
 
 crds-fresh: ## Check that the committed CRDs and their reference page match the Rust types
 	@$(BUILD) --quiet --bin crdgen
@@ -295,12 +297,11 @@ measure-%:
 sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
 	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)
 
-soak: setup tools image ## Search for rare failures with fuzzing, random sequences, simulations and lab faults; takes hours. ROUNDS=20
+soak: setup ## Search for rare failures with fuzzing, random sequences and simulations; takes hours. ROUNDS=20
 	@.ci/fuzz $$((30 * $(ROUNDS)))
 	@LBSTACK_RANDOM=1 LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
 	@$(MAKE) sim MINUTES=10
-	@for round in $$(seq $(ROUNDS)); do \
-	  echo "=== round $$round of $(ROUNDS)"; \
-	  $(RELEASE_IMAGE) LBSTACK_ROUNDS=$$round \
-	    $(LAB_TESTS) layer2:: --skip api_server:: --skip telemetry:: --skip withheld::; \
-	done
+
+chaos: image debug-image ## Check docs/guarantees.md under random operations and faults: MINUTES=10 SEED=N, or REPLAY='STEP...'
+	@$(if $(LBSTACK_IMAGE),,$(RELEASE_IMAGE)) LBSTACK_CHAOS_MINUTES=$(MINUTES) LBSTACK_SEED=$(SEED) LBSTACK_CHAOS_STEPS='$(REPLAY)' $(LAB_TESTS) chaos::
+	@grep -a '^chaos: ' target/lab/chaos-*.log
