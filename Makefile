@@ -1,4 +1,4 @@
-# Recipes that people and CI run under the same names. `make help` lists them.
+# Recipes that people and CI run under the same names. `make help` lists them, under the headings marked `##@`.
 SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -62,8 +62,25 @@ LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
+##@ Try and install
+
 help: ## List the recipes
-	@sed -n 's/^\([a-z][a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{printf "  %-20s %s\n", $$1, $$2}'
+	@awk -F':.*## ' '/^##@ / {print gap substr($$0, 5); gap = "\n"} /^[a-z][a-z0-9-]*:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+demo: lab-programs ## Start the lab and run the guided demo
+	@target/debug/demo
+
+lab: lab-programs ## Start the lab and open a shell in it
+	@target/debug/lab
+
+dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
+	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }
+	@binaries=$(call binaries,$(HOST_ARCH)); release/dist $$binaries
+
+install: ## Install the command line where `cargo install` would, from the build of `make dist`
+	@binary=$(call binaries,$(HOST_ARCH)); install -Dv "$${binary#*=}" "$${CARGO_INSTALL_ROOT:-$${CARGO_HOME:-$$HOME/.cargo}}/bin/lbstack"
+
+##@ Test tiers
 
 test: ## Run the tests that need no cluster; needs Rust, a C compiler and git, but no root
 	@mkdir -p target
@@ -76,15 +93,57 @@ ci: ## Run `make test`, the linters, the demo, the README's commands and a lab t
 test-all: ## Run everything, on the release image; a second call on the same commit repeats only what has not passed
 	@LBSTACK_NO_SKIPS=1 .ci/steps --resume $(STEPS) $(LONG_STEPS)
 
+##@ Prepare and build
+
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
 	@tests/e2e/tools/setup --build
 
 tools: ## Fetch or build the programs that the lab runs (Kubernetes, Flux, containerd, podinfo), once
 	@[ -n "$${LBSTACK_LAB_BIN:-}" ] || tests/e2e/tools/build > /dev/null
 
+cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
+	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))
+
+image: ## Build the static binary and its image, target/image/lbstack.tar
+	@release/build $(HOST_ARCH) > /dev/null
+	@tests/e2e/tools/image target/image/lbstack.tar $(IMAGE) /lbstack $(BINARY)
+
+debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimized image that they run
+	@MAKEFLAGS= $(BUILD) --bin lbstack --bin lab --bin demo
+	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
+
+lab-programs:
+	@echo "The first run downloads Kubernetes, and compiles etcd, Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
+	@echo "on two cores. Without micromamba, mamba or conda, it compiles Kubernetes too. Later runs start within seconds."
+	@$(MAKE) setup
+	@$(MAKE) --jobs=2 tools debug-image
+
+# GitHub promises 14 GB, which is less than `make setup` asks for.
+runner-disk: ## Free disk space on a GitHub-hosted runner by deleting its .NET, Haskell and Android tools; does nothing elsewhere
+	@[ "$${RUNNER_ENVIRONMENT:-}" != github-hosted ] || rm -rf /usr/share/dotnet /usr/local/.ghcup /opt/ghc /usr/local/lib/android
+
+##@ Generate
+
+crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and the chart, and refresh the chart
+	@$(BUILD) --quiet --bin crdgen
+	@target/debug/crdgen crds/yaml
+	@target/debug/crdgen --markdown > docs/crds.md
+	@cp crds/yaml/*.yaml kustomize/crds/
+	@cp crds/yaml/loadbalancerstacks.lbstack.dev.yaml kustomize/base/
+	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin
+
+docs: ## Generate the tables of docs/conditions.md and docs/metrics.md from the code
+	@LBSTACK_WRITE_DOCS=1 $(FILTERED_TESTS) --quiet --lib --test docs -- generated_docs
+
+##@ Lint
+
 fmt: ## Check the formatting
 	@$(CARGO) fmt --all --check
 	@! gofmt -d tests/e2e/tools | grep .
+
+clippy: ## Lint everything; a warning fails
+	@$(CARGO) clippy $(LOCKED) --all-targets -- -D warnings
+	@$(CARGO) clippy $(LOCKED) --test suites -- -D warnings
 
 shellcheck: ## Lint the shell scripts
 	@.ci/shellcheck
@@ -95,9 +154,23 @@ workflows: ## Lint the GitHub Actions workflows, and check that they only call t
 javascript: ## Lint and type-check the page of `lbstack ui`
 	@.ci/javascript
 
-clippy: ## Lint everything; a warning fails
-	@$(CARGO) clippy $(LOCKED) --all-targets -- -D warnings
-	@$(CARGO) clippy $(LOCKED) --test suites -- -D warnings
+doc: ## Build the documentation; a broken link fails
+	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --no-deps
+
+deny: ## Check licences, bans and sources of all dependencies
+	@.ci/deny
+
+cores-pure: ## Check the dependency rules: the cores have no async runtime and no client
+	@.ci/cores-pure
+
+crates-alone: ## Check that each package compiles without the features that other packages enable
+	@for package in $(PACKAGES); do echo "$$package"; $(CARGO) check $(LOCKED) --quiet -p $$package; done
+
+crds-fresh: ## Check that the committed CRDs and their reference page match the Rust types
+	@$(BUILD) --quiet --bin crdgen
+	@.ci/crds-fresh
+
+##@ Tests without a cluster
 
 test-long: ## Run the cores' tests with their large simulations and all random cases, optimized
 	@LBSTACK_SEQUENCES=2000 $(CARGO) test $(LOCKED) --profile long -p operator-core -p speaker-core --tests -- --include-ignored
@@ -111,89 +184,19 @@ kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
 	  --ignored --nocapture mutation::long_
 
-doc: ## Build the documentation; a broken link fails
-	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --no-deps
-
-crates-alone: ## Check that each package compiles without the features that other packages enable
-	@for package in $(PACKAGES); do echo "$$package"; $(CARGO) check $(LOCKED) --quiet -p $$package; done
-
-cores-pure: ## Check the dependency rules: the cores have no async runtime and no client
-	@.ci/cores-pure
-
-deny: ## Check licences, bans and sources of all dependencies
-	@.ci/deny
-
-crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and the chart, and refresh the chart
-	@$(BUILD) --quiet --bin crdgen
-	@target/debug/crdgen crds/yaml
-	@target/debug/crdgen --markdown > docs/crds.md
-	@cp crds/yaml/*.yaml kustomize/crds/
-	@cp crds/yaml/loadbalancerstacks.lbstack.dev.yaml kustomize/base/
-	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin
-
-docs: ## Generate the tables of docs/conditions.md and docs/metrics.md from the code
-	@LBSTACK_WRITE_DOCS=1 $(FILTERED_TESTS) --quiet --lib --test docs -- generated_docs
-
-crds-fresh: ## Check that the committed CRDs and their reference page match the Rust types
-	@$(BUILD) --quiet --bin crdgen
-	@.ci/crds-fresh
-
 manifests: ## Build every kustomization and check its output
 	@.ci/manifests $(LAB_PROGRAMS)
 
 installers: ## Lint the chart and compare it with kustomize/; test the alert rules and the Argo CD health check
 	@.ci/installers $(INSTALLER_PROGRAMS)
 
-fuzz: ## Fuzz every parser of network input, 10 s each
-	@tests/e2e/tools/setup c++:build-essential
-	@.ci/fuzz
-
-image: ## Build the static binary and its image, target/image/lbstack.tar
-	@release/build $(HOST_ARCH) > /dev/null
-	@tests/e2e/tools/image target/image/lbstack.tar $(IMAGE) /lbstack $(BINARY)
-
 static-binary: image ## Check that the static binary resolves host names with any nsswitch.conf
 	@.ci/static-binary $(BINARY)
-
-dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
-	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }
-	@binaries=$(call binaries,$(HOST_ARCH)); release/dist $$binaries
-
-install: ## Install the command line where `cargo install` would, from the build of `make dist`
-	@binary=$(call binaries,$(HOST_ARCH)); install -Dv "$${binary#*=}" "$${CARGO_INSTALL_ROOT:-$${CARGO_HOME:-$$HOME/.cargo}}/bin/lbstack"
-
-release: ## Push the image, the chart and the manifests, and write target/dist: make release REGISTRY=registry.example.com
-	@[ -n "$(REGISTRY)" ] || { echo "make release: name the registry, such as REGISTRY=registry.example.com" >&2; exit 1; }
-	@binaries=$(call binaries,$(ALL_ARCHES)); release/publish $(REGISTRY) $$binaries
-
-sign: ## Sign what `make release` has published: make sign REGISTRY=registry.example.com COSIGN_FLAGS="--key cosign.key"
-	@release/sign "$(REGISTRY)" $(COSIGN_FLAGS)
-
-anonymous-pull: ## Check that what `make release` has published needs no login: make anonymous-pull REGISTRY=registry.example.com
-	@release/pull "$(REGISTRY)"
-
-macos: ## On a Mac, build the command line for both architectures; `make dist MACOS=target/macos` packs it
-	@release/macos
-
-check-tag: ## Check that TAG is the tag of this version
-	@[ "$${TAG:-}" = v$(VERSION) ] || { echo "make check-tag: TAG is '$${TAG:-}', but the version in Cargo.toml needs v$(VERSION)" >&2; exit 1; }
-
-github-release: ## Attach the signed files of target/dist to a new GitHub release
-	@release/github
-
-# GitHub promises 14 GB, which is less than `make setup` asks for.
-runner-disk: ## Free disk space on a GitHub-hosted runner by deleting its .NET, Haskell and Android tools; does nothing elsewhere
-	@[ "$${RUNNER_ENVIRONMENT:-}" != github-hosted ] || rm -rf /usr/share/dotnet /usr/local/.ghcup /opt/ghc /usr/local/lib/android
-
-cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
-	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))
 
 test-install: ## Install the last commit with `cargo install --git`, and run it outside the checkout
 	@.ci/cargo-install
 
-test-arm64: setup tools cross-tools image debug-image ## Build for arm64; run validate, plan and the operator under qemu-user, and a speaker in a guest
-	@binary=$$(release/build arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"; \
-	  $(RELEASE_IMAGE) LBSTACK_ARM64=$${binary#*=} $(LAB_TESTS) arm64::guest::
+##@ Lab tests (need root)
 
 e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
 	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)
@@ -236,21 +239,29 @@ conformance-short: image debug-image ## The same without the rolling updates, wh
 	@$(RELEASE_IMAGE) $(LAB_TESTS) conformance:: --skip rolling
 	@cd target/lab && grep -a '^conformance: ' conformance-*-{layer2,bgp}.log
 
-debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimized image that they run
-	@MAKEFLAGS= $(BUILD) --bin lbstack --bin lab --bin demo
-	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
+test-arm64: setup tools cross-tools image debug-image ## Build for arm64; run validate, plan and the operator under qemu-user, and a speaker in a guest
+	@binary=$$(release/build arm64); target/debug/lab --nodes 1 .ci/arm64 "$${binary#*=}"; \
+	  $(RELEASE_IMAGE) LBSTACK_ARM64=$${binary#*=} $(LAB_TESTS) arm64::guest::
 
-lab-programs:
-	@echo "The first run downloads Kubernetes, and compiles etcd, Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
-	@echo "on two cores. Without micromamba, mamba or conda, it compiles Kubernetes too. Later runs start within seconds."
-	@$(MAKE) setup
-	@$(MAKE) --jobs=2 tools debug-image
+##@ Search for rare failures
 
-demo: lab-programs ## Start the lab and run the guided demo
-	@target/debug/demo
+chaos: image debug-image ## Check docs/guarantees.md under random operations and faults: MINUTES=10 SEED=N, or REPLAY='STEP...'
+	@$(if $(LBSTACK_IMAGE),,$(RELEASE_IMAGE)) LBSTACK_CHAOS_MINUTES=$(MINUTES) LBSTACK_SEED=$(SEED) LBSTACK_CHAOS_STEPS='$(REPLAY)' $(LAB_TESTS) chaos::
+	@grep -a '^chaos: ' target/lab/chaos-*.log
 
-lab: lab-programs ## Start the lab and open a shell in it
-	@target/debug/lab
+fuzz: ## Fuzz every parser of network input, 10 s each
+	@tests/e2e/tools/setup c++:build-essential
+	@.ci/fuzz
+
+sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
+	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)
+
+soak: setup ## Search for rare failures with fuzzing, random sequences and simulations; takes hours. ROUNDS=20
+	@.ci/fuzz $$((30 * $(ROUNDS)))
+	@LBSTACK_RANDOM=1 LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
+	@$(MAKE) sim MINUTES=10
+
+##@ Benchmarks
 
 bench: bench-programs ## Measure the README's rows and write them to the manual. Only print one area: AREA=layer2
 ifeq ($(AREA),)
@@ -294,14 +305,23 @@ measure-%:
 	@$(BENCH) $* $(PART)
 	@$(BENCH) show $*
 
-sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
-	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)
+##@ Publish a release
 
-soak: setup ## Search for rare failures with fuzzing, random sequences and simulations; takes hours. ROUNDS=20
-	@.ci/fuzz $$((30 * $(ROUNDS)))
-	@LBSTACK_RANDOM=1 LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
-	@$(MAKE) sim MINUTES=10
+check-tag: ## Check that TAG is the tag of this version
+	@[ "$${TAG:-}" = v$(VERSION) ] || { echo "make check-tag: TAG is '$${TAG:-}', but the version in Cargo.toml needs v$(VERSION)" >&2; exit 1; }
 
-chaos: image debug-image ## Check docs/guarantees.md under random operations and faults: MINUTES=10 SEED=N, or REPLAY='STEP...'
-	@$(if $(LBSTACK_IMAGE),,$(RELEASE_IMAGE)) LBSTACK_CHAOS_MINUTES=$(MINUTES) LBSTACK_SEED=$(SEED) LBSTACK_CHAOS_STEPS='$(REPLAY)' $(LAB_TESTS) chaos::
-	@grep -a '^chaos: ' target/lab/chaos-*.log
+macos: ## On a Mac, build the command line for both architectures; `make dist MACOS=target/macos` packs it
+	@release/macos
+
+release: ## Push the image, the chart and the manifests, and write target/dist: make release REGISTRY=registry.example.com
+	@[ -n "$(REGISTRY)" ] || { echo "make release: name the registry, such as REGISTRY=registry.example.com" >&2; exit 1; }
+	@binaries=$(call binaries,$(ALL_ARCHES)); release/publish $(REGISTRY) $$binaries
+
+sign: ## Sign what `make release` has published: make sign REGISTRY=registry.example.com COSIGN_FLAGS="--key cosign.key"
+	@release/sign "$(REGISTRY)" $(COSIGN_FLAGS)
+
+anonymous-pull: ## Check that what `make release` has published needs no login: make anonymous-pull REGISTRY=registry.example.com
+	@release/pull "$(REGISTRY)"
+
+github-release: ## Attach the signed files of target/dist to a new GitHub release
+	@release/github
