@@ -187,6 +187,17 @@ impl Platform {
         findings
     }
 
+    /// The reason why node rules would keep no open connections, if the platform shows one.
+    pub(crate) fn relay_obstacle(&self) -> Option<Finding> {
+        let mut usage = Usage::default();
+        usage.content.node_rules = true;
+        cilium::relay(self, &usage).pop()
+    }
+
+    pub(crate) fn runs_calico(&self) -> bool {
+        self.workload("calico-node").is_some()
+    }
+
     /// The spec of the pods of lbstack's speakers in a namespace, or null.
     pub(crate) fn speaker_pod(&self, namespace: &str) -> Value {
         let is_ours = |it: &&Value| name(it) == SPEAKER && it["metadata"]["namespace"] == namespace;

@@ -10,6 +10,7 @@ const NAMESPACE_HELP: &str = "The stack's namespace [default: the operator's, or
 const EXAMPLES: &str = "\
 Examples:
   lbstack init > stack.yaml
+  lbstack init --production > stack.yaml
   lbstack init --subnet 10.0.8.0/22 | kubectl apply -f -
   lbstack init --context kind-second --offset 1";
 

@@ -1,6 +1,7 @@
 //! Proposes a first stack for a cluster, with a comment for each choice.
 //!
-//! [`survey`] does all the reading. [`subnets`], [`pools`] and [`crate::cluster::platform`] draw conclusions from its result.
+//! [`survey`] does all the reading. [`subnets`], [`pools`], [`protections`] and [`crate::cluster::platform`] draw
+//! conclusions from its result.
 
 use std::net::IpAddr;
 
@@ -14,6 +15,7 @@ use crate::cluster::platform::{Severity, Usage};
 use crate::output;
 
 mod pools;
+mod protections;
 mod subnets;
 mod survey;
 
@@ -25,6 +27,9 @@ pub(crate) struct Options {
     /// The block of ten addresses to use; give each cluster on a network its own [default: the first with free addresses]
     #[arg(long, value_name = "NUMBER")]
     offset: Option<u8>,
+    /// Turn on every protection that needs nothing from a router, and name the privileges that the install must grant
+    #[arg(long)]
+    production: bool,
     /// Print a stack although the cluster has one
     #[arg(long)]
     force: bool,
@@ -63,16 +68,11 @@ pub(crate) fn propose(survey: &Survey, options: &Options, namespace: Option<&str
     });
     proposal.line(&format!("  namespace: {:?}", namespace.unwrap_or(DEFAULT_NAMESPACE)));
     proposal.line("spec:");
-    proposal
-        .line("  # The operator holds back a change that would leave an address without a node, interface or peer.");
-    proposal.line("  rollout: Guarded");
-    proposal.line("  # Addresses leave a node through which no Service answers.");
-    proposal.line("  fastFailover: {paths: true}");
+    protections::add(survey, options.production, &mut proposal);
     add_class(survey, &mut proposal);
     add_pools(survey, options, &mut proposal)?;
     proposal.line("  speakers:");
-    proposal.line("    # A node that returns or joins takes no address over, so it resets no connection.");
-    proposal.line("    preempt: false");
+    protections::add_to_speakers(options.production, &mut proposal);
     if survey.excludes_all_nodes() {
         proposal.line(&format!("    # Every node has the label {}.", label::EXCLUDE_FROM_LOAD_BALANCERS));
         proposal.line("    # Without this setting, none of them would announce an address.");

@@ -12,7 +12,7 @@ const VERSIONS: &[&str] = &["crd.projectcalico.org/v1", "projectcalico.org/v3"];
 /// The resources that the checks need.
 pub(super) fn resources(platform: &Platform) -> Vec<(&'static [&'static str], &'static str)> {
     let plurals = ["ippools", "kubecontrollersconfigurations", "bgpconfigurations"];
-    platform.workload("calico-node").into_iter().flat_map(|_| plurals.map(|plural| (VERSIONS, plural))).collect()
+    if platform.runs_calico() { plurals.map(|plural| (VERSIONS, plural)).into() } else { Vec::new() }
 }
 
 pub(super) fn allocator(platform: &Platform, usage: &Usage) -> Vec<Finding> {

@@ -248,3 +248,75 @@ fn api_server_address_is_read_from_its_url() {
         assert_eq!(host_address(url), address.parse().ok());
     }
 }
+
+/// A cluster of this many Linux nodes.
+fn linux_nodes(count: usize) -> Survey {
+    let mut survey = cluster(&["10.0.0.2", "10.0.0.3", "10.0.0.4"][..count]);
+    survey.nodes.iter_mut().for_each(|node| node["metadata"]["labels"] = json!({"kubernetes.io/os": "linux"}));
+    survey
+}
+
+#[test]
+fn production_stack_equals_the_example_except_for_its_pools() {
+    let example = include_str!("../../../../examples/production.yaml");
+    let output = init(&linux_nodes(3), "--production").unwrap();
+    let mut expected: Value = serde_yaml::from_str(example).unwrap();
+    expected["spec"]["pools"] = output.stack["spec"]["pools"].clone();
+    assert_eq!(output.stack, expected);
+    for text in [example, &output.text, &output.warnings] {
+        assert_contains(text, &["NET_ADMIN", "kustomize/components/node-rules", "--node-rules"]);
+        assert_contains(text, &["pods/status", "kustomize/components/fast-failover", "--fast-failover"]);
+    }
+    assert_eq!(output.warnings.lines().count(), 3, "{}", output.warnings);
+}
+
+#[test]
+fn production_stack_on_cilium_has_no_node_rules_and_needs_no_net_admin() {
+    let output = init(&Survey { platform: platform("cilium", &[]), ..linux_nodes(3) }, "--production").unwrap();
+    assert_eq!(output.stack["spec"].get("nodeRules"), None);
+    assert_eq!(output.stack["spec"]["fastFailover"]["pods"], true);
+    assert_contains(&output.warnings, &["spec.nodeRules is left out: Cilium"]);
+    assert!(!output.warnings.contains("NET_ADMIN"), "{}", output.warnings);
+}
+
+#[test]
+fn production_stack_on_calico_warns_of_the_ebpf_mode() {
+    let output = init(&Survey { platform: platform("calico", &[]), ..linux_nodes(3) }, "--production").unwrap();
+    assert_eq!(output.stack["spec"]["nodeRules"], true);
+    assert_contains(&output.warnings, &["bpfEnabled"]);
+}
+
+#[test]
+fn production_stack_marks_no_pods_on_one_or_two_nodes() {
+    for (count, warning) in [(1, "only one node"), (2, "only two nodes")] {
+        let output = init(&linux_nodes(count), "--production").unwrap();
+        assert_eq!(output.stack["spec"]["fastFailover"], json!({"paths": true}));
+        assert_contains(&output.warnings, &["spec.fastFailover.pods is left out", warning]);
+        assert!(!output.warnings.contains("--fast-failover"), "{}", output.warnings);
+    }
+}
+
+#[test]
+fn production_stack_counts_only_the_nodes_that_get_a_speaker() {
+    for (taint, os, counts) in [
+        ("dedicated", "linux", false),
+        (label::CONTROL_PLANE, "linux", true),
+        ("node.kubernetes.io/not-ready", "linux", true),
+        ("node.kubernetes.io/not-ready", "windows", false),
+    ] {
+        let mut survey = linux_nodes(3);
+        survey.nodes[0]["spec"] = json!({"taints": [{"key": taint, "effect": "NoSchedule"}]});
+        survey.nodes[0]["metadata"]["labels"]["kubernetes.io/os"] = json!(os);
+        let stack = init(&survey, "--production").unwrap().stack;
+        assert_eq!(stack["spec"]["fastFailover"]["pods"] == true, counts, "{taint} on {os}");
+    }
+}
+
+#[test]
+fn excluded_node_confirms_a_death_but_does_not_announce() {
+    let mut survey = linux_nodes(3);
+    survey.nodes[0]["metadata"]["labels"][label::EXCLUDE_FROM_LOAD_BALANCERS] = json!("");
+    let output = init(&survey, "--production").unwrap();
+    assert_eq!(output.stack["spec"]["fastFailover"]["pods"], true);
+    assert_contains(&output.warnings, &["only two nodes"]);
+}

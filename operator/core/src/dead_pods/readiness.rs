@@ -17,10 +17,13 @@ pub struct Checks {
 }
 
 impl Checks {
+    /// The speaker that dies, and those that must report its death.
+    pub const MIN_SPEAKERS: usize = MIN_REPORTS + 1;
+
     /// Whether the cluster has enough speakers that the survivors of one death can confirm it.
     #[must_use]
     pub fn has_enough_speakers(cluster: &Cluster) -> bool {
-        cluster.running_speakers().count() > MIN_REPORTS
+        cluster.running_speakers().count() >= Self::MIN_SPEAKERS
     }
 }
 

@@ -282,7 +282,9 @@ fn examples(lab: &Lab) -> Result<()> {
     files.retain(|file| file.extension().is_some_and(|extension| extension == "yaml"));
     // This lab's API server runs on no node. The suite `api_server` applies that example.
     files.retain(|file| !file.ends_with("api-server.yaml"));
-    files.sort();
+    // Only the last example gets further privileges, so the others prove that they need none.
+    files.sort_by_key(|file| (file.ends_with(PRODUCTION), file.clone()));
+    let permit = |is_permitted| platform.permit_node_rules(is_permitted).and(platform.permit_marking(is_permitted));
     ensure!(files.len() > 5, "only {files:?}");
     // The examples' Services select these pods.
     const SELECTED: [&str; 3] = ["web", "mail", "my-cool-application"];
@@ -298,6 +300,9 @@ fn examples(lab: &Lab) -> Result<()> {
     for file in files {
         let (text, path) = (std::fs::read_to_string(&file)?, file.display().to_string());
         let _routers = routers(lab, &text)?;
+        if file.ends_with(PRODUCTION) {
+            permit(true)?;
+        }
         let (text, before) = (text.replace("203.0.113.10", &own), warning_events(lab)?);
         // The last example's pools stay active until the stack replaces them, and would refuse this one's Services.
         let without_services = Vec::from_iter(text.split("\n---\n").filter(|it| !it.contains("\nkind: Service\n")));
@@ -318,11 +323,29 @@ fn examples(lab: &Lab) -> Result<()> {
         platform.ensure_not_degraded().with_context(|| path.clone())?;
         let new: Vec<_> = warning_events(lab)?.into_iter().filter(|event| !before.contains(event)).collect();
         ensure!(new.is_empty(), "{path} causes the warnings {new:#?}");
+        turn_approval_off(&platform)?;
         lab.kubectl(&["delete", "-f", copy])?;
         lab.log(format_args!("Ready: {path}"));
     }
     lab.kubectl(&[&["delete", "deployment"], &SELECTED[..]].concat())?;
+    permit(false)?;
     cluster::remove(lab, || uninstall(lab))
+}
+
+const PRODUCTION: &str = "production.yaml";
+
+/// Deleting a stack with `requireApproval` leaves its speakers running, and turning that off needs an approval itself.
+fn turn_approval_off(platform: &Platform<'_>) -> Result<()> {
+    let mut spec = platform.stack()?["spec"].take();
+    if spec["requireApproval"] != true {
+        return Ok(());
+    }
+    spec["requireApproval"] = json!(false);
+    platform.replace_spec(&spec)?;
+    let (_, message) = platform.wait_stalled("ApprovalRequired", DEFAULT_TIMEOUT)?;
+    let id = message.split(' ').find(|word| word.starts_with("change-"));
+    spec["approved"] = json!(id.with_context(|| format!("the message names no ID: {message}"))?);
+    platform.replace_spec_and_wait(&spec).map(drop)
 }
 
 /// Longer than the operator's debounce of a condition and its delay of an event together.
