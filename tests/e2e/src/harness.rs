@@ -1,7 +1,8 @@
 //! The main function of the lab tests.
 //!
 //! Each test runs in a process and a lab of its own, so no test depends on another or has to clean up. Several labs run
-//! side by side, in a random order. Listing and filtering work as in cargo's harness and start no lab.
+//! side by side, in a random order. Listing and filtering work as in cargo's harness and start no lab, but a
+//! filter that matches no test is an error.
 
 mod single;
 
@@ -13,7 +14,7 @@ use std::path::PathBuf;
 use std::process::{self, Command, Stdio};
 use std::time::Instant;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use libtest_mimic::{Arguments, Trial};
 
 use crate::lab::{Lab, LabOptions};
@@ -52,6 +53,8 @@ pub fn main(suites: &[Suite]) -> ! {
     }
     let (mut arguments, filters) = parse(env::args());
     arguments.test_threads.get_or_insert(LABS);
+    let names = Vec::from_iter(tests.iter().map(|(name, ..)| name.as_str()));
+    exit_on_error(check_filters(&arguments, &filters, &names));
     tests.retain(|(name, ..)| selected(&arguments, &filters, name));
     if !arguments.list {
         let order = number("LBSTACK_ORDER").unwrap_or_else(process::id);
@@ -59,10 +62,7 @@ pub fn main(suites: &[Suite]) -> ! {
         tests.sort_by_key(|(name, ..)| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, name)));
         // A build beside running labs would starve them.
         let sets = BTreeSet::from_iter(tests.iter().flat_map(|(_, suite, _)| (suite.lab)().tool_sets).copied());
-        if let Err(error) = Tools::prepare(&Vec::from_iter(sets)) {
-            eprintln!("lab: {error:#}");
-            process::exit(1);
-        }
+        exit_on_error(Tools::prepare(&Vec::from_iter(sets)));
     }
     let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
     let trials = rounds.flat_map(|round| tests.iter().map(move |(name, ..)| trial(name.clone(), round)));
@@ -74,6 +74,13 @@ impl Suite {
         self.areas.iter().flat_map(move |(area, tests)| {
             tests.iter().map(move |(name, test)| (format!("{}::{area}::{name}", self.name), self, *test))
         })
+    }
+}
+
+fn exit_on_error<T>(result: Result<T>) {
+    if let Err(error) = result {
+        eprintln!("lab: {error:#}");
+        process::exit(1);
     }
 }
 
@@ -123,11 +130,28 @@ fn parse(words: impl Iterator<Item = String>) -> (Arguments, Vec<String>) {
     (Arguments::from_iter(options), filters)
 }
 
+/// Refuses a filter or a `--skip` that matches no test. A renamed test would otherwise leave its recipe unnoticed.
+fn check_filters(arguments: &Arguments, filters: &[String], names: &[&str]) -> Result<()> {
+    let patterns = filters.iter().chain(&arguments.skip);
+    let stale = Vec::from_iter(patterns.filter(|pattern| !names.iter().any(|name| matches(arguments, pattern, name))));
+    ensure!(
+        stale.is_empty(),
+        "no test matches {stale:?}; --list prints the names, and tests/e2e/tests/main.rs shows which suites need an \
+         environment variable"
+    );
+    let is_any_left = names.iter().any(|name| selected(arguments, filters, name));
+    ensure!(is_any_left, "--skip {:?} leaves no test to run; remove one of those", arguments.skip);
+    Ok(())
+}
+
+fn matches(arguments: &Arguments, pattern: &str, name: &str) -> bool {
+    if arguments.exact { name == pattern } else { name.contains(pattern) }
+}
+
 /// Whether a test matches one of the filters, if there are any, and is not skipped.
 fn selected(arguments: &Arguments, filters: &[String], name: &str) -> bool {
-    let matches = |pattern: &str| if arguments.exact { name == pattern } else { name.contains(pattern) };
-    (filters.is_empty() || filters.iter().any(|filter| matches(filter)))
-        && !arguments.skip.iter().any(|pattern| matches(pattern))
+    (filters.is_empty() || filters.iter().any(|filter| matches(arguments, filter, name)))
+        && !arguments.skip.iter().any(|pattern| matches(arguments, pattern, name))
 }
 
 /// Returns `target/lab/TEST`, the directory for a failed test's dump.

@@ -20,3 +20,24 @@ fn dump_directory_has_a_shell_safe_test_name() {
     let directory = directory("machinery::some_test");
     assert!(directory.ends_with("target/lab/machinery--some_test"), "{}", directory.display());
 }
+
+fn check(words: &str) -> Result<()> {
+    let (arguments, filters) = parse(["lab"].into_iter().chain(words.split_whitespace()).map(String::from));
+    check_filters(&arguments, &filters, &["bgp::one", "layer2::two"])
+}
+
+#[test]
+fn filter_or_skip_that_matches_no_test_is_named() {
+    for words in ["bgp:: gone", "--skip gone", "--skip=gone", "--list gone"] {
+        assert!(check(words).unwrap_err().to_string().starts_with(r#"no test matches ["gone"]"#), "{words}");
+    }
+    assert!(check("--exact bgp::").is_err());
+}
+
+#[test]
+fn skips_may_cancel_some_filters_but_not_all() {
+    for words in ["", "bgp:: layer2:: --skip one", "--test-threads 1 --exact bgp::one"] {
+        check(words).unwrap();
+    }
+    assert!(check("bgp:: --skip one").unwrap_err().to_string().contains("leaves no test"));
+}
