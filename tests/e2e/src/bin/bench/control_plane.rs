@@ -1,4 +1,4 @@
-//! `bench control-plane`: what it costs when one of three nodes dies that runs every leader of the cluster.
+//! `bench control-plane`: what it costs when one of the three nodes of the control plane dies.
 
 use anyhow::Result;
 use e2e::lab::LabOptions;
@@ -7,9 +7,24 @@ use e2e::platform::Platform;
 use crate::options::{Area, Part};
 use crate::report::Report;
 
+mod worker;
+
 pub(crate) const AREA: Area = Area {
     name: "control-plane",
-    parts: &[Part { name: "power-cuts", what: "the node that leads everything loses its power", measure: power_cuts }],
+    parts: &[
+        Part { name: "power-cuts", what: "the node that leads everything loses its power", measure: power_cuts },
+        // These come last, because their worker stays in the lab.
+        Part {
+            name: "worker",
+            what: "the API server of the owner's kube-proxy loses its power",
+            measure: worker::with_defaults,
+        },
+        Part {
+            name: "worker-pings",
+            what: "the same, with HTTP/2 timeouts of 2 s on that kube-proxy",
+            measure: worker::with_early_pings,
+        },
+    ],
     lab: LabOptions::control_plane_only,
     tools: &[],
 };

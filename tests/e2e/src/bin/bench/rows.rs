@@ -128,6 +128,8 @@ const CONTROL_PLANE: &[Row] = &[
     ("until every survivor's watches work again", "leaders_cut_watches_s", &[Worst(5.0)]),
     ("until the conditions name the death", "leaders_cut_named_s", &[Worst(15.0)]),
     ("until a Service that is created after the cut is `Announced`", "leaders_cut_announced_s", &[Worst(30.0)]),
+    ("failed connections through a worker whose kube-proxy used the dead server", "worker_failed", &[]),
+    ("the same with HTTP/2 timeouts of 2 s on that kube-proxy", "worker_pings_failed", &[]),
 ];
 
 const API_SERVER: &[Row] = &[
