@@ -225,6 +225,14 @@ impl fmt::Display for AnnouncementReason {
     }
 }
 
+/// Reads the node of each layer-2 address from the message of a Service's condition `lbstack.dev/Announced`.
+pub fn layer2_owners(message: &str) -> impl Iterator<Item = (std::net::IpAddr, &str)> {
+    message.split("announcing ").filter_map(|sentence| {
+        let (address, node) = sentence.split_once(" with protocol layer2")?.0.split_once(" from node ")?;
+        Some((address.parse().ok()?, node))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

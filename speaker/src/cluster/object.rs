@@ -67,6 +67,7 @@ pub(crate) struct ServiceCondition {
     pub(crate) type_: String,
     pub(crate) status: String,
     pub(crate) reason: String,
+    pub(crate) message: String,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -13,7 +13,7 @@ use resolved::Family;
 use super::target::{Key, Outcome, Path, Pods, Role, Target};
 use crate::candidates::{Candidate, Cluster, Coverage, live};
 use crate::eligibility::{Holding, Pools, holdings};
-use crate::view::{Endpoints, Interface, KubeProxy, Liveness, NodeName, Port, Service, SpeakerEndpoint};
+use crate::view::{Endpoints, Interface, KubeProxy, Liveness, NodeName, Port, Probing, Service, SpeakerEndpoint};
 use crate::{Mac, hash};
 
 /// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node. Beyond
@@ -110,8 +110,12 @@ impl<'a> Planner<'a> {
         let owner = decision.filter(|it| it.unanswered().is_none()).and_then(|it| it.owner.as_ref());
         let serving = candidates.iter().filter(|it| holding.is_served_on(it.node));
         let is_steady = |it: &&Candidate<'_>| it.is_fit && !holding.is_terminating_on(it.node);
-        let ticket = hash::of_address(holding.address);
-        let score = |it: &Candidate<'_>| hash::mix(hash::fnv1a(it.node.as_str().as_bytes()) ^ ticket);
+        let score = |it: &Candidate<'_>| Probing::ticket(holding.address, it.node.as_str());
+        // Without preemption, the election names the real owner only if this speaker has heard its announcement.
+        let is_reported = |node: &&Candidate<'_>| holding.services().any(|it| it.probing.owners.contains(&score(node)));
+        let stays = self.input.cluster.view.configuration.settings.addresses_stay;
+        let owner =
+            owner.map(|elected| serving.clone().find(|it| stays && is_reported(it)).map_or(elected, |it| it.node));
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
         let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
         let steady: Vec<_> = serving.clone().filter(is_steady).collect();

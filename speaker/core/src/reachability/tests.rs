@@ -570,3 +570,14 @@ fn segments_of_both_families_round_trip_and_truncated_ones_are_dropped() {
         }
     }
 }
+
+#[test]
+fn without_preemption_the_owner_that_the_service_names_is_probed() {
+    let mut world = World::new(3, 1);
+    let real = world.owner() % 3 + 1;
+    Arc::make_mut(&mut world.view.configuration).settings.addresses_stay = true;
+    world.service().probing.owners = [Probing::ticket(address(0), &real.to_string())].into();
+    world.replan();
+    world.run(12, healthy);
+    assert_eq!(world.outcomes(0), [(real, Outcome::Answered)]);
+}

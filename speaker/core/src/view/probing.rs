@@ -1,10 +1,12 @@
 //! The facts about a Service that only reachability probes need.
 
 use std::fmt;
+use std::net::IpAddr;
 
 use ipnet::IpNet;
 
 use super::Few;
+use crate::hash;
 
 /// The ports of one Service must not use up a speaker's rate limit.
 const MAX_PORTS: usize = 8;
@@ -20,6 +22,8 @@ pub struct Probing {
     pub is_failing: bool,
     /// Whether a node's proxy sends all probes to the same pods, by session affinity or by topology.
     pub is_pinned: bool,
+    /// The layer-2 owners that the condition `lbstack.dev/Announced` names, each as a [`Probing::ticket`] to save memory.
+    pub owners: Few<u64>,
 }
 
 /// A port of a Service.
@@ -34,6 +38,12 @@ pub enum Port {
 }
 
 impl Probing {
+    /// A hash of an address and a node.
+    #[must_use]
+    pub fn ticket(address: IpAddr, node: &str) -> u64 {
+        hash::mix(hash::fnv1a(node.as_bytes()) ^ hash::of_address(address))
+    }
+
     /// The first TCP ports. Without any, the first port, under which a speaker reports that it cannot probe.
     pub fn select(ports: impl Iterator<Item = Port> + Clone) -> Few<Port> {
         let tcp: Few<_> = ports.clone().filter(|port| matches!(port, Port::Tcp(_))).take(MAX_PORTS).collect();

@@ -95,7 +95,10 @@ fn probing(ServiceObject { metadata, spec, status }: &ServiceObject) -> Probing 
     let reachable = status.conditions.iter().find(|it| it.type_ == ConditionType::ServiceReachable.as_str());
     let mut modes = TOPOLOGY_ANNOTATIONS.iter().filter_map(|key| metadata.annotations.as_ref()?.get(*key));
     let is_routed_by_topology = modes.any(|mode| mode.eq_ignore_ascii_case("auto"));
+    let announced = status.conditions.iter().filter(|it| it.type_ == ConditionType::ServiceAnnounced.as_str());
+    let owners = announced.flat_map(|it| crds::announcement::layer2_owners(&it.message));
     Probing {
+        owners: owners.map(|(address, node)| Probing::ticket(address, node)).collect(),
         ports: Probing::select(ports),
         source_ranges: ranges.collect(),
         is_failing: reachable

@@ -37,6 +37,7 @@ fn a_condition_names_the_node_that_announces_or_why_nobody_does() {
     let withheld = condition_of(&[ip("192.0.2.1"), ip("192.0.2.2")]);
     assert_eq!((withheld.announced, withheld.reason.as_str()), (false, "NoEndpoints"));
     assert_eq!(withheld.message, "announcing 192.0.2.1 from node a with protocol layer2; 192.0.2.2 is withheld: why");
+    assert!(crds::announcement::layer2_owners(&withheld.message).eq([(ip("192.0.2.1"), "a")]), "speakers read it");
     assert_eq!(condition_of(&[ip("192.0.2.3")]).reason, "NotYetAnnounced");
     assert_eq!(announced_condition(&all, &[]), None);
 }
