@@ -20,19 +20,16 @@ const MIN_CONTROL_ANSWERS: usize = 2;
 #[derive(Debug)]
 pub(super) struct Deaths<'a> {
     cluster: &'a Cluster,
-    /// The Nodes that a majority of the speakers report. Only the larger side of a partition can have a majority.
+    /// The Nodes that a majority of the speakers report. Nodes in maintenance may abstain.
     pub(super) reported: BTreeSet<&'a str>,
 }
 
 impl<'a> Deaths<'a> {
     pub(super) fn of(cluster: &'a Cluster) -> Self {
-        let mut reports = BTreeMap::<&str, usize>::new();
-        for node in cluster.running_speakers().flat_map(|(_, dead_nodes)| dead_nodes) {
-            *reports.entry(node).or_default() += 1;
-        }
-        let needed = MIN_REPORTS.max(cluster.running_speakers().count() / 2 + 1);
-        reports.retain(|node, count| *count >= needed && cluster.nodes.contains_key(*node));
-        Self { cluster, reported: reports.into_keys().collect() }
+        // A node that was shut down for maintenance looks as if it runs until it is NotReady, but reports nothing.
+        let in_service = cluster.running_speakers().filter(|(node, _)| !is_in_maintenance(&cluster.nodes[*node]));
+        let reported = majority(cluster.running_speakers()).chain(majority(in_service));
+        Self { cluster, reported: reported.filter(|node| cluster.nodes.contains_key(*node)).collect() }
     }
 
     /// Whether the speakers or Kubernetes consider the node dead.
@@ -41,9 +38,10 @@ impl<'a> Deaths<'a> {
     }
 
     /// Whether more than a third of the nodes look dead. A network failure is then more likely than their deaths.
+    /// A node that is down for maintenance does not count.
     pub(super) fn are_too_many(&self) -> bool {
-        let nodes = &self.cluster.nodes;
-        nodes.keys().filter(|node| self.looks_dead(node)).count() * 3 > nodes.len()
+        let expected = self.cluster.nodes.iter().filter(|(_, node)| node.is_ready || !is_in_maintenance(node));
+        expected.clone().filter(|(name, _)| self.looks_dead(name)).count() * 3 > expected.count()
     }
 
     /// The kubelets of a few live nodes.
@@ -51,6 +49,20 @@ impl<'a> Deaths<'a> {
         let live = self.cluster.running_speakers().filter(|(node, _)| !self.looks_dead(node));
         live.filter_map(|(node, _)| Some(kubelet(self.cluster.nodes.get(node)?))).take(CONTROLS).collect()
     }
+}
+
+/// The nodes that most of these speakers report as dead.
+fn majority<'a>(speakers: impl Iterator<Item = (&'a str, &'a [String])>) -> impl Iterator<Item = &'a str> {
+    let (mut reports, mut voters) = (BTreeMap::<&str, usize>::new(), 0);
+    for (_, dead_nodes) in speakers {
+        voters += 1;
+        dead_nodes.iter().for_each(|node| *reports.entry(node).or_default() += 1);
+    }
+    reports.into_iter().filter(move |(_, count)| *count >= MIN_REPORTS.max(voters / 2 + 1)).map(|(node, _)| node)
+}
+
+fn is_in_maintenance(node: &Node) -> bool {
+    node.is_cordoned || node.is_leaving
 }
 
 impl Cluster {

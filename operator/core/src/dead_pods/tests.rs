@@ -425,3 +425,14 @@ fn endpoint_is_marked_only_after_its_pod_and_a_lost_write_is_repeated() {
         assert_eq!((world.after(SECOND / 2).len(), world.slice_marks.len()), (pods, slice_marks));
     }
 }
+
+#[test]
+fn node_that_is_down_for_maintenance_does_not_prevent_marking() {
+    for ready in ["True", "Unknown"] {
+        let mut world = World::new("abcd");
+        world.set_node('d', ready);
+        std::sync::Arc::make_mut(world.cluster.nodes.get_mut("d").unwrap()).is_cordoned = true;
+        world.report("ab", "c");
+        assert_eq!(world.run(), ["web-c"], "node d has Ready={ready}");
+    }
+}
