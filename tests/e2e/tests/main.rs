@@ -6,6 +6,7 @@ use e2e::platform::installed::installed;
 mod allocation;
 mod api_server;
 mod bgp;
+mod chaos;
 mod cilium;
 mod conformance;
 mod fitness;
@@ -50,6 +51,9 @@ fn main() {
     }
     if std::env::var_os(e2e::hosts::ARM64_BINARY).is_some() {
         suites.push(hosts::ARM64_SUITE);
+    }
+    if std::env::var_os(chaos::MINUTES).is_some() {
+        suites.push(chaos::SUITE);
     }
     e2e::harness::main(&suites);
 }

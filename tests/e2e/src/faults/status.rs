@@ -92,6 +92,15 @@ pub(crate) fn skip() {
     state().pending = None;
 }
 
+/// Compares now, after a change that no part of the lab has reported.
+///
+/// # Errors
+/// The status stays wrong, or was wrong after an earlier change.
+pub fn check(change: impl Into<String>) -> Result<()> {
+    injected(change);
+    verify()
+}
+
 /// Starts the thread.
 pub(crate) fn start(lab: &'static Lab) {
     skip();

@@ -82,6 +82,20 @@ impl<'lab, D: Daemon> Router<'lab, D> {
         Ok(Self { daemon, lab, number, monitor, chassis })
     }
 
+    /// Kills the daemon, removes its routes from the kernel, and starts it again.
+    ///
+    /// # Errors
+    /// As [`Router::start`].
+    pub fn restart(self, configuration: &str) -> Result<Self> {
+        drop(self.daemon);
+        // FRR's routes refer to next-hop objects, and `ip route flush` fails on those.
+        self.chassis.netns.run("ip", &["nexthop", "flush"])?;
+        for family in ["-4", "-6"] {
+            self.chassis.netns.run("ip", &[family, "route", "flush", "protocol", "bgp"])?;
+        }
+        Ok(Self { daemon: D::start(self.lab.site(), &self.chassis.netns, configuration)?, ..self })
+    }
+
     /// Its name and addresses.
     #[must_use]
     pub fn host(&self) -> &Host {

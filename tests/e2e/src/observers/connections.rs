@@ -41,6 +41,12 @@ pub struct Connection {
 }
 
 impl Connection {
+    /// The client's port, under which a node tracks the connection.
+    #[must_use]
+    pub fn client_port(&self) -> Option<u16> {
+        self.stream.local_addr().ok().map(|address| address.port())
+    }
+
     fn open(address: IpAddr) -> Result<Self> {
         let stream = TcpStream::connect_timeout(&(address, 80).into(), HANG_TIMEOUT)?;
         send(&stream, "/")?;

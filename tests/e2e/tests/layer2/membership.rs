@@ -2,7 +2,7 @@
 //!
 //! The tests identify the owner from captured frames and from the client's neighbor table, while a host requests an
 //! IPv4 and an IPv6 address 50 times a second. The checker verifies that two nodes never answer for more than a second,
-//! including after a fault ends. `LBSTACK_ROUNDS` (`make soak`) multiplies the number of flaps.
+//! including after a fault ends. `LBSTACK_ROUNDS` multiplies the number of flaps.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

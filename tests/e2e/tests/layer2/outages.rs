@@ -1,6 +1,6 @@
 //! An API server outage, combined with packet loss between the nodes.
 //!
-//! `LBSTACK_ROUNDS` (`make soak`) lengthens the outage.
+//! `LBSTACK_ROUNDS` lengthens the outage.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

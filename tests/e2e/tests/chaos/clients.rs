@@ -1,0 +1,148 @@
+//! The clients of one step. Each address gets short connections all the time, and long ones that last until the end.
+
+use std::net::SocketAddr;
+use std::sync::mpsc::{self, RecvTimeoutError::Timeout};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, ensure};
+use e2e::observers::connections::Connections;
+use e2e::observers::probe::Probe;
+use e2e::observers::probe::report::{Attempt, Report};
+use jiff::Timestamp;
+
+use super::faults::Outage;
+use super::world::{Target, World, clock};
+
+const SHORT_INTERVAL: Duration = Duration::from_millis(200);
+/// New long connections are opened this often, so that some start in each phase of a step.
+const LONG_INTERVAL: Duration = Duration::from_secs(5);
+const LONG_ROUNDS: usize = 8;
+/// The pauses between the requests of a busy and of an idle connection.
+const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_hours(1)];
+/// TCP's backoff can double the longest outage.
+const HUNG: Duration = Duration::from_secs(70);
+
+pub(super) struct Clients<'w, 'lab> {
+    world: &'w World<'lab>,
+    short: Vec<Probe>,
+    long: Vec<Long>,
+}
+
+/// What the clients saw.
+pub(super) struct Seen {
+    short: Vec<Report>,
+    long: Vec<Long>,
+}
+
+struct Long {
+    description: String,
+    pod: String,
+    /// The pod's node, and the node that translated the connection.
+    nodes: [String; 2],
+    /// Dropping this makes the connection send its last request.
+    end: mpsc::Sender<()>,
+    /// Returns how the connection broke.
+    thread: JoinHandle<Option<String>>,
+}
+
+impl<'w, 'lab> Clients<'w, 'lab> {
+    pub(super) fn start(world: &'w World<'lab>) -> Result<Self> {
+        let url = |target: &Target| format!("http://{}/", SocketAddr::new(target.address, 80));
+        let short = world.targets.iter().map(|it| Probe::start(&it.client, &url(it), SHORT_INTERVAL));
+        let (short, long) = (short.collect::<Result<_>>()?, open(world));
+        ensure!(long.len() == world.targets.len() * PAUSES.len(), "only {} long connections opened", long.len());
+        Ok(Self { world, short, long })
+    }
+
+    pub(super) fn during<T: Send>(mut self, work: impl FnOnce() -> Result<T> + Send) -> Result<(T, Seen)> {
+        let (running, ended) = mpsc::channel::<()>();
+        let outcome = thread::scope(|scope| {
+            let worker = scope.spawn(move || work().inspect(|_| drop(running)));
+            let rounds = (0..LONG_ROUNDS).take_while(|_| ended.recv_timeout(LONG_INTERVAL) == Err(Timeout));
+            self.long.extend(rounds.flat_map(|_| open(self.world)));
+            worker.join().map_err(|_| anyhow!("the step panicked"))?
+        })?;
+        Ok((outcome, Seen { short: self.short.into_iter().map(Probe::stop).collect::<Result<_>>()?, long: self.long }))
+    }
+}
+
+/// Leaves out a connection that does not open, because the short ones show that outage.
+fn open(world: &World<'_>) -> Vec<Long> {
+    let opened: Vec<_> = thread::scope(|scope| {
+        let open =
+            |target: &Target, pause| Some((Connections::open(&target.client, &[target.address], 1).ok()?, pause));
+        let threads = world.targets.iter().flat_map(|it| PAUSES.map(|pause| scope.spawn(move || open(it, pause))));
+        Vec::from_iter(threads).into_iter().filter_map(|thread| thread.join().ok()?).collect()
+    });
+    let tables = Vec::from_iter(world.lab.all_nodes().iter().filter_map(|node| {
+        let table = node.netns().ok()?.run("conntrack", &["-L", "-p", "tcp", "--dport=80", "--state=ESTABLISHED"]);
+        Some((node.name().to_owned(), table.ok()?))
+    }));
+    let hold = |(held, pause): (Connections, Duration)| {
+        let connection = held.iter().next()?;
+        let (address, port, pod) = (connection.address, connection.client_port()?, connection.pod.clone());
+        let key = format!("dst={address} sport={port} ");
+        let (entry, _) =
+            tables.iter().find(|(_, table)| table.lines().any(|it| it.contains(&key) && it.contains("ASSURED")))?;
+        let (nodes, (end, ended)) = ([connection.node.clone(), entry.clone()], mpsc::channel());
+        let description = format!(
+            "the connection of {} from port {port} to {address}, through node {entry} to a pod on {}",
+            clock(Timestamp::now()),
+            connection.node
+        );
+        Some(Long { description, pod, nodes, end, thread: thread::spawn(move || keep_using(held, pause, &ended)) })
+    };
+    opened.into_iter().filter_map(hold).collect()
+}
+
+fn keep_using(mut held: Connections, pause: Duration, ended: &mpsc::Receiver<()>) -> Option<String> {
+    loop {
+        let is_last = ended.recv_timeout(pause) != Err(Timeout);
+        held.request("/version");
+        let counts = held.wait_responses(HUNG);
+        if counts.working == 0 {
+            return Some(format!(
+                "{} at {}",
+                if counts.hung > 0 { "hung" } else { "was reset" },
+                clock(Timestamp::now())
+            ));
+        } else if is_last {
+            return None;
+        }
+    }
+}
+
+impl Seen {
+    /// Describes what the page does not allow. The nodes in `stopped` may have lost their connections.
+    pub(super) fn findings(self, world: &World<'_>, outages: &[Outage], stopped: &[String]) -> Result<Vec<String>> {
+        let mut findings = Vec::new();
+        for (target, report) in world.targets.iter().zip(&self.short) {
+            let is_allowed = |attempt: &&Attempt| {
+                outages.iter().any(|it| (it.affects)(target) && it.from <= attempt.end() && attempt.at <= it.to)
+            };
+            let failed = report.attempts().iter().filter(|it| it.outcome.is_err());
+            let (allowed, others): (Vec<_>, Vec<_>) = failed.partition(is_allowed);
+            describe(target, &allowed).inspect(|text| world.lab.log(format_args!("allowed: {text}")));
+            findings.extend(describe(target, &others));
+        }
+        let pods = world.pods()?;
+        let is_promised = |it: &Long| pods.contains_key(&it.pod) && !it.nodes.iter().any(|node| stopped.contains(node));
+        let promised = Vec::from_iter(self.long.into_iter().filter(is_promised).map(|long| {
+            drop(long.end);
+            (long.description, long.thread)
+        }));
+        world.lab.log(format_args!("{} long connections must have survived", promised.len()));
+        for (description, thread) in promised {
+            let broken = thread.join().map_err(|_| anyhow!("a client panicked"))?;
+            findings.extend(broken.map(|how| format!("{description}, {how}")));
+        }
+        Ok(findings)
+    }
+}
+
+fn describe(Target { service, address, .. }: &Target, failed: &[&Attempt]) -> Option<String> {
+    let (first, last) = (failed.first()?, failed.last()?);
+    let (count, from, to, how) = (failed.len(), clock(first.at), clock(last.at), last.outcome.as_ref().err()?);
+    Some(format!("{count} new connections to {service} at {address} failed from {from} to {to}: {how}"))
+}

@@ -1,0 +1,118 @@
+//! Injects a fault, repairs it, and returns the outages that its row of docs/guarantees.md allows.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use e2e::faults::forwarding::ForwardingFault;
+use e2e::faults::{self, status};
+use jiff::Timestamp;
+
+use super::operations::boot;
+use super::step::{Fault, Operation, Step};
+use super::world::{Target, World, lock, router_configuration};
+
+/// A dead node's addresses and routes move within this time.
+const FAILOVER: Duration = Duration::from_secs(2);
+/// A dead node's pods leave their Services within this time.
+const MARKING: Duration = Duration::from_secs(5);
+/// A node that does not forward is taken out within this time, even if it ran the operator's leader.
+const TAKE_OUT: Duration = Duration::from_secs(30);
+/// The routes are back within this time after a router's short restart.
+const RECONNECT: Duration = Duration::from_secs(15);
+/// After a node's first false alarm, the operator marks none of its pods for this time. Each further one doubles it.
+const FIRST_PAUSE: Duration = Duration::from_secs(60);
+/// How long a fault lasts. That is more than the operator's Lease, and less than a node's grace period.
+const LENGTH: Duration = Duration::from_secs(15);
+
+/// A time in which new connections to some targets may fail.
+pub(super) struct Outage {
+    pub(super) from: Timestamp,
+    pub(super) to: Timestamp,
+    pub(super) affects: fn(&Target) -> bool,
+}
+
+pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
+    let Some((fault, delay)) = step.fault else { return Ok(Vec::new()) };
+    sleep(delay);
+    let outages = match fault {
+        Fault::PowerCut(place) => death(world, &world.node(place), power_cut),
+        Fault::Unplug(place) => death(world, &world.node(place), unplug),
+        Fault::Firewall(place) => firewall(world, &world.node(place)),
+        Fault::SlowApi => pause_api_server(world, Duration::from_millis(900)),
+        Fault::FrozenApi => pause_api_server(world, LENGTH),
+        Fault::RouterRestart => restart_router(world, step),
+    };
+    world.note("the fault has ended");
+    outages
+}
+
+fn death(world: &World<'_>, node: &str, cause: fn(&World<'_>, &str) -> Result<()>) -> Result<Vec<Outage>> {
+    let alarms = lock(&world.false_alarms).get(node).cloned().unwrap_or_default();
+    // The kubelet needs some seconds to prove an alarm false.
+    let is_paused = alarms.last().is_some_and(|at| at.elapsed() < FIRST_PAUSE * (1 << (alarms.len() - 1)) + LENGTH);
+    let from = Timestamp::now();
+    cause(world, node)?;
+    let marked = if is_paused { Timestamp::now() } else { from } + MARKING;
+    Ok(vec![
+        Outage { from, to: from + FAILOVER, affects: |_| true },
+        Outage { from, to: marked, affects: |it| !it.is_local },
+    ])
+}
+
+fn power_cut(world: &World<'_>, node: &str) -> Result<()> {
+    world.note(format_args!("node {node} loses power"));
+    world.lab.node(node)?.power_off()?;
+    sleep(LENGTH);
+    boot(world, node)
+}
+
+fn unplug(world: &World<'_>, node: &str) -> Result<()> {
+    world.note(format_args!("node {node} is unplugged"));
+    let fault = faults::Fault::Unplugged.inject(&world.platform, node)?;
+    sleep(LENGTH);
+    drop(fault);
+    lock(&world.false_alarms).entry(node.to_owned()).or_default().push(Instant::now());
+    Ok(())
+}
+
+/// The firewall also cuts off the node's own pods, which stay in their Services.
+fn firewall(world: &World<'_>, node: &str) -> Result<Vec<Outage>> {
+    let has_pod = || world.pods().map(|pods| pods.values().any(|it| it == node));
+    let (had_pod, from) = (has_pod()?, Timestamp::now());
+    world.note(format_args!("node {node} drops forwarded packets"));
+    ForwardingFault::Firewall.inject(world.lab, node)?;
+    sleep(TAKE_OUT + MARKING);
+    status::check(format!("a firewall on {node}"))?;
+    ForwardingFault::Firewall.repair(world.lab, node)?;
+    let pods = (had_pod || has_pod()?).then(|| Outage { from, to: Timestamp::now(), affects: |it| !it.is_local });
+    Ok(pods.into_iter().chain([Outage { from, to: from + TAKE_OUT, affects: |_| true }]).collect())
+}
+
+/// The API server runs for 100 ms after each pause.
+fn pause_api_server(world: &World<'_>, pause: Duration) -> Result<Vec<Outage>> {
+    let _unknown = status::unknown("the API server does not answer in time");
+    let (server, began) = (world.lab.control_plane().api_server(), Instant::now());
+    world.note(format_args!("the API server pauses for {pause:?} at a time"));
+    while began.elapsed() < LENGTH {
+        server.pause()?;
+        sleep(pause);
+        server.resume()?;
+        sleep(Duration::from_millis(100));
+    }
+    Ok(Vec::new())
+}
+
+fn restart_router(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
+    let (mut router, from) = (lock(&world.router), Timestamp::now());
+    world.note("the router restarts");
+    *router = Some(router.take().context("no router")?.restart(&router_configuration())?);
+    let mut to = Timestamp::now() + RECONNECT;
+    if matches!(step.operation, Some(Operation::Mistake(_))) {
+        // Only running sessions have the last correct settings. The lock is free again after the revert.
+        drop(lock(&world.stack));
+        to = Timestamp::now() + RECONNECT;
+    }
+    status::check("the router's restart")?;
+    Ok(vec![Outage { from, to, affects: |it| it.is_routed }])
+}

@@ -1,0 +1,80 @@
+//! Carries out an operation as the manual describes it. None of them may fail a new connection.
+
+use anyhow::{Result, ensure};
+use e2e::cluster::node::NodeOptions;
+use e2e::platform::NAMESPACE;
+use nix::sys::signal::Signal;
+
+use super::commits;
+use super::step::{Operation, Place};
+use super::world::{APP, World, eventually, lock};
+
+pub(super) fn run(world: &World<'_>, operation: Operation) -> Result<()> {
+    match operation {
+        Operation::Drain(place) => while_drained(world, &world.node(place), |_| Ok(())),
+        Operation::Reboot(place) => while_drained(world, &world.node(place), |node| {
+            shut_down(world, node)?;
+            boot(world, node)
+        }),
+        Operation::NewNode(place) => replace(world, place),
+        Operation::RollSpeakers => roll_out(world, NAMESPACE, "daemonset/lbstack-speaker"),
+        Operation::RollOperator => roll_out(world, NAMESPACE, "deployment/lbstack-operator"),
+        Operation::RollApplication => roll_out(world, APP, &format!("deployment/{APP}")),
+        Operation::Commit(edit) => commits::correct(world, edit),
+        Operation::Mistake(edit) => commits::mistaken(world, edit),
+    }
+}
+
+fn roll_out(world: &World<'_>, namespace: &str, workload: &str) -> Result<()> {
+    world.kubectl(&format!("rollout restart -n {namespace} {workload}"))?;
+    world.kubectl(&format!("rollout status -n {namespace} {workload} --timeout=60s"))
+}
+
+fn while_drained(world: &World<'_>, node: &str, work: impl FnOnce(&str) -> Result<()>) -> Result<()> {
+    drain(world, node)?;
+    work(node)?;
+    world.kubectl(&format!("uncordon {node}"))
+}
+
+fn drain(world: &World<'_>, node: &str) -> Result<()> {
+    world.kubectl(&format!("drain {node} --ignore-daemonsets --timeout=60s"))?;
+    eventually(&format!("node {node} to announce nothing"), || {
+        let status = &world.lab.get_json(&["speaker", "-n", NAMESPACE, node])?["status"];
+        ensure!(status["announcingCount"] == 0 && status["bgp"]["announcingCount"] == 0, "it has {status}");
+        Ok(())
+    })
+}
+
+/// Ends the speaker as systemd does, without the API server.
+fn shut_down(world: &World<'_>, name: &str) -> Result<()> {
+    let (lab, node) = (world.lab, world.lab.node(name)?);
+    world.note(format_args!("node {name} shuts down"));
+    // A node that shuts down restarts no container.
+    lab.signal_on(&node, "kubelet", Signal::SIGSTOP)?;
+    lab.signal_on(&node, "lbstack", Signal::SIGTERM)?;
+    eventually("the speaker to exit", || {
+        ensure!(lab.signal_on(&node, "lbstack", Signal::SIGCONT).is_err(), "it runs");
+        Ok(())
+    })?;
+    node.power_off()
+}
+
+pub(super) fn boot(world: &World<'_>, node: &str) -> Result<()> {
+    world.lab.node(node)?.power_on()?;
+    world.note(format_args!("node {node} boots"));
+    eventually("the node to be Ready", || world.lab.wait_node(node, true, e2e::wait::DEFAULT_TIMEOUT))
+}
+
+fn replace(world: &World<'_>, place: Place) -> Result<()> {
+    let old = world.node(place);
+    let new = char::from(lock(&world.nodes).iter().flat_map(|name| name.bytes()).fold(0, u8::max) + 1).to_string();
+    world.note(format_args!("node {new} joins"));
+    world.lab.add_node(&NodeOptions::worker(&new))?;
+    eventually("the new speaker", || world.platform.speaker_pod(&new))?;
+    drain(world, &old)?;
+    shut_down(world, &old)?;
+    eventually("the old Node's deletion", || world.lab.remove_node(&old))?;
+    lock(&world.nodes).iter_mut().filter(|name| **name == old).for_each(|name| name.clone_from(&new));
+    // The garbage collector would take a minute.
+    world.kubectl(&format!("delete pods -n {NAMESPACE} --field-selector=spec.nodeName={old} --force"))
+}

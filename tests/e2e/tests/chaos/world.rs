@@ -1,0 +1,233 @@
+//! The cluster of a run: the production stack, a router, one application with four Services, and the timeline.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use crds::names::annotation::ADDRESS_POOL;
+use e2e::gitops::flux::Delivery;
+use e2e::lab::Lab;
+use e2e::network::netns::Netns;
+use e2e::network::router::{Frr, Router, example};
+use e2e::platform::rolling::with_pre_stop;
+use e2e::platform::service::{ANNOUNCED, REACHABLE};
+use e2e::platform::{DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, condition, workload};
+use e2e::wait::{DEFAULT_TIMEOUT, until};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::step::Place;
+use crate::bgp::cluster::items;
+use crate::node_rules::cluster::FRR;
+
+/// The name of the application, and of its namespace.
+pub(super) const APP: &str = "web";
+/// One node has no pod, so that a drain has somewhere to go.
+const REPLICAS: u32 = 3;
+const PASSWORD: &str = "chaos";
+/// Outlasts a fault, and the longest pause of a node that `fastFailover.paths` has taken out.
+const TIMEOUT: Duration = Duration::from_secs(400);
+
+/// One address of a Service, and where its clients are.
+pub(super) struct Target {
+    pub(super) service: String,
+    pub(super) address: IpAddr,
+    pub(super) is_routed: bool,
+    pub(super) is_local: bool,
+    pub(super) client: Netns,
+}
+
+pub(super) struct World<'lab> {
+    pub(super) lab: &'lab Lab,
+    pub(super) platform: Platform<'lab>,
+    pub(super) targets: Vec<Target>,
+    /// `None` during a restart.
+    pub(super) router: Mutex<Option<Router<'lab, Frr>>>,
+    /// The last correct stack in git.
+    pub(super) stack: Mutex<Value>,
+    /// The name of the node at each [`Place`].
+    pub(super) nodes: Mutex<Vec<String>>,
+    /// When each node has returned from a pulled cable.
+    pub(super) false_alarms: Mutex<BTreeMap<String, Vec<Instant>>>,
+    timeline: Mutex<Vec<String>>,
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn clock(at: Timestamp) -> impl Display {
+    at.strftime("%H:%M:%S%.3f")
+}
+
+/// Waits for something that a fault may delay. It polls slowly, so that the API server stays idle.
+pub(super) fn eventually<T>(what: &str, mut check: impl FnMut() -> Result<T>) -> Result<T> {
+    let mut slowly = || check().inspect_err(|_| sleep(Duration::from_millis(450)));
+    until(what, DEFAULT_TIMEOUT, &mut slowly).or_else(|error| {
+        eprintln!("lab: still waiting: {error:#}");
+        until(what, TIMEOUT.saturating_sub(DEFAULT_TIMEOUT), slowly)
+    })
+}
+
+pub(super) fn router_configuration() -> String {
+    format!("{FRR}neighbor nodes password {PASSWORD}\nneighbor nodes bfd\n")
+}
+
+impl<'lab> World<'lab> {
+    pub(super) fn start(lab: &'lab Lab) -> Result<Self> {
+        let (platform, stack) = (Platform::new(lab)?, stack()?);
+        let mut router = Router::<Frr>::start(lab, 2, &router_configuration())?;
+        let behind_router = router.add_client()?;
+        install(&platform, &stack)?;
+        lab.apply(&workload::manifest(&[workload::namespace(APP), application()]))?;
+        let mut targets = Vec::new();
+        for (pool, client) in [("lan", lab.client()), ("routed", behind_router)] {
+            for policy in ["Cluster", "Local"] {
+                targets.extend(expose(&platform, pool, policy, client.netns())?);
+            }
+        }
+        let world = Self {
+            lab,
+            platform,
+            targets,
+            router: Mutex::new(Some(router)),
+            stack: Mutex::new(stack),
+            nodes: Mutex::new(lab.all_nodes().iter().map(|node| node.name().to_owned()).collect()),
+            false_alarms: Mutex::default(),
+            timeline: Mutex::default(),
+        };
+        world.platform.wait_node_rules(true)?;
+        world.wait_healthy().map(|()| world)
+    }
+
+    pub(super) fn node(&self, place: Place) -> String {
+        let nodes = lock(&self.nodes);
+        nodes[usize::from(place) % nodes.len()].clone()
+    }
+
+    pub(super) fn note(&self, event: impl Display) {
+        let line = format!("{} {event}", clock(Timestamp::now()));
+        self.lab.log(&line);
+        lock(&self.timeline).push(line);
+    }
+
+    pub(super) fn timeline(&self) -> String {
+        lock(&self.timeline).join("\n")
+    }
+
+    /// Runs kubectl until the API server has answered it, as a person would during a fault.
+    pub(super) fn kubectl(&self, line: &str) -> Result<()> {
+        self.note(format_args!("kubectl {line}"));
+        eventually(line, || self.lab.kubectl(&Vec::from_iter(line.split(' '))).map(drop))
+    }
+
+    /// The application's pods, each with its node.
+    pub(super) fn pods(&self) -> Result<BTreeMap<String, String>> {
+        let (pods, text) = (self.lab.get_json(&["pods", "-n", APP])?, |it: &Value| it.as_str().map(str::to_owned));
+        Ok(items(&pods["items"])
+            .filter_map(|it| text(&it["metadata"]["name"]).zip(text(&it["spec"]["nodeName"])))
+            .collect())
+    }
+
+    /// Waits until all rollouts have ended and every warning has cleared, without any help.
+    pub(super) fn wait_healthy(&self) -> Result<()> {
+        eventually("every warning to clear", || {
+            let nodes = self.lab.all_nodes();
+            self.ensure_pods(APP, REPLICAS as usize)?;
+            // A speaker on each node, and two operators.
+            self.ensure_pods(NAMESPACE, nodes.len() + 2)?;
+            let stack = self.platform.wait_settled(Duration::ZERO)?;
+            for warning in ["Degraded", "MembershipPartial", "FastFailoverUnavailable"] {
+                let (status, _, message) = condition(&stack, warning);
+                ensure!(status != "True", "the stack has {warning}: {message}");
+            }
+            for node in nodes {
+                let speaker = self.lab.get_json(&["speaker", "-n", NAMESPACE, node.name()])?;
+                let (status, session) = (&speaker["status"], &speaker["status"]["bgp"]["sessions"][0]);
+                let is_connected = session["state"] == "Established" && session["bfd"] == "Up";
+                ensure!(is_connected && status["member"]["draining"] != true, "node {} has {status}", node.name());
+            }
+            for service in items(&self.lab.get_json(&["services", "-n", APP])?["items"]) {
+                for (status, reason, message) in [ANNOUNCED, REACHABLE].map(|type_| condition(service, type_)) {
+                    ensure!(status == "True", "Service {} has {reason}: {message}", service["metadata"]["name"]);
+                }
+            }
+            Ok(())
+        })?;
+        self.note(format_args!("healthy, with pods on {}", Vec::from_iter(self.pods()?.into_values()).join(" ")));
+        Ok(())
+    }
+
+    fn ensure_pods(&self, namespace: &str, count: usize) -> Result<()> {
+        let pods = self.lab.get_json(&["pods", "-n", namespace])?;
+        for pod in items(&pods["items"]) {
+            let is_ready = condition(pod, "Ready").0 == "True" && pod["metadata"]["deletionTimestamp"].is_null();
+            ensure!(is_ready, "pod {} is not ready", pod["metadata"]["name"]);
+        }
+        ensure!(items(&pods["items"]).count() == count, "namespace {namespace} does not have {count} pods");
+        Ok(())
+    }
+}
+
+/// The switches of the example, with the lab's addresses and a router that has BFD and a password.
+fn stack() -> Result<Value> {
+    let mut stack: Value = serde_yaml::from_str(&example("production.yaml")?)?;
+    let spec = &mut stack["spec"];
+    spec["pools"] = json!([
+        {"name": "lan", "addresses": ["192.168.33.200-192.168.33.209", "fd00:33::200/124"]},
+        {"name": "routed", "addresses": ["192.168.32.16/28", "fd00:32::10/124"]},
+    ]);
+    spec["l2Advertisements"] = json!([{"name": "lan", "ipAddressPools": ["lan"]}]);
+    spec["bgpAdvertisements"] = json!([{"name": "routed", "ipAddressPools": ["routed"]}]);
+    spec["bfdProfiles"] = json!([{"name": "default"}]);
+    spec["bgpPeers"] = json!([{
+        "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
+        "dualStackAddressFamily": true, "bfdProfile": "default", "passwordSecret": {"name": "router"},
+    }]);
+    Ok(stack)
+}
+
+fn install(platform: &Platform<'_>, stack: &Value) -> Result<()> {
+    let secret = json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "router", "namespace": NAMESPACE},
+        "type": "kubernetes.io/basic-auth", "stringData": {"password": PASSWORD},
+    });
+    let components = json!(["node-rules", "fast-failover"].map(|it| format!("../../mirrors/lbstack/components/{it}")));
+    let kustomization = format!("{KUSTOMIZATION_FILE}  - secret.yaml\ncomponents: {components}\n");
+    let files = [("kustomization", kustomization), ("stack", stack.to_string()), ("secret", secret.to_string())];
+    let files = files.map(|(name, text)| (format!("{DIRECTORY}/{name}.yaml"), text));
+    let (files, path) = (files.each_ref().map(|(name, text)| (&**name, Some(&**text))), format!("./{DIRECTORY}"));
+    let delivery = Delivery::new(KUSTOMIZATION, &path);
+    platform.gitops.deliver("Add a load balancer", &files, &delivery, 2 * DEFAULT_TIMEOUT).map(drop)
+}
+
+/// A Deployment as the page asks for: its pods run on different nodes, and keep serving while they terminate.
+fn application() -> Value {
+    let mut deployment = with_pre_stop(workload::deployment(APP, APP, REPLICAS), 5);
+    let apart = json!({
+        "topologyKey": "kubernetes.io/hostname",
+        "labelSelector": {"matchLabels": {"app": APP}},
+        "matchLabelKeys": ["pod-template-hash"],
+    });
+    deployment["spec"]["template"]["spec"]["affinity"] =
+        json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}});
+    deployment
+}
+
+fn expose(platform: &Platform<'_>, pool: &str, policy: &str, client: &Netns) -> Result<Vec<Target>> {
+    let (name, mut service) = (format!("{pool}-{}", policy.to_lowercase()), workload::service(APP, APP));
+    service["metadata"] = json!({"name": name, "namespace": APP, "annotations": {ADDRESS_POOL: pool}});
+    service["spec"]["externalTrafficPolicy"] = json!(policy);
+    service["spec"]["ipFamilyPolicy"] = json!("RequireDualStack");
+    platform.lab.apply(&service.to_string())?;
+    platform.wait_address(APP, &name, DEFAULT_TIMEOUT)?;
+    let (is_routed, is_local) = (pool == "routed", policy == "Local");
+    let target = |it: &String| {
+        Ok(Target { service: name.clone(), address: it.parse()?, is_routed, is_local, client: client.clone() })
+    };
+    platform.addresses(APP, &name)?.iter().map(target).collect()
+}
