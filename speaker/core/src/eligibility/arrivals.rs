@@ -161,9 +161,10 @@ impl Arrivals {
     }
 
     fn compare(&mut self, before: &Service, service: &Service, now: Instant) {
+        // Each family has its own EndpointSlice, and a slow API server can deliver them seconds apart.
         let gained = |nodes: fn(&Endpoints) -> &[NodeName]| {
-            let is_new = move |node: &&NodeName| families(before).all(|had| nodes(had).binary_search(node).is_err());
-            families(service).flat_map(nodes).filter(is_new).cloned()
+            let pairs = families(before).map(nodes).zip(families(service).map(nodes));
+            pairs.flat_map(|(had, has)| has.iter().filter(|node| had.binary_search(node).is_err())).cloned()
         };
         let new = self.new.entry(service.name.clone()).or_default();
         new.extend(gained(Endpoints::nodes).map(|node| (node, Arrival { since: now, proxy: Proxy::Unknown })));
@@ -190,7 +191,7 @@ impl Arrival {
 
 /// The endpoints of each address family.
 fn families(service: &Service) -> impl Iterator<Item = &Endpoints> {
-    [&service.endpoints].into_iter().chain(&service.endpoints_v6)
+    [&service.endpoints, service.endpoints_v6.as_ref().unwrap_or(&service.endpoints)].into_iter()
 }
 
 fn names<T>(all: &BTreeMap<ServiceName, BTreeMap<NodeName, T>>) -> BTreeMap<ServiceName, Vec<NodeName>> {

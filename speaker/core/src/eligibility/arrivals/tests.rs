@@ -122,3 +122,13 @@ fn node_departs_only_during_an_arrival_and_only_briefly() {
     }
     assert_eq!(departing("c", "ab", start + PROGRAMMING_TIME), "");
 }
+
+#[test]
+fn endpoint_of_the_second_family_is_new_although_the_first_came_earlier() {
+    let (mut arrivals, start) = (Arrivals::default(), epoch());
+    let mut only_ipv4 = service(TrafficPolicy::Local, &["a", "b"]);
+    Arc::make_mut(&mut only_ipv4[0]).endpoints_v6 = Some([NodeName::from("a")].into_iter().collect());
+    arrivals.handle_services(&only_ipv4, start);
+    arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), start + PROGRAMMING_TIME);
+    assert_eq!(arriving(&arrivals), ["b"]);
+}
