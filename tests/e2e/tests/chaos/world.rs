@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use crds::names::annotation::ADDRESS_POOL;
+use e2e::cluster::node::set_pod_weight;
 use e2e::gitops::flux::Delivery;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
@@ -20,7 +21,7 @@ use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::step::Place;
+use super::step::{NODES, Place};
 use crate::bgp::cluster::items;
 use crate::node_rules::cluster::FRR;
 
@@ -79,6 +80,8 @@ pub(super) fn router_configuration() -> String {
 
 impl<'lab> World<'lab> {
     pub(super) fn start(lab: &'lab Lab) -> Result<Self> {
+        // Real nodes do not share their processors with the control plane.
+        set_pod_weight(lab.site(), NODES.into())?;
         let (platform, stack) = (Platform::new(lab)?, stack()?);
         let mut router = Router::<Frr>::start(lab, 2, &router_configuration())?;
         let behind_router = router.add_client()?;
