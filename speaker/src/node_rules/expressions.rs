@@ -47,9 +47,7 @@ const NFT_REJECT_ICMPX_HOST_UNREACH: u8 = 2;
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;
-const TCP_FIN: u8 = 0x01;
 const TCP_SYN: u8 = 0x02;
-const TCP_RST: u8 = 0x04;
 const TCP_OPTION_MSS: u8 = 2;
 
 /// A field of a packet: its header (0 link, 1 network, 2 transport), offset and length.
@@ -151,7 +149,6 @@ impl Program<'_> {
             Match::TcpPort(port) => self.transport(TCP).payload(TCP_DESTINATION).equals(&port.to_be_bytes()),
             Match::TcpSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[TCP_SYN]),
             Match::TcpWithoutSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[0]),
-            Match::TcpClose => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_FIN | TCP_RST]).differs(&[0]),
             Match::TooBig(family) => {
                 let Protocol { icmp, too_big, .. } = protocol(family);
                 self.transport(icmp).payload(ICMP_TYPE).equals(&[too_big])
@@ -247,11 +244,6 @@ impl Program<'_> {
     /// `NFTA_CMP_`: `SREG`, `OP` (0 is "equal"), `DATA`.
     fn equals(&mut self, bytes: &[u8]) -> &mut Self {
         self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 0), 3, bytes))
-    }
-
-    /// `NFTA_CMP_`: `SREG`, `OP` (1 is "not equal"), `DATA`.
-    fn differs(&mut self, bytes: &[u8]) -> &mut Self {
-        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 1), 3, bytes))
     }
 
     /// `NFTA_RANGE_`: `SREG`, `OP`, `FROM_DATA`, `TO_DATA`.

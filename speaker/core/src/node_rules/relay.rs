@@ -26,10 +26,13 @@ pub use lists::{Lists, SavedList};
 const MAX_HOPS: u8 = 8;
 /// The TTL of a segment after its last hop. Hosts start at 64, 128 or 255, so no client's packet arrives near it.
 const LAST_HOP: u8 = 175;
-/// The TTLs of a segment that has hops left.
-const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_HOP + MAX_HOPS;
+/// The same for a segment that conntrack found invalid. It may be outside the window of a working connection, so it is
+/// dropped after its last hop, where another would cause a reset.
+const LAST_INVALID_HOP: u8 = LAST_HOP + MAX_HOPS + 1;
+/// The TTLs of a segment that has hops left, and [`LAST_INVALID_HOP`].
+const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_INVALID_HOP + MAX_HOPS;
 /// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
-const RELAYED: RangeInclusive<u8> = 160..=LAST_HOP + MAX_HOPS;
+const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 
 /// Completes the view of a speaker that has not joined yet. The other nodes that have a ready speaker own all addresses.
 pub fn add_running_members(view: &mut View, speakers: &Speakers) {
@@ -50,10 +53,10 @@ pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Famil
     if table.chains.is_empty() {
         return table;
     }
-    // Any other invalid segment is outside the window of a connection that this node does know.
+    // An unknown segment is invalid if it closes, or if this node remembers an earlier connection from the same port.
     let unknown = [
         [Match::New, Match::TcpWithoutSyn],
-        [Match::Invalid, Match::TcpClose],
+        [Match::Invalid, Match::TcpWithoutSyn],
         [Match::Invalid, Match::TooBig(family)],
     ];
     unknown.into_iter().for_each(|matches| table.append(Chain::Prerouting, Rule::new(matches, Action::Relay)));
@@ -87,11 +90,15 @@ fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link
     let hops = u8::try_from(neighbors.len() + 1).unwrap_or(MAX_HOPS).min(MAX_HOPS);
     for next in next_hops {
         let set = Set { content: Content::RelayedTo(link.index, next), family };
-        for (hop_limit, action) in [
-            (Match::HopLimitNotIn(family, RELAYED), Action::SetHopLimit(family, LAST_HOP + hops)),
-            (Match::HopLimitIn(family, UNDER_WAY), Action::PassTo(next)),
+        let from_client = || Match::HopLimitNotIn(family, RELAYED);
+        for (conditions, action) in [
+            (vec![from_client(), Match::Invalid], Action::SetHopLimit(family, LAST_INVALID_HOP + hops)),
+            (vec![from_client()], Action::SetHopLimit(family, LAST_HOP + hops)),
+            (vec![Match::HopLimitIn(family, LAST_INVALID_HOP..=LAST_INVALID_HOP)], Action::Drop),
+            (vec![Match::HopLimitIn(family, UNDER_WAY)], Action::PassTo(next)),
         ] {
-            let matches = [Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set), hop_limit];
+            let matches =
+                [vec![Match::ArrivedOn(link.interface.name.clone()), Match::DestinationIn(set)], conditions].concat();
             table.append(Chain::Relay, Rule::new(matches, action));
         }
         // A VRF device clears the copy's mark "untracked", so the service proxy would translate it on its way out.

@@ -162,8 +162,6 @@ pub enum Match {
     TcpSyn,
     /// The packet is a TCP segment without the flag SYN.
     TcpWithoutSyn,
-    /// The packet is a TCP segment with the flag FIN or RST.
-    TcpClose,
     /// The packet is an ICMP error of the type that path MTU discovery uses.
     TooBig(Family),
     /// The packet's TTL or hop limit is in this range.

@@ -23,6 +23,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::layer2_moves_keep_connections_and_a_drain_counts_them", layer2),
     ("long::local_service_keeps_connections_unless_it_opts_out", local),
     ("long::bgp_rehashes_keep_the_connections_of_live_nodes", bgp),
+    ("long::stale_conntrack_entry_on_the_new_node_breaks_no_connection", reused_ports),
 ];
 
 /// With this many connections to each address, a router almost certainly uses each of its paths.
@@ -182,6 +183,18 @@ fn counted_drain(traffic: &Traffic<'_>) -> Result<()> {
     wait_drained(platform.lab, "c", 30)?;
     traffic.take((Event::EndDrain("c"), &["c"]))?;
     platform.wait_open_connections("c", None)
+}
+
+/// A node remembers a closed connection for two minutes, and a busy client uses its port again sooner.
+fn reused_ports(lab: &Lab) -> Result<()> {
+    let platform = prepare(lab)?;
+    let traffic = Traffic::on_layer2(&platform)?;
+    traffic.client.set(&[("net.ipv4.ip_local_port_range", "40000 40039"), ("net.ipv4.tcp_max_tw_buckets", "0")])?;
+    drop(traffic.open()?);
+    traffic.take((Event::Drain("c"), &["b"]))?;
+    let mut held = traffic.open()?;
+    traffic.take((Event::EndDrain("c"), &["c"]))?;
+    traffic.expect("return", held.check(), State::Working)
 }
 
 /// The command of docs/day-2.md.

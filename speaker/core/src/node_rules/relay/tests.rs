@@ -110,7 +110,8 @@ impl World {
             let table = &self.speakers[&node].1;
             for Rule { matches, action } in table.chains.get(&Chain::Relay).into_iter().flatten() {
                 let fails = |it: &Match| {
-                    matches!(it, Match::DestinationIn(set) if !table.sets[set].contains(&ip(ADDRESS)))
+                    *it == Match::Invalid
+                        || matches!(it, Match::DestinationIn(set) if !table.sets[set].contains(&ip(ADDRESS)))
                         || matches!(it, Match::HopLimitIn(_, range) if !range.contains(&ttl))
                         || matches!(it, Match::HopLimitNotIn(_, range) if range.contains(&ttl))
                 };
