@@ -48,8 +48,9 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
-/// The other speakers may be in a pause when this one leaves, and must then still write their rules.
-const LINGER: Duration = LONGEST_PAUSE.saturating_mul(2);
+/// The other speakers drop this one up to 350 ms after it has left. They may be in a pause then, and must still write
+/// their rules.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// Each table with its content, the oldest kernel that has all that it needs, and its modules. The kernel loads them on
 /// demand, but SELinux does not let a container cause that.
@@ -175,7 +176,8 @@ impl Task {
             time::sleep(pause).await;
             // Every change of the cluster, the links or the API server leads to a new decision.
             tokio::select! {
-                changed = self.inputs.decisions.changed() => if changed.is_err() { return },
+                // The announcer ends before the process does, and returning would drop the tables that must linger.
+                changed = self.inputs.decisions.changed() => if changed.is_err() { std::future::pending().await },
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
                 () = sleep_until(self.failures.first().map(|_| Instant::now() + RETRY)) => {}
                 () = sleep_until(expiry.map(Instant::from_std)) => {}

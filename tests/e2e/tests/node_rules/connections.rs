@@ -24,6 +24,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::local_service_keeps_connections_unless_it_opts_out", local),
     ("long::bgp_rehashes_keep_the_connections_of_live_nodes", bgp),
     ("long::stale_conntrack_entry_on_the_new_node_breaks_no_connection", reused_ports),
+    ("long::speaker_that_stops_relays_until_the_others_go_around_it", stopped_relay),
 ];
 
 /// With this many connections to each address, a router almost certainly uses each of its paths.
@@ -195,6 +196,21 @@ fn reused_ports(lab: &Lab) -> Result<()> {
     let mut held = traffic.open()?;
     traffic.take((Event::EndDrain("c"), &["c"]))?;
     traffic.expect("return", held.check(), State::Working)
+}
+
+/// The segments of node `c`'s connections arrive at `a`, and pass through `b`.
+fn stopped_relay(lab: &Lab) -> Result<()> {
+    let platform = prepare(lab)?;
+    let traffic = Traffic::on_layer2(&platform)?;
+    let mut held = traffic.open()?;
+    traffic.take((Event::Drain("c"), &["b"]))?;
+    traffic.take((Event::Drain("b"), &["a"]))?;
+    lab.signal_on(&*lab.node("b")?, "lbstack", nix::sys::signal::Signal::SIGTERM)?;
+    let stopped = Instant::now();
+    while stopped.elapsed() < Duration::from_secs(2) {
+        held.check().ensure_all(State::Working)?;
+    }
+    Ok(())
 }
 
 /// The command of docs/day-2.md.
