@@ -10,7 +10,8 @@ use jiff::Timestamp;
 
 use super::operations::boot;
 use super::step::{Fault, Operation, Step};
-use super::world::{Target, World, lock, router_configuration};
+use super::world::{APP, Target, World, lock, router_configuration};
+use crate::bgp::cluster::items;
 
 /// A dead node's addresses and routes move within this time.
 const FAILOVER: Duration = Duration::from_secs(2);
@@ -40,7 +41,7 @@ pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
         Fault::Unplug(place) => death(world, &world.node(place), unplug),
         Fault::Firewall(place) => firewall(world, &world.node(place)),
         Fault::SlowApi => pause_api_server(world, Duration::from_millis(900)),
-        Fault::FrozenApi => pause_api_server(world, LENGTH),
+        Fault::FrozenApi => freeze_api_server(world),
         Fault::RouterRestart => restart_router(world, step),
     };
     world.note("the fault has ended");
@@ -87,6 +88,18 @@ fn firewall(world: &World<'_>, node: &str) -> Result<Vec<Outage>> {
     ForwardingFault::Firewall.repair(world.lab, node)?;
     let pods = (had_pod || has_pod()?).then(|| Outage { from, to: Timestamp::now(), affects: |it| !it.is_local });
     Ok(pods.into_iter().chain([Outage { from, to: from + TAKE_OUT, affects: |_| true }]).collect())
+}
+
+/// A pod whose termination has just begun exits on time, although no service proxy has heard of it.
+fn freeze_api_server(world: &World<'_>) -> Result<Vec<Outage>> {
+    let is_terminating = || {
+        let pods = world.lab.get_json(&["pods", "-n", APP])?;
+        anyhow::Ok(items(&pods["items"]).any(|pod| !pod["metadata"]["deletionTimestamp"].is_null()))
+    };
+    let (was_terminating, from) = (is_terminating()?, Timestamp::now());
+    pause_api_server(world, LENGTH)?;
+    let outage = Outage { from, to: Timestamp::now() + MARKING, affects: |_| true };
+    Ok(Vec::from_iter((was_terminating || is_terminating()?).then_some(outage)))
 }
 
 /// The API server runs for 100 ms after each pause.
