@@ -41,6 +41,8 @@ pub struct Node {
     pub kubelet_port: Option<u16>,
     /// Its condition Ready is True.
     pub is_ready: bool,
+    /// That condition is Unknown, because the kubelet no longer reports.
+    pub is_unreachable: bool,
     /// The last transition time of that condition.
     pub since: Option<Timestamp>,
     /// It is cordoned.
@@ -83,6 +85,7 @@ impl Node {
             external_addresses: addresses(false),
             kubelet_port: port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0),
             is_ready: ready["status"] == "True",
+            is_unreachable: ready["status"] == "Unknown",
             since: ready["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
             is_cordoned: spec["unschedulable"] == true,
             is_leaving: metadata["deletionTimestamp"].is_string()

@@ -38,10 +38,15 @@ impl<'a> Deaths<'a> {
     }
 
     /// Whether more than a third of the nodes look dead. A network failure is then more likely than their deaths.
-    /// A node that is down for maintenance does not count.
+    /// A node that is down for maintenance does not count, and one that joins or boots is NotReady without being dead.
     pub(super) fn are_too_many(&self) -> bool {
-        let expected = self.cluster.nodes.iter().filter(|(_, node)| node.is_ready || !is_in_maintenance(node));
-        expected.clone().filter(|(name, _)| self.looks_dead(name)).count() * 3 > expected.count()
+        let (mut dead, mut all) = (0, 0);
+        for (name, node) in &self.cluster.nodes {
+            let is_silent = node.is_unreachable || self.reported.contains(name.as_str());
+            dead += usize::from(is_silent && !is_in_maintenance(node));
+            all += usize::from(!is_silent || !is_in_maintenance(node));
+        }
+        dead * 3 > all
     }
 
     /// The kubelets of a few live nodes.

@@ -436,3 +436,10 @@ fn node_that_is_down_for_maintenance_does_not_prevent_marking() {
         assert_eq!(world.run(), ["web-c"], "node d has Ready={ready}");
     }
 }
+
+#[test]
+fn node_that_joins_does_not_count_as_dead() {
+    let mut world = World::new("abc");
+    world.set_node('d', "False");
+    assert_eq!(world.kill_c(), ["web-c"]);
+}
