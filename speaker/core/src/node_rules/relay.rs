@@ -28,8 +28,10 @@ const MAX_HOPS: u8 = 8;
 const LAST_HOP: u8 = 175;
 /// The same for a segment that conntrack found invalid. It may be outside the window of a working connection, so it is
 /// dropped after its last hop, where another would cause a reset.
-const LAST_INVALID_HOP: u8 = LAST_HOP + MAX_HOPS + 1;
-/// The TTLs of a segment that has hops left, and [`LAST_INVALID_HOP`].
+const LAST_INVALID_HOP: u8 = 200;
+/// The TTLs of such a segment after its last hop, even if it has come back through a router.
+const SPENT: RangeInclusive<u8> = LAST_HOP + MAX_HOPS + 1..=LAST_INVALID_HOP;
+/// The TTLs of a segment that has hops left, and [`SPENT`].
 const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_INVALID_HOP + MAX_HOPS;
 /// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
 const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
@@ -90,11 +92,11 @@ fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link
     let hops = u8::try_from(neighbors.len() + 1).unwrap_or(MAX_HOPS).min(MAX_HOPS);
     for next in next_hops {
         let set = Set { content: Content::RelayedTo(link.index, next), family };
-        let from_client = || Match::HopLimitNotIn(family, RELAYED);
+        let so_far_valid = Match::HopLimitIn(family, LAST_HOP + 1..=LAST_HOP + MAX_HOPS);
         for (conditions, action) in [
-            (vec![from_client(), Match::Invalid], Action::SetHopLimit(family, LAST_INVALID_HOP + hops)),
-            (vec![from_client()], Action::SetHopLimit(family, LAST_HOP + hops)),
-            (vec![Match::HopLimitIn(family, LAST_INVALID_HOP..=LAST_INVALID_HOP)], Action::Drop),
+            (vec![Match::HopLimitNotIn(family, RELAYED)], Action::SetHopLimit(family, LAST_HOP + hops)),
+            (vec![so_far_valid, Match::Invalid], Action::SetHopLimit(family, LAST_INVALID_HOP + hops)),
+            (vec![Match::HopLimitIn(family, SPENT)], Action::Drop),
             (vec![Match::HopLimitIn(family, UNDER_WAY)], Action::PassTo(next)),
         ] {
             let matches =
