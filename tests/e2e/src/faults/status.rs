@@ -68,7 +68,8 @@ impl Drop for Unknown {
     }
 }
 
-pub(crate) fn injected(what: impl Into<String>) {
+/// Reports a fault, so that the thread compares the status soon.
+pub fn injected(what: impl Into<String>) {
     note(what.into(), true);
 }
 

@@ -118,9 +118,10 @@ impl Seen {
     pub(super) fn findings(self, world: &World<'_>, outages: &[Outage], stopped: &[String]) -> Result<Vec<String>> {
         let mut findings = Vec::new();
         for (target, report) in world.targets.iter().zip(&self.short) {
-            let is_allowed = |attempt: &&Attempt| {
-                outages.iter().any(|it| (it.affects)(target) && it.from <= attempt.end() && attempt.at <= it.to)
-            };
+            let covers = |it: &Outage, attempt: &Attempt| it.from <= attempt.end() && attempt.at <= it.to;
+            let has_answer = |it: &Outage| report.attempts().iter().any(|one| one.outcome.is_ok() && covers(it, one));
+            let own = outages.iter().filter(|it| (it.affects)(target) && (!it.is_partial || has_answer(it)));
+            let is_allowed = |attempt: &&Attempt| own.clone().any(|it| covers(it, attempt));
             let failed = report.attempts().iter().filter(|it| it.outcome.is_err());
             let (allowed, others): (Vec<_>, Vec<_>) = failed.partition(is_allowed);
             describe(target, &allowed).inspect(|text| world.lab.log(format_args!("allowed: {text}")));

@@ -59,6 +59,10 @@ pub(super) fn mistaken(world: &World<'_>, edit: u16) -> Result<()> {
     wrong["spec"] = change.apply(&stack["spec"]);
     push(world, &change.to_string(), &wrong)?;
     sleep(UNNOTICED);
+    let live = eventually("the stack", || world.platform.stack())?;
+    let outcome =
+        if live["spec"] == stack["spec"] { "was not applied".to_owned() } else { condition(&live, "Ready").1 };
+    world.note(format_args!("the mistake's result: {outcome}"));
     deliver(world, "revert", &stack)
 }
 

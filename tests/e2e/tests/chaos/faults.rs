@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use e2e::faults::forwarding::ForwardingFault;
 use e2e::faults::{self, status};
+use e2e::platform::condition;
 use jiff::Timestamp;
 
 use super::operations::boot;
@@ -31,6 +32,8 @@ pub(super) struct Outage {
     pub(super) from: Timestamp,
     pub(super) to: Timestamp,
     pub(super) affects: fn(&Target) -> bool,
+    /// Only one pod's share may fail, so the other pods must answer.
+    pub(super) is_partial: bool,
 }
 
 pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
@@ -49,16 +52,19 @@ pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
 }
 
 fn death(world: &World<'_>, node: &str, cause: fn(&World<'_>, &str) -> Result<()>) -> Result<Vec<Outage>> {
-    let alarms = lock(&world.false_alarms).get(node).cloned().unwrap_or_default();
-    // The kubelet needs some seconds to prove an alarm false.
-    let is_paused = alarms.last().is_some_and(|at| at.elapsed() < FIRST_PAUSE * (1 << (alarms.len() - 1)) + LENGTH);
-    let from = Timestamp::now();
+    let (is_paused, from) = (is_marking_paused(world, node), Timestamp::now());
     cause(world, node)?;
     let marked = if is_paused { Timestamp::now() } else { from } + MARKING;
     Ok(vec![
-        Outage { from, to: from + FAILOVER, affects: |_| true },
-        Outage { from, to: marked, affects: |it| !it.is_local },
+        Outage { from, to: from + FAILOVER, affects: |_| true, is_partial: false },
+        Outage { from, to: marked, affects: |it| !it.is_local, is_partial: false },
     ])
+}
+
+/// The kubelet needs some seconds to prove an alarm false, so the pause starts late.
+fn is_marking_paused(world: &World<'_>, node: &str) -> bool {
+    let alarms = lock(&world.false_alarms).get(node).cloned().unwrap_or_default();
+    alarms.last().is_some_and(|at| at.elapsed() < FIRST_PAUSE * (1 << (alarms.len() - 1)).min(60) + LENGTH)
 }
 
 fn power_cut(world: &World<'_>, node: &str) -> Result<()> {
@@ -72,8 +78,11 @@ fn unplug(world: &World<'_>, node: &str) -> Result<()> {
     world.note(format_args!("node {node} is unplugged"));
     let fault = faults::Fault::Unplugged.inject(&world.platform, node)?;
     sleep(LENGTH);
+    // Within the node's grace period, only the operator makes a pod unready.
+    let pods = world.lab.get_json(&["pods", "-n", APP, &format!("--field-selector=spec.nodeName={node}")])?;
+    let is_marked = items(&pods["items"]).any(|pod| condition(pod, "Ready").0 == "False");
     drop(fault);
-    lock(&world.false_alarms).entry(node.to_owned()).or_default().push(Instant::now());
+    lock(&world.false_alarms).entry(node.to_owned()).or_default().extend(is_marked.then(Instant::now));
     Ok(())
 }
 
@@ -83,11 +92,16 @@ fn firewall(world: &World<'_>, node: &str) -> Result<Vec<Outage>> {
     let (had_pod, from) = (has_pod()?, Timestamp::now());
     world.note(format_args!("node {node} drops forwarded packets"));
     ForwardingFault::Firewall.inject(world.lab, node)?;
+    status::injected(format!("a firewall on {node}"));
     sleep(TAKE_OUT + MARKING);
-    status::check(format!("a firewall on {node}"))?;
     ForwardingFault::Firewall.repair(world.lab, node)?;
-    let pods = (had_pod || has_pod()?).then(|| Outage { from, to: Timestamp::now(), affects: |it| !it.is_local });
-    Ok(pods.into_iter().chain([Outage { from, to: from + TAKE_OUT, affects: |_| true }]).collect())
+    let pods = (had_pod || has_pod()?).then(|| Outage {
+        from: from + TAKE_OUT,
+        to: Timestamp::now(),
+        affects: |it| !it.is_local,
+        is_partial: true,
+    });
+    Ok(pods.into_iter().chain([Outage { from, to: from + TAKE_OUT, affects: |_| true, is_partial: false }]).collect())
 }
 
 /// A pod whose termination has just begun exits on time, although no service proxy has heard of it.
@@ -98,7 +112,7 @@ fn freeze_api_server(world: &World<'_>) -> Result<Vec<Outage>> {
     };
     let (was_terminating, from) = (is_terminating()?, Timestamp::now());
     pause_api_server(world, LENGTH)?;
-    let outage = Outage { from, to: Timestamp::now() + MARKING, affects: |_| true };
+    let outage = Outage { from, to: Timestamp::now() + MARKING, affects: |_| true, is_partial: true };
     Ok(Vec::from_iter((was_terminating || is_terminating()?).then_some(outage)))
 }
 
@@ -127,5 +141,5 @@ fn restart_router(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
         to = Timestamp::now() + RECONNECT;
     }
     status::check("the router's restart")?;
-    Ok(vec![Outage { from, to, affects: |it| it.is_routed }])
+    Ok(vec![Outage { from, to, affects: |it| it.is_routed, is_partial: false }])
 }

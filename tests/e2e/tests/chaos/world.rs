@@ -144,7 +144,7 @@ impl<'lab> World<'lab> {
             // A speaker on each node, and two operators.
             self.ensure_pods(NAMESPACE, nodes.len() + 2)?;
             let stack = self.platform.wait_settled(Duration::ZERO)?;
-            for warning in ["Degraded", "MembershipPartial", "FastFailoverUnavailable"] {
+            for warning in ["Degraded", "MembershipPartial", "FastFailoverUnavailable", "PreflightFailed"] {
                 let (status, _, message) = condition(&stack, warning);
                 ensure!(status != "True", "the stack has {warning}: {message}");
             }
@@ -156,7 +156,8 @@ impl<'lab> World<'lab> {
             }
             for service in items(&self.lab.get_json(&["services", "-n", APP])?["items"]) {
                 for (status, reason, message) in [ANNOUNCED, REACHABLE].map(|type_| condition(service, type_)) {
-                    ensure!(status == "True", "Service {} has {reason}: {message}", service["metadata"]["name"]);
+                    let is_clean = status == "True" && matches!(&*reason, "Announced" | "Answered");
+                    ensure!(is_clean, "Service {} has {reason}: {message}", service["metadata"]["name"]);
                 }
             }
             Ok(())
