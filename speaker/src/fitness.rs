@@ -96,7 +96,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
     loop {
         if is_new || arrivals.poll_timeout().is_some_and(|due| due <= now()) {
             arrivals.handle_services(&observe::services(&snapshot), now());
-            health_ports.set(arrivals.checks(), &snapshot.endpoints);
+            health_ports.set(arrivals.checks(), &snapshot);
         }
         if let Some(verdict) = fitness.handle_signals(&signals(&snapshot, &node, &pod), now()) {
             let (arriving, arriving_for_routes) = (arrivals.nodes(), arrivals.nodes_for_routes(&node));

@@ -35,6 +35,8 @@ pub struct HealthCheck {
     pub node: NodeName,
     /// The port.
     pub port: u16,
+    /// Whether to ask in both families, which kube-proxy programs separately.
+    pub is_dual_stack: bool,
 }
 
 /// The result of a [`HealthCheck`].
@@ -93,9 +95,8 @@ impl Arrivals {
     pub fn handle_health(&mut self, check: &HealthCheck, health: Health, now: Instant) {
         let arrival = self.new.get_mut(&check.service).and_then(|new| new.get_mut(&check.node));
         let Some((arrival, service)) = arrival.zip(self.known.get(&check.service)) else { return };
-        // kube-proxy programs each family by itself, and the check asks only one of them.
-        let has_family = |is_ipv6| service.addresses.iter().any(|address| address.is_ipv6() == is_ipv6);
-        let at = if has_family(false) && has_family(true) { now.max(arrival.since + PROGRAMMING_TIME) } else { now };
+        // The port may be open in only one family.
+        let at = if has_both_families(service) { now.max(arrival.since + PROGRAMMING_TIME) } else { now };
         arrival.proxy = match (arrival.proxy, health) {
             (known @ Proxy::Programmed { .. }, _) | (known, Health::NotServed) => known,
             (_, Health::Pending) => Proxy::Pending,
@@ -116,8 +117,14 @@ impl Arrivals {
         let all =
             self.new.iter().flat_map(|(service, new)| new.iter().map(move |(node, it)| (service, node, it.proxy)));
         all.filter(|(.., proxy)| !matches!(proxy, Proxy::Programmed { .. })).filter_map(|(service, node, _)| {
-            let port = self.known.get(service)?.health_check_port?;
-            Some(HealthCheck { service: service.clone(), node: node.clone(), port })
+            let known = self.known.get(service)?;
+            let is_dual_stack = has_both_families(known) && families(known).all(|it| it.on(node));
+            Some(HealthCheck {
+                service: service.clone(),
+                node: node.clone(),
+                port: known.health_check_port?,
+                is_dual_stack,
+            })
         })
     }
 
@@ -187,6 +194,10 @@ impl Arrival {
             Proxy::Programmed { at } => at,
         }
     }
+}
+
+fn has_both_families(service: &Service) -> bool {
+    [false, true].into_iter().all(|is_ipv6| service.addresses.iter().any(|address| address.is_ipv6() == is_ipv6))
 }
 
 /// The endpoints of each address family.
