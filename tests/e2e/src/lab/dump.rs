@@ -54,6 +54,10 @@ fn network(lab: &Lab) -> Result<String> {
             text += &format!("### {name}: ip {what}\n{output}");
         }
     }
+    for netns in lab.all_nodes().iter().filter_map(|node| node.netns().ok()) {
+        let table = netns.run("conntrack", &["-L"]).unwrap_or_else(|error| format!("{error:#}"));
+        text += &format!("### {}: conntrack -L\n{table}", netns.name());
+    }
     Ok(text)
 }
 
