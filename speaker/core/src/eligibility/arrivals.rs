@@ -173,8 +173,14 @@ impl Arrivals {
             let pairs = families(before).map(nodes).zip(families(service).map(nodes));
             pairs.flat_map(|(had, has)| has.iter().filter(|node| had.binary_search(node).is_err())).cloned()
         };
+        // Until the proxy knows a pod that replaces a terminating one, it forwards to the old pod, which may have exited.
+        let replaced = families(before).zip(families(service)).flat_map(|(had, has)| {
+            had.terminating().iter().filter(|node| has.on(node) && !has.terminating().contains(node)).cloned()
+        });
         let new = self.new.entry(service.name.clone()).or_default();
-        new.extend(gained(Endpoints::nodes).map(|node| (node, Arrival { since: now, proxy: Proxy::Unknown })));
+        new.extend(
+            gained(Endpoints::nodes).chain(replaced).map(|node| (node, Arrival { since: now, proxy: Proxy::Unknown })),
+        );
         let Some(first) = new.values().map(|arrival| arrival.since).min() else { return };
         // If all nodes are new, their timers end together. Otherwise the address would move as each one ends.
         if families(service).flat_map(Endpoints::nodes).all(|node| new.contains_key(node)) {

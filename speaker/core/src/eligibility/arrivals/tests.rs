@@ -132,3 +132,13 @@ fn endpoint_of_the_second_family_is_new_although_the_first_came_earlier() {
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), start + PROGRAMMING_TIME);
     assert_eq!(arriving(&arrivals), ["b"]);
 }
+
+#[test]
+fn pod_that_replaces_a_terminating_one_is_new() {
+    let (mut arrivals, mut terminating) = (Arrivals::default(), service(TrafficPolicy::Local, &[]));
+    let conditions = EndpointConditions { ready: Some(false), serving: Some(true) };
+    Arc::make_mut(&mut terminating[0]).endpoints = Endpoints::new([(Some("a".into()), conditions)]);
+    arrivals.handle_services(&terminating, epoch());
+    arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), epoch());
+    assert_eq!(arriving(&arrivals), ["a"]);
+}
