@@ -108,7 +108,12 @@ impl Node {
     /// Whether the stack's readiness depends on this Node.
     #[must_use]
     pub fn is_counted(&self) -> bool {
-        self.is_ready && !self.is_cordoned && !self.is_leaving
+        self.is_ready && !self.is_in_maintenance()
+    }
+
+    /// Whether the node may be turned off on purpose.
+    pub(crate) fn is_in_maintenance(&self) -> bool {
+        self.is_cordoned || self.is_leaving
     }
 }
 

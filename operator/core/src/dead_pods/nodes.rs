@@ -27,7 +27,7 @@ pub(super) struct Deaths<'a> {
 impl<'a> Deaths<'a> {
     pub(super) fn of(cluster: &'a Cluster) -> Self {
         // A node that was shut down for maintenance looks as if it runs until it is NotReady, but reports nothing.
-        let in_service = cluster.running_speakers().filter(|(node, _)| !is_in_maintenance(&cluster.nodes[*node]));
+        let in_service = cluster.running_speakers().filter(|(node, _)| !cluster.nodes[*node].is_in_maintenance());
         let reported = majority(cluster.running_speakers()).chain(majority(in_service));
         Self { cluster, reported: reported.filter(|node| cluster.nodes.contains_key(*node)).collect() }
     }
@@ -43,8 +43,8 @@ impl<'a> Deaths<'a> {
         let (mut dead, mut all) = (0, 0);
         for (name, node) in &self.cluster.nodes {
             let is_silent = node.is_unreachable || self.reported.contains(name.as_str());
-            dead += usize::from(is_silent && !is_in_maintenance(node));
-            all += usize::from(!is_silent || !is_in_maintenance(node));
+            dead += usize::from(is_silent && !node.is_in_maintenance());
+            all += usize::from(!is_silent || !node.is_in_maintenance());
         }
         dead * 3 > all
     }
@@ -64,10 +64,6 @@ fn majority<'a>(speakers: impl Iterator<Item = (&'a str, &'a [String])>) -> impl
         dead_nodes.iter().for_each(|node| *reports.entry(node).or_default() += 1);
     }
     reports.into_iter().filter(move |(_, count)| *count >= MIN_REPORTS.max(voters / 2 + 1)).map(|(node, _)| node)
-}
-
-fn is_in_maintenance(node: &Node) -> bool {
-    node.is_cordoned || node.is_leaving
 }
 
 impl Cluster {

@@ -98,7 +98,7 @@ pub fn evaluate(
     let describe =
         |node: &Node| untolerated(node, pod).map(|taint| format!("{} ({}:{})", node.name, taint.key, taint.effect));
     // Kubernetes taints a NotReady Node, so it no longer takes a new speaker.
-    let down = nodes.iter().filter(|it| !it.is_ready && !it.is_cordoned && !it.is_leaving && is_selected(it, pod));
+    let down = nodes.iter().filter(|it| !it.is_ready && !it.is_in_maintenance() && is_selected(it, pod));
     fleet.down = down.map(|node| node.name.clone()).collect();
     fleet.tainted = selected.filter_map(describe).collect();
     fleet.is_excluded = !counted.is_empty() && counted.iter().all(is_excluded);
