@@ -114,8 +114,8 @@ impl<'a> Planner<'a> {
         // Without preemption, the election names the real owner only if this speaker has heard its announcement.
         let is_reported = |node: &&Candidate<'_>| holding.services().any(|it| it.probing.owners.contains(&score(node)));
         let stays = self.input.cluster.view.configuration.settings.addresses_stay;
-        let owner =
-            owner.map(|elected| serving.clone().find(|it| stays && is_reported(it)).map_or(elected, |it| it.node));
+        let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
+        let owner = owner.map(|elected| reported().map_or(elected, |it| it.node));
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
         let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
         let steady: Vec<_> = serving.clone().filter(is_steady).collect();
