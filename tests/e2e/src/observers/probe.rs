@@ -8,7 +8,8 @@ pub mod report;
 mod tests;
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,7 +20,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use hyper::Uri;
 use jiff::Timestamp;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -34,6 +35,8 @@ use report::{Answer, Attempt, Failure, Report};
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
 /// The timeout for the page after connecting. It is long, because an overloaded machine delays the server process.
 pub const PAGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Linux chooses its own source ports above these.
+const FRESH_PORTS: Range<u16> = 1024..32768;
 
 /// A running probe. Dropping it stops it, and [`Probe::stop`] also returns its report.
 pub struct Probe {
@@ -50,6 +53,15 @@ impl Probe {
     /// The URL is not of that form, or the thread cannot be started.
     pub fn start(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
         Self::spawn(netns, Target::parse(url)?, every)
+    }
+
+    /// Like [`Probe::start`], but takes its source ports in turn. Linux may repeat a port within seconds, and conntrack
+    /// then sends the new connection to the pod that left the earlier one unanswered.
+    ///
+    /// # Errors
+    /// As [`Probe::start`].
+    pub fn start_with_fresh_ports(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
+        Self::spawn(netns, Target { has_fresh_ports: true, ..Target::parse(url)? }, every)
     }
 
     /// Like [`Probe::start`] for an `https://` URL. It trusts the certificate authority in the file `authority`.
@@ -92,6 +104,7 @@ struct Target {
     address: SocketAddr,
     request: String,
     tls: Option<TlsConnector>,
+    has_fresh_ports: bool,
 }
 
 impl Target {
@@ -103,7 +116,21 @@ impl Target {
             host.trim_matches(['[', ']']).parse().with_context(|| format!("URL {url}: {host} is not an IP address"))?;
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nAccept: */*\r\n\r\n");
-        Ok(Target { address: SocketAddr::new(ip, uri.port_u16().unwrap_or(80)), request, tls: None })
+        let address = SocketAddr::new(ip, uri.port_u16().unwrap_or(80));
+        Ok(Target { address, request, tls: None, has_fresh_ports: false })
+    }
+
+    async fn connect(&self) -> io::Result<TcpStream> {
+        static TAKEN: AtomicUsize = AtomicUsize::new(0);
+        let (socket, any) = match self.address {
+            SocketAddr::V4(_) => (TcpSocket::new_v4()?, IpAddr::from(Ipv4Addr::UNSPECIFIED)),
+            SocketAddr::V6(_) => (TcpSocket::new_v6()?, IpAddr::from(Ipv6Addr::UNSPECIFIED)),
+        };
+        if self.has_fresh_ports {
+            let port = FRESH_PORTS.cycle().nth(TAKEN.fetch_add(1, Ordering::Relaxed));
+            socket.bind(SocketAddr::new(any, port.unwrap_or_default()))?;
+        }
+        socket.connect(self.address).await
     }
 }
 
@@ -149,7 +176,7 @@ async fn attempt(target: Arc<Target>) -> Attempt {
 }
 
 async fn fetch(target: &Target) -> Result<Vec<u8>, Failure> {
-    let stream = within(CONNECT_TIMEOUT, TcpStream::connect(target.address)).await?;
+    let stream = within(CONNECT_TIMEOUT, target.connect()).await?;
     within(PAGE_TIMEOUT, async {
         match &target.tls {
             Some(tls) => {
