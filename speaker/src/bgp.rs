@@ -23,6 +23,7 @@ use anyhow::Context;
 pub(crate) use metrics::Metrics;
 use report::SessionReport;
 use runtime::health::Part;
+use speaker_core::catch_up::Rejoin;
 use speaker_core::view::{MedState, NodeName};
 use supervisor::Supervisor;
 pub(crate) use supervisor::{Desired, Stop};
@@ -47,6 +48,7 @@ pub(crate) struct Setup {
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
     pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
+    pub(crate) rejoin: watch::Receiver<Rejoin>,
     /// Set once the routes are known.
     pub(crate) ready: Part,
     pub(crate) metrics: Metrics,
@@ -69,7 +71,8 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         .context("cannot start the BGP driver")?;
 
     let (sessions, reports) = (driver.sessions.clone(), outputs.reports.subscribe());
-    let inputs = advertiser::Inputs { links, assessments, sessions, ending, med, api_servers_not_ready };
+    let inputs =
+        advertiser::Inputs { links, assessments, sessions, ending, med, api_servers_not_ready, rejoin: setup.rejoin };
     tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
 
     let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use runtime::health::{Health, Part};
 use runtime::memory;
+use speaker_core::catch_up::Rejoin;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -64,6 +65,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) med_counter: SharedCounter,
     pub(crate) api_server: watch::Receiver<LocalServer>,
     pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
+    pub(crate) rejoin: watch::Sender<Rejoin>,
     pub(crate) health: &'a Health,
     /// Set once the announcer has a snapshot.
     pub(crate) watches_ready: Part,
@@ -95,6 +97,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         membership_config: watch::Sender::default(),
         answered: watch::Sender::default(),
         api_servers_not_ready: setup.api_servers_not_ready,
+        rejoin: setup.rejoin,
     };
     let channels = membership::Channels {
         input: outputs.membership_config.subscribe(),

@@ -241,6 +241,7 @@ impl Driver {
     }
 
     fn apply(&self, input: &MembershipInput, membership: &mut Membership) {
+        membership.handle_catch_up(input.catch_up_end);
         membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
         membership.handle_outbid(self.med_counter(input), now());
         membership.handle_seeds(&self.seeds(input), now());

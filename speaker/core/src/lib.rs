@@ -6,6 +6,7 @@
 //! | [`membership`] | detects dead nodes, and spreads each node's record |
 //! | [`eligibility`] | the conditions for announcing an address that layer 2 and BGP share |
 //! | [`fitness`] | decides whether this node should carry addresses |
+//! | [`catch_up`] | holds back a node that was cut off, until its service proxy is current |
 //! | [`layer2`] | elects one node per address, which answers ARP and NDP for it |
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
@@ -30,6 +31,7 @@ pub mod api_server;
 pub mod bfd;
 pub mod bgp;
 pub mod candidates;
+pub mod catch_up;
 pub mod eligibility;
 pub mod fitness;
 mod hash;

@@ -157,6 +157,11 @@ impl Membership {
         self.settle(now);
     }
 
+    /// Sets the earliest end of a hold-down that begins from now on; see [`crate::catch_up`].
+    pub fn handle_catch_up(&mut self, end: Option<Instant>) {
+        self.own.catch_up_end = end;
+    }
+
     /// Turns `fastFailover.routes` on with a counter of at least this value, or off with `None`.
     pub fn handle_outbid(&mut self, at_least: Option<MedCounter>, now: Instant) {
         self.outbid.handle_switch(at_least);

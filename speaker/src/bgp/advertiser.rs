@@ -1,18 +1,21 @@
 //! The BGP counterpart of `announcer`: computes every peer's routes after each change and hands them to the driver.
 //!
-//! This task reads the snapshot, and from membership only the MED counter and the API servers' readiness. It publishes
-//! nothing before it has a configuration, so the driver never takes an incomplete state for a request to withdraw.
+//! This task reads the snapshot, and from membership only the MED counter, the API servers' readiness and this node's
+//! [`Rejoin`]. It publishes nothing before it has a configuration, so the driver never takes an incomplete state for a
+//! request to withdraw.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crds::configuration::Turns;
+use crds::speaker::SessionState;
 use crds::stack::Rollout;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
 use speaker_core::bgp::{Peer, Stage};
+use speaker_core::catch_up::{self, CatchUp, Rejoin};
 use speaker_core::fitness::Cause;
 use speaker_core::view::{MedState, NodeName};
 use tokio::sync::watch;
@@ -52,6 +55,7 @@ pub(crate) struct Inputs {
     pub(crate) med: watch::Receiver<MedState>,
     /// See [`speaker_core::api_server::not_ready`].
     pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
+    pub(crate) rejoin: watch::Receiver<Rejoin>,
 }
 
 /// The channels that the advertiser writes.
@@ -71,11 +75,20 @@ pub(crate) struct Advertiser {
     /// The number of the latest configuration whose passwords have arrived too; 0 before the first.
     configuration: u64,
     drain: Drain,
+    catch_up: CatchUp,
 }
 
 impl Advertiser {
     pub(crate) fn new(node: NodeName, inputs: Inputs, outputs: Outputs, passwords: PasswordGate) -> Self {
-        Self { node, inputs, outputs, passwords, configuration: 0, drain: Drain::default() }
+        Self {
+            node,
+            inputs,
+            outputs,
+            passwords,
+            configuration: 0,
+            drain: Drain::default(),
+            catch_up: CatchUp::default(),
+        }
     }
 
     /// Runs until the watches end.
@@ -92,8 +105,10 @@ impl Advertiser {
                 Ok(()) = inputs.ending.changed() => {}
                 Ok(()) = inputs.med.changed() => {}
                 Ok(()) = inputs.api_servers_not_ready.changed() => {}
+                Ok(()) = inputs.rejoin.changed() => {}
                 () = self.passwords.changed() => {}
                 () = sleep_until(self.drain.poll_timeout().map(Instant::from_std)) => {}
+                () = sleep_until(self.catch_up.poll_timeout().map(Instant::from_std)) => {}
             }
         }
     }
@@ -114,6 +129,10 @@ impl Advertiser {
         if let (Some(Cause::ServiceProxy), Some(failures)) = (health.verdict.cause, snapshot.failures) {
             self.drain.postpone(failures.last + SAME_OUTAGE);
         }
+        let sessions = self.inputs.sessions.borrow_and_update().clone();
+        let has_session = sessions.iter().any(|it| it.status.state == SessionState::Established);
+        let end = catch_up::end(snapshot.failures, snapshot.restored);
+        self.catch_up.handle_state(*self.inputs.rejoin.borrow_and_update(), has_session, end, now.into_std());
         let phase = self.phase(health.verdict.cause, now);
         let node_addresses = observe::node_addresses(snapshot, &self.node, &self.inputs.links.borrow_and_update());
         let (nodes, serving) = (observe::nodes(snapshot), speakers::serving(snapshot));
@@ -134,7 +153,6 @@ impl Advertiser {
             phase,
             med_counter: med.counter(),
         });
-        let sessions = self.inputs.sessions.borrow_and_update().clone();
         let previous = self.outputs.desired.borrow().clone();
         let Some(mut admitted) = self.passwords.admit(routes.peers, previous.as_deref(), &sessions) else { return };
         self.stage(&mut admitted, accepted, &snapshot.turns);
@@ -166,8 +184,10 @@ impl Advertiser {
 
     fn phase(&mut self, unfit: Option<Cause>, now: Instant) -> Phase {
         let phase = self.drain.handle_cause(unfit.map(Cause::reason), now.into_std());
-        // A pod that ends withdraws by closing its sessions.
-        if *self.inputs.ending.borrow_and_update() && phase == Phase::Serving { Phase::Signalling } else { phase }
+        // A pod that ends withdraws by closing its sessions. A node that catches up cannot know whether another route
+        // remains, so it leaves the choice to the routers.
+        let only_signals = *self.inputs.ending.borrow_and_update() || self.catch_up.is_waiting();
+        if only_signals && phase == Phase::Serving { Phase::Signalling } else { phase }
     }
 }
 

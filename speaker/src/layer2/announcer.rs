@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use runtime::deadline::sleep_until;
 use runtime::health::{Part, Readiness, Watchdog};
+use speaker_core::catch_up::Rejoin;
 use speaker_core::layer2::Output as Event;
 use speaker_core::layer2::announcer::{self as policy, Observation, Output, Report};
 use speaker_core::membership::{MembershipInput, MembershipState};
@@ -66,6 +67,7 @@ pub(crate) struct Outputs {
     pub(crate) answered: watch::Sender<Arc<[IpAddr]>>,
     /// The nodes that BGP must not count on for the API server's address.
     pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
+    pub(crate) rejoin: watch::Sender<Rejoin>,
 }
 
 /// A thread that the announcer needs has ended, which only a bug can cause.
@@ -212,6 +214,7 @@ impl Announcer {
         let host = self.inputs.host.borrow_and_update().clone();
         let is_control_plane = observe::is_control_plane(snapshot, &self.node);
         self.outputs.takeovers.add(&report.takeovers);
+        self.outputs.rejoin.send_if_modified(|it| std::mem::replace(it, report.rejoin) != report.rejoin);
         if *self.outputs.api_servers_not_ready.borrow() != report.api_servers_not_ready {
             self.outputs.api_servers_not_ready.send_replace(report.api_servers_not_ready);
         }

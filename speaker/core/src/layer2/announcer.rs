@@ -20,6 +20,7 @@ use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, un
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::api_server;
+use crate::catch_up::{self, Rejoin};
 use crate::fitness::{Cause, Verdict};
 use crate::mac::Mac;
 use crate::membership::member_table::{self, MemberTable};
@@ -103,6 +104,8 @@ pub struct Report {
     pub takeovers: BTreeMap<TakeoverCause, u64>,
     /// See [`api_server::not_ready`].
     pub api_servers_not_ready: BTreeSet<NodeName>,
+    /// How far this node has returned after being cut off.
+    pub rejoin: Rejoin,
     /// This node's record.
     pub record: MemberRecord,
     /// The nodes whose speakers are ready but unreachable by gossip; `None` until that is known.
@@ -201,6 +204,7 @@ impl Announcer {
             takeovers: takeover_cause::count(previous.as_deref(), &announcements, view),
             unreachable: self.members.unreachable(&members, &view.configuration, &segments, now),
             api_servers_not_ready: api_server::not_ready(view, record.api_server_not_ready),
+            rejoin: membership.snapshot().map(Rejoin::of).unwrap_or_default(),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
             elected,
             announcements,
@@ -320,6 +324,7 @@ impl Announcer {
             facts: facts.clone(),
             is_needed: configuration.needs_membership(),
             outbids: configuration.settings.fast_failover.routes,
+            catch_up_end: catch_up::end(speakers.failures, speakers.restored),
             segments: segments.clone(),
             seeds,
         });

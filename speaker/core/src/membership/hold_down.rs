@@ -22,6 +22,7 @@ pub struct HoldDown {
 struct Return {
     at: Instant,
     wait: Duration,
+    until: Instant,
 }
 
 impl HoldDown {
@@ -29,7 +30,12 @@ impl HoldDown {
     pub fn returned(&mut self, now: Instant) {
         let before = self.last.map_or(Duration::ZERO, |last| last.remembered(now));
         let wait = if before < SHORTEST { SHORTEST } else { (before * 2).min(LONGEST) };
-        self.last = Some(Return { at: now, wait });
+        self.last = Some(Return { at: now, wait, until: now + wait });
+    }
+
+    /// Delays the end of the last hold-down. That does not lengthen the next one.
+    pub fn extend(&mut self, until: Instant) {
+        self.last.iter_mut().for_each(|last| last.until = last.until.max(until));
     }
 
     /// Whether the hold-down is still running.
@@ -41,7 +47,7 @@ impl HoldDown {
     /// When the last hold-down ends or ended; `None` if there never was one.
     #[must_use]
     pub fn until(&self) -> Option<Instant> {
-        self.last.map(|last| last.at + last.wait)
+        self.last.map(|last| last.until)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Instant;
 
 use crate::view::{MemberRecord, NodeName, SegmentId};
 
@@ -14,6 +15,8 @@ pub struct MembershipInput {
     pub is_needed: bool,
     /// Whether `fastFailover.routes` is on.
     pub outbids: bool,
+    /// See [`crate::catch_up::end`].
+    pub catch_up_end: Option<Instant>,
     /// The segments that carry heartbeats.
     pub segments: BTreeSet<SegmentId>,
     /// The other speakers and their addresses.

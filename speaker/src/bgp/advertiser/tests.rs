@@ -13,7 +13,7 @@ use speaker_core::view::{KubeProxy, MedCounter};
 
 use super::*;
 use crate::bgp::Stop;
-use crate::cluster::snapshot::{Snapshot, SpeakerEndpoint};
+use crate::cluster::snapshot::{Failures, Snapshot, SpeakerEndpoint};
 use crate::cluster::watch::passwords::Passwords;
 use crate::fitness::tests::assess;
 use crate::testing::{bgp_document, endpoint, link, service, snapshot};
@@ -29,6 +29,7 @@ struct World {
     sessions: watch::Sender<Vec<SessionReport>>,
     leaving: watch::Sender<bool>,
     med: watch::Sender<MedState>,
+    rejoin: watch::Sender<Rejoin>,
     desired: watch::Receiver<Option<Arc<[Peer]>>>,
     reports: Reports,
     watches: Watches,
@@ -53,6 +54,7 @@ impl World {
         });
         let links = watch::channel::<Links>([link(1)].into()).1;
         let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
+        let rejoin = watch::Sender::default();
         let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Check::Refused), watch::channel(None));
         let inputs = Inputs {
             assessments: assess("a", seen.clone(), answers),
@@ -61,6 +63,7 @@ impl World {
             ending,
             med: med.subscribe(),
             api_servers_not_ready: watch::Sender::default().subscribe(),
+            rejoin: rejoin.subscribe(),
         };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
         let pod = "a-1".to_owned();
@@ -75,7 +78,19 @@ impl World {
         };
         tokio::spawn(shutdown.run());
         settle().await;
-        Self { snapshots, sessions, leaving, med, desired, reports, watches, readiness, kube_proxy_answers, stop }
+        Self {
+            snapshots,
+            sessions,
+            leaving,
+            med,
+            rejoin,
+            desired,
+            reports,
+            watches,
+            readiness,
+            kube_proxy_answers,
+            stop,
+        }
     }
 
     async fn see(&self, snapshot: Snapshot) {
@@ -171,6 +186,21 @@ async fn a_drained_node_signals_then_withdraws_and_keeps_its_peers() {
     time::sleep(DRAIN_WAIT).await;
     assert!(world.signals().is_empty());
     world.see(cluster(false)).await;
+    assert_eq!(world.signals(), [false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn routes_of_a_node_that_was_cut_off_return_as_the_last_resort() {
+    let world = World::start(cluster(false)).await;
+    world.session(Some(SessionState::Established)).await;
+    world.rejoin.send_replace(Rejoin::HoldDown);
+    settle().await;
+    assert_eq!(world.signals(), [false], "only heartbeats were lost");
+    let now = Instant::now().into_std();
+    world.see(Snapshot { failures: Some(Failures { first: now, last: now }), ..cluster(false) }).await;
+    time::sleep(DRAIN_WAIT * 2).await;
+    assert_eq!(world.signals(), [true]);
+    time::sleep(SAME_OUTAGE).await;
     assert_eq!(world.signals(), [false]);
 }
 

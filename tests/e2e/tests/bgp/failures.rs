@@ -22,6 +22,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::graceful_restart_keeps_the_route_of_a_speaker_that_crashes", crash),
     ("long::routes_return_after_a_silent_peer_and_after_a_cold_start", silent_peer_and_cold_start),
     ("long::layer2_membership_never_withdraws_a_route", beside_layer2),
+    ("long::node_that_was_cut_off_stays_the_last_resort_for_as_long_again", cut_off),
 ];
 
 /// Graceful restart is on, and must not keep the path of a node that BFD has lost.
@@ -111,7 +112,8 @@ fn silent_peer_and_cold_start(lab: &Lab) -> Result<()> {
 /// Longer than the hold-down of 10 s that a returning node serves in layer 2.
 const HOLD_DOWN: Duration = Duration::from_secs(15);
 
-fn beside_layer2(lab: &Lab) -> Result<()> {
+/// Announces one address with layer 2, and with BGP and BFD.
+fn both_protocols(lab: &Lab) -> Result<(Cluster<'_>, Router<'_, Frr>, String)> {
     let cluster = Cluster::prepare(lab)?;
     let router = Router::<Frr>::start(lab, 2, &example_with_bfd("routers/frr.conf")?)?;
     cluster.configure(json!({
@@ -122,7 +124,27 @@ fn beside_layer2(lab: &Lab) -> Result<()> {
     let address = cluster.expose("web")?;
     router.wait_route(&address, NODES)?;
     cluster.wait_bfd(NODES, "router")?;
+    Ok((cluster, router, address))
+}
 
+/// The node's kube-proxy may wait that long for TCP's next retransmission.
+fn cut_off(lab: &Lab) -> Result<()> {
+    const OUTAGE: Duration = Duration::from_secs(20);
+    let (cluster, router, address) = both_protocols(lab)?;
+    let owner = cluster.platform.wait_owner(&address, TIMEOUT)?;
+    let unplugged = Fault::Unplugged.inject(&cluster.platform, &owner)?;
+    sleep(OUTAGE);
+    let since = Timestamp::now();
+    unplugged.end_at_once();
+    sleep(OUTAGE);
+    let changes = router.route_changes(&address, since)?;
+    ensure!(changes.iter().all(|(_, nodes)| !nodes.contains(&owner)), "the path over {owner} is back: {changes:?}");
+    ensure!(cluster.platform.wait_owner(&address, TIMEOUT)? != owner, "{owner} has taken the address back");
+    router.wait_route(&address, NODES)
+}
+
+fn beside_layer2(lab: &Lab) -> Result<()> {
+    let (cluster, router, address) = both_protocols(lab)?;
     let (owner, since) = (cluster.platform.wait_owner(&address, TIMEOUT)?, Timestamp::now());
     let lost_heartbeats = Fault::GossipDropped.inject(&cluster.platform, &owner)?;
     cluster.platform.wait_other_owner(&address, &owner)?;
