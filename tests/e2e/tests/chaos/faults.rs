@@ -20,6 +20,8 @@ const FAILOVER: Duration = Duration::from_secs(2);
 const MARKING: Duration = Duration::from_secs(5);
 /// A node that does not forward is taken out within this time, even if it ran the operator's leader.
 const TAKE_OUT: Duration = Duration::from_secs(30);
+/// Only probes find such a node, so the time limits of the status start this much later.
+const PROBING: Duration = Duration::from_secs(20);
 /// The routes are back within this time after a router's short restart.
 const RECONNECT: Duration = Duration::from_secs(15);
 /// After a node's first false alarm, the operator marks none of its pods for this time. Each further one doubles it.
@@ -92,8 +94,11 @@ fn firewall(world: &World<'_>, node: &str) -> Result<Vec<Outage>> {
     let (had_pod, from) = (has_pod()?, Timestamp::now());
     world.note(format_args!("node {node} drops forwarded packets"));
     ForwardingFault::Firewall.inject(world.lab, node)?;
+    let unknown = status::unknown("no probe has found the firewall yet");
+    sleep(PROBING);
+    drop(unknown);
     status::injected(format!("a firewall on {node}"));
-    sleep(TAKE_OUT + MARKING);
+    sleep(TAKE_OUT.saturating_sub(PROBING) + MARKING);
     ForwardingFault::Firewall.repair(world.lab, node)?;
     let pods = (had_pod || has_pod()?).then(|| Outage {
         from: from + TAKE_OUT,
