@@ -73,6 +73,11 @@ pub fn injected(what: impl Into<String>) {
     note(what.into(), true);
 }
 
+/// Reports a planned change. It may move addresses, so the status gets its time again.
+pub fn changed(what: impl Into<String>) {
+    note(what.into(), false);
+}
+
 pub(crate) fn repaired(what: impl Into<String>) {
     note(format!("the end of {}", what.into()), false);
 }

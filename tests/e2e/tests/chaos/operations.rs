@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::cluster::node::NodeOptions;
+use e2e::faults::status;
 use e2e::platform::NAMESPACE;
 use nix::sys::signal::Signal;
 
@@ -70,6 +71,7 @@ fn replace(world: &World<'_>, place: Place) -> Result<()> {
     let new = char::from(lock(&world.nodes).iter().flat_map(|name| name.bytes()).fold(0, u8::max) + 1).to_string();
     world.note(format_args!("node {new} joins"));
     world.lab.add_node(&NodeOptions::worker(&new))?;
+    status::changed(format!("node {new} joined"));
     eventually("the new speaker", || world.platform.speaker_pod(&new))?;
     drain(world, &old)?;
     shut_down(world, &old)?;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use crds::names::annotation::ADDRESS_POOL;
 use e2e::cluster::node::set_pod_weight;
+use e2e::faults::status;
 use e2e::gitops::flux::Delivery;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
@@ -125,6 +126,7 @@ impl<'lab> World<'lab> {
     /// Runs kubectl until the API server has answered it, as a person would during a fault.
     pub(super) fn kubectl(&self, line: &str) -> Result<()> {
         self.note(format_args!("kubectl {line}"));
+        status::changed(line);
         eventually(line, || self.lab.kubectl(&Vec::from_iter(line.split(' '))).map(drop))
     }
 
