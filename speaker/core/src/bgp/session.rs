@@ -30,6 +30,9 @@ const WAITS_FOR_BFD: Duration = Duration::from_secs(5);
 /// The time between Established and the start of BFD. FRR replaces its BFD session when BGP is first established, and
 /// resets BGP if the old one was already up.
 const BFD_DELAY: Duration = Duration::from_millis(200);
+/// The pause in a reset of a session with BFD. FRR needs a moment to delete a dynamic neighbor with its BFD session, and
+/// a neighbor that connects meanwhile can be left without BFD for good.
+const BFD_RESET_PAUSE: Duration = Duration::from_millis(500);
 
 /// The state of a session, as in RFC 4271 §8.2.2. Active does not occur, because the speaker does not listen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -440,7 +443,8 @@ impl Session {
     }
 
     fn reset_for_new_settings(&mut self, now: Instant) {
-        self.close(Some(Notification::new(message::CONFIGURATION_CHANGE)), Link::Idle { retry_at: now });
+        let retry_at = if self.config.bfd.is_some() { now + BFD_RESET_PAUSE } else { now };
+        self.close(Some(Notification::new(message::CONFIGURATION_CHANGE)), Link::Idle { retry_at });
         self.failures = 0;
         self.error = None;
     }

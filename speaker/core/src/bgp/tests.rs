@@ -464,6 +464,15 @@ fn only_settings_of_the_connection_reset_it() {
     assert_eq!((rig.closed_with(), rig.attempt()), (Some((6, 6)), Duration::ZERO));
 }
 
+#[test]
+fn reset_with_bfd_leaves_the_router_time_to_delete_its_neighbor() {
+    let old = PeerConfig { bfd: Some(Default::default()), ..config() };
+    let mut rig = Rig::established(old.clone(), plain(&[]));
+    let config = PeerConfig { password: Some(Password::new("secret")), ..old };
+    rig.session.handle_peer(Peer { stage: Default::default(), config, routes: plain(&[]) }, rig.now);
+    assert_eq!((rig.closed_with(), rig.attempt()), (Some((6, 6)), Duration::from_millis(500)));
+}
+
 /// The fixed settings of [`config`], as every release hashes them.
 const SETTINGS: &str = "64512 64500 192.0.2.1 179   90 false false   false ";
 
