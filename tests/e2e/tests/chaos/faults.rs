@@ -1,9 +1,9 @@
 //! Injects a fault, repairs it, and returns the outages that its row of docs/guarantees.md allows.
 
-use std::thread::sleep;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use e2e::faults::forwarding::ForwardingFault;
 use e2e::faults::{self, status};
 use e2e::platform::condition;
@@ -16,6 +16,8 @@ use crate::bgp::cluster::items;
 
 /// A dead node's addresses and routes move within this time.
 const FAILOVER: Duration = Duration::from_secs(2);
+/// BFD comes up within this time of a new session. FRR reports a session's age in whole seconds.
+const BFD_START: Duration = Duration::from_secs(4);
 /// A dead node's pods leave their Services within this time.
 const MARKING: Duration = Duration::from_secs(5);
 /// A node that does not forward is taken out within this time, even if it ran the operator's leader.
@@ -55,12 +57,26 @@ pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
 
 fn death(world: &World<'_>, node: &str, cause: fn(&World<'_>, &str) -> Result<()>) -> Result<Vec<Outage>> {
     let (is_paused, from) = (is_marking_paused(world, node), Timestamp::now());
-    cause(world, node)?;
+    let lacks_bfd = thread::scope(|scope| {
+        let session = scope.spawn(|| keeps_new_session(world, node));
+        cause(world, node)?;
+        session.join().map_err(|_| anyhow!("the look at the router panicked"))?
+    })?;
+    let rerouted = if lacks_bfd { Timestamp::now() + RECONNECT } else { from };
     let marked = if is_paused { Timestamp::now() } else { from } + MARKING;
     Ok(vec![
         Outage { from, to: from + FAILOVER, affects: |_| true, is_partial: false },
         Outage { from, to: marked, affects: |it| !it.is_local, is_partial: false },
+        Outage { from, to: rerouted, affects: |it| it.is_routed, is_partial: true },
     ])
+}
+
+/// Whether the router keeps the session of a node that dies now, and that session was too new to have BFD.
+fn keeps_new_session(world: &World<'_>, node: &str) -> Result<bool> {
+    sleep(FAILOVER);
+    let address = world.lab.node(node)?.host().ipv4().to_string();
+    let neighbor = lock(&world.router).as_ref().context("no router")?.daemon.neighbor(&address)?;
+    Ok(neighbor["bgpTimerUpMsec"].as_u64().is_some_and(|age| Duration::from_millis(age) <= FAILOVER + BFD_START))
 }
 
 /// The kubelet needs some seconds to prove an alarm false, so the pause starts late.
