@@ -2,7 +2,7 @@
 //! has no node.
 //!
 //! The outcome decides, and a cause only improves the message. Each protocol counts on its own, because clients behind a
-//! router get nothing from ARP. Only a withdrawal that the commit states outright passes: see [`outright`].
+//! router get nothing from ARP. Only a withdrawal that the commit states outright passes (module `outright`).
 
 use super::accept::without_holders;
 use super::{Evaluation, approval};
