@@ -113,7 +113,7 @@ debug-image: ## Build the lab, the demo and target/image/debug.tar, the unoptimi
 	@tests/e2e/tools/debug-image target/image/debug.tar $(IMAGE) target/debug/lbstack
 
 lab-programs:
-	@echo "The first run downloads Kubernetes, and compiles etcd, Flux and podinfo (Go) beside lbstack (Rust). That takes about 10 minutes"
+	@echo "The first run downloads Kubernetes, and compiles etcd, Flux and podinfo (Go) beside lbstack (Rust). That takes 10 to 20 minutes"
 	@echo "on two cores. Without micromamba, mamba or conda, it compiles Kubernetes too. Later runs start within seconds."
 	@$(MAKE) setup
 	@$(MAKE) --jobs=2 tools debug-image
