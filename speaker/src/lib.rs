@@ -39,6 +39,7 @@ use futures::future::LocalBoxFuture;
 use kube::{Api, Client};
 use runtime::health::{Health, Part, Readiness};
 use runtime::http::{BindError, Endpoints};
+use runtime::probe;
 use runtime::telemetry::Identity;
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
@@ -95,8 +96,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let mut tasks = JoinSet::new();
 
     // Probes are served until the process exits. A leaving speaker that failed them would look dead too early.
-    let probes = runtime::probe::listen(&args.probe_socket)?;
-    tasks.spawn(runtime::probe::serve(probes, health.clone(), CancellationToken::new()));
+    tasks.spawn(probe::serve(probe::listen(&args.probe_socket)?, health.clone(), CancellationToken::new()));
 
     // Inputs.
     let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
