@@ -42,11 +42,14 @@ pub(crate) struct Candidate<'a> {
     pub(crate) has_session: bool,
     /// Other checks already report a node that drains or is unhealthy.
     pub(crate) is_fit: bool,
+    /// Routers may prefer other nodes meanwhile; see [`crate::catch_up`].
+    pub(crate) is_in_hold_down: bool,
 }
 
 impl<'a> Candidate<'a> {
     pub(crate) fn new(node: &'a NodeName, interfaces: Vec<&'a InterfaceName>) -> Self {
-        Self { node, interfaces: Some(interfaces).filter(|it| !it.is_empty()), has_session: false, is_fit: true }
+        let interfaces = Some(interfaces).filter(|it| !it.is_empty());
+        Self { node, interfaces, has_session: false, is_fit: true, is_in_hold_down: false }
     }
 }
 
@@ -77,7 +80,8 @@ impl Coverage {
                 .filter(|(peer, families)| families.contains(&self.family) && bgp.clone().any(|it| it.is_for(peer)));
             let sessions = Vec::from_iter(sessions.map(|(peer, _)| peer));
             let has_session = !sessions.is_empty();
-            let is_unfit = members.get(name)?.availability == Availability::Draining
+            let availability = &members.get(name)?.availability;
+            let is_unfit = *availability == Availability::Draining
                 || !fitness::is_fit(node, record)
                 || (self.is_api_server && record.api_server_not_ready);
             let selectors = Vec::from_iter(layer2.iter().map(|it| &it.interfaces));
@@ -96,6 +100,7 @@ impl Coverage {
                 interfaces,
                 has_session,
                 is_fit: !is_unfit,
+                is_in_hold_down: *availability == Availability::HoldDown,
             })
         };
         live(input.view).filter_map(candidate).collect()

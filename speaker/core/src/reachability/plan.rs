@@ -117,7 +117,7 @@ impl<'a> Planner<'a> {
         let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
         let owner = owner.map(|elected| reported().map_or(elected, |it| it.node));
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
-        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), score(it))) else { return };
+        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), !it.is_in_hold_down, score(it))) else { return };
         let steady: Vec<_> = serving.clone().filter(is_steady).collect();
         self.add(holding, Role::Primary, primary, &steady);
         let taken_out = self.input.cluster.taken_out;

@@ -12,7 +12,7 @@ use crate::candidates::Cluster;
 use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
-    AddressRange, BgpAdvertisement, Configuration, EndpointConditions, Endpoints, Interface, KubeProxy,
+    AddressRange, Availability, BgpAdvertisement, Configuration, EndpointConditions, Endpoints, Interface, KubeProxy,
     L2Advertisement, Labels, Liveness, Member, MemberRecord, Node, NodeName, Pool, Port, Probing, Service, ServiceName,
     SpeakerEndpoint, TrafficPolicy, View,
 };
@@ -455,6 +455,15 @@ fn routed_address_is_probed_on_the_interface_of_the_session() {
     }
     world.run(25, |node, syn| open_if(syn.source.ip() < address(0), node));
     assert!(matches!(world.outcomes(0)[..], [(_, Outcome::NoAnswer)]), "{:?}", world.outcomes(0));
+}
+
+#[test]
+fn old_endpoints_of_a_node_in_hold_down_fail_no_routed_address() {
+    let mut world = World::new(3, 4).with_bgp();
+    let [(returned, Outcome::Answered)] = world.outcomes(0)[..] else { panic!("{:?}", world.outcomes(0)) };
+    world.view.members.get_mut(&name(returned)).unwrap().availability = Availability::HoldDown;
+    world.run(30, |node, syn| open_if(node != returned || syn.destination.ip() != address(0), node));
+    assert!(matches!(world.outcomes(0)[..], [(_, Outcome::Answered)]), "{:?}", world.outcomes(0));
 }
 
 #[test]
