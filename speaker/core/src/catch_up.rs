@@ -14,12 +14,14 @@ use crate::view::{Failures, SAME_OUTAGE};
 
 /// Kubernetes' client replaces a connection that has been silent for this long.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(45);
+/// An outage began about this long before the first failure: a watch gives up its connection, and then a new one.
+const UNNOTICED: Duration = Duration::from_secs(8);
 
 /// When the proxy has caught up, unless a watch fails again. A speaker that was `restored` from its state file has lost
 /// no connection, so it knows nothing about the proxy's.
 #[must_use]
 pub fn end(failures: Option<Failures>, restored: bool) -> Option<Instant> {
-    failures.filter(|_| !restored).map(|it| it.last + SAME_OUTAGE + it.duration().min(CLIENT_TIMEOUT))
+    failures.filter(|_| !restored).map(|it| it.last + SAME_OUTAGE + (UNNOTICED + it.duration()).min(CLIENT_TIMEOUT))
 }
 
 /// How far this node has returned to the other members.

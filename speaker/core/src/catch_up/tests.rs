@@ -18,7 +18,7 @@ fn wait_grows_with_the_outage_up_to_a_minute() {
         let last = first + Duration::from_secs(seconds);
         end(Some(Failures { first, last }), restored).map(|end| (end - last).as_secs())
     };
-    assert_eq!([0, 10, 3600].map(|seconds| wait(seconds, false)), [15, 25, 60].map(Some));
+    assert_eq!([0, 10, 3600].map(|seconds| wait(seconds, false)), [23, 33, 60].map(Some));
     assert_eq!(wait(10, true), None);
 }
 
