@@ -11,6 +11,9 @@ use serde_json::{Value, json};
 use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition};
 use crate::wait::until;
 
+/// A speaker that starts this long after the oldest one is no part of a cold start.
+pub const COLD_START: Duration = Duration::from_secs(31);
+
 /// The active configuration, as stored in its ConfigMap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ActiveConfiguration {
@@ -47,7 +50,7 @@ impl Platform<'_> {
     /// The speakers do not become ready.
     pub fn outlast_cold_start(&self) -> Result<()> {
         self.wait_speakers()?;
-        std::thread::sleep(Duration::from_secs(31));
+        std::thread::sleep(COLD_START);
         Ok(())
     }
 
