@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::{Stream, StreamExt, stream};
+use pauses::Backoff;
 use tokio::time::{self, Instant};
 
 /// The first delay.
@@ -18,34 +19,35 @@ pub fn after_errors<S, T, E>(stream: S, longest: Duration) -> impl Stream<Item =
 where
     S: Stream<Item = Result<T, E>>,
 {
-    let begin = (Box::pin(stream), Backoff { longest, next: INITIAL, failed: None }, None);
-    stream::unfold(begin, |(mut stream, mut backoff, pause)| async move {
+    let backoff = Backoff { first: INITIAL, longest };
+    let begin = (Box::pin(stream), Delays { backoff, next: backoff.first, failed: None }, None);
+    stream::unfold(begin, |(mut stream, mut delays, pause)| async move {
         if let Some(pause) = pause {
             time::sleep(pause).await;
         }
         let item = stream.next().await?;
-        let pause = item.is_err().then(|| backoff.next());
-        Some((item, (stream, backoff, pause)))
+        let pause = item.is_err().then(|| delays.next());
+        Some((item, (stream, delays, pause)))
     })
 }
 
 /// Doubling delays with ±10% jitter, so that nodes do not retry in lockstep.
 #[derive(Debug)]
-struct Backoff {
-    longest: Duration,
+struct Delays {
+    backoff: Backoff,
     next: Duration,
     failed: Option<Instant>,
 }
 
-impl Backoff {
+impl Delays {
     /// Records a failure and returns the delay.
     fn next(&mut self) -> Duration {
         let now = Instant::now();
         if self.failed.replace(now).is_none_or(|last| now.duration_since(last) > RESET_AFTER) {
-            self.next = INITIAL;
+            self.next = self.backoff.first;
         }
         let pause = self.next;
-        self.next = (pause * 2).min(self.longest);
+        self.next = self.backoff.after(pause);
         pause.mul_f64(rand::random_range(0.9..1.1))
     }
 }

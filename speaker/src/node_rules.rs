@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crds::announcement::AnnouncementReason;
 use crds::speaker::Warning;
+use pauses::Throttle;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
@@ -41,10 +42,8 @@ mod owned_table;
 use batch::TableFamily;
 use owned_table::OwnedTable;
 
-/// After a computation, the task pauses for this many times its duration, so that thousands of new Services cost little.
-const THROTTLE: u32 = 29;
-/// The longest such pause.
-const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+/// After a computation, the task pauses for `factor` times its duration, so that thousands of new Services cost little.
+const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
 /// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
 const RETRY: Duration = Duration::from_secs(10);
 
@@ -162,7 +161,7 @@ impl Task {
         loop {
             let started = Instant::now();
             let evaluated = self.evaluate();
-            let pause = (started.elapsed() * THROTTLE).min(LONGEST_PAUSE);
+            let pause = THROTTLE.after(started.elapsed());
             let expiry = evaluated.as_ref().and_then(|_| self.lists.borrow().poll_timeout());
             if let Some((tables, mut warnings)) = evaluated {
                 self.apply(tables).await;

@@ -14,13 +14,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crds::configuration::TakenOut;
+use pauses::Backoff;
 
 use crate::address::status::forwarding::Forwarding;
 
-/// Long enough for another speaker to take over the probes of a node, and to find a lasting fault again.
-const FIRST_PAUSE: Duration = Duration::from_secs(20);
-/// A pausing node fills a place that a failing one may need.
-const LONGEST_PAUSE: Duration = Duration::from_secs(320);
+/// The first pause is long enough for another speaker to take over the probes of a node, and to find a lasting fault
+/// again. The pause has a limit, because a pausing node fills a place that a failing one may need.
+const PAUSE: Backoff = Backoff { first: Duration::from_secs(20), longest: Duration::from_secs(320) };
 /// A node that has worked for this long starts with the first pause again.
 const MEMORY: Duration = Duration::from_secs(3600);
 /// One in this many nodes may be out, which limits what wrong blame can do.
@@ -60,7 +60,7 @@ impl Paths {
             } else {
                 State::Returned { forgotten_at: now + MEMORY }
             };
-            (node.clone(), Entry { state, pause: Duration::from_secs(*seconds).clamp(FIRST_PAUSE, LONGEST_PAUSE) })
+            (node.clone(), Entry { state, pause: Duration::from_secs(*seconds).clamp(PAUSE.first, PAUSE.longest) })
         });
         Self(entries.collect())
     }
@@ -88,7 +88,7 @@ impl Paths {
                 && has_substitute
                 && self.find_place(live, now)
             {
-                let pause = self.0.get(node).map_or(FIRST_PAUSE, |it| (it.pause * 2).min(LONGEST_PAUSE));
+                let pause = self.0.get(node).map_or(PAUSE.first, |it| PAUSE.after(it.pause));
                 self.0.insert(node.clone(), Entry { state: State::Failing, pause });
                 let seconds = pause.as_secs();
                 let message = format!(

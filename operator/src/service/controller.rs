@@ -26,15 +26,15 @@ use operator_core::address::allocator::driver::Driver;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
 use operator_core::cluster::Node;
+use pauses::Throttle;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After a scan of all Services, the next scan waits this many times as long. Allocations and the Lease need the CPU.
-const SCAN_THROTTLE: u32 = 9;
-const MAX_SCAN_PAUSE: Duration = Duration::from_secs(1);
+/// After a scan of all Services, the next scan waits `factor` times as long. Allocations and the Lease need the CPU.
+const SCAN_THROTTLE: Throttle = Throttle { factor: 9, longest: Duration::from_secs(1) };
 
 pub(super) struct Controller {
     links: Arc<Links>,
@@ -281,7 +281,7 @@ impl Controller {
 
     fn throttle_scans(&mut self, scan_start: Instant) {
         let now = Instant::now();
-        self.next_scan = now + (now.duration_since(scan_start) * SCAN_THROTTLE).min(MAX_SCAN_PAUSE);
+        self.next_scan = now + SCAN_THROTTLE.after(now.duration_since(scan_start));
     }
 
     /// Schedules a snapshot of the holdings. They are incomplete, and so not published, before the initial sync.

@@ -13,6 +13,7 @@ use kube::Api;
 use kube::api::{Patch, PatchParams};
 use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
+use pauses::Backoff;
 use runtime::telemetry::TRACED;
 use serde_json::Value;
 use std::sync::Arc;
@@ -24,8 +25,7 @@ use tracing::{Instrument as _, Span, info_span};
 
 /// Enough concurrent writes to hide the round trip, and few enough to leave the API server room for other clients.
 pub(super) const MAX_IN_FLIGHT: usize = 32;
-const MIN_BACKOFF: Duration = Duration::from_millis(200);
-const MAX_BACKOFF: Duration = Duration::from_secs(30);
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(30) };
 
 /// The result of a write.
 #[derive(Debug)]
@@ -123,8 +123,7 @@ async fn write_status(
     tracing::warn!(service = %key, %error, "cannot write the Service's status; retrying");
     // After HTTP 429 the fence delays all writes together.
     if !matches!(&error, WriteError::Api(kube::Error::Api(status)) if status.code == 429) {
-        let backoff = MIN_BACKOFF.saturating_mul(1 << failures.min(10)).min(MAX_BACKOFF);
-        context.shutdown.run_until_cancelled(sleep(backoff)).await;
+        context.shutdown.run_until_cancelled(sleep(BACKOFF.nth(failures))).await;
     }
     (key, Outcome::Failed)
 }

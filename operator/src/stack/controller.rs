@@ -33,6 +33,7 @@ use operator_core::stack::status::kstatus::Cause;
 use operator_core::stack::status::observed::ApplyResults;
 use operator_core::stack::status::report::Now;
 use operator_core::stack::status::update::ConditionUpdate;
+use pauses::Backoff;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -43,8 +44,7 @@ mod configure;
 
 /// How long the metadata of the membership Secret, which is not watched, stays cached.
 const SECRET_GOOD_FOR: Duration = Duration::from_secs(600);
-const FIRST_RETRY: Duration = Duration::from_millis(250);
-const LAST_RETRY: Duration = Duration::from_secs(30);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(250), longest: Duration::from_secs(30) };
 
 pub(crate) struct Controller {
     context: Context,
@@ -288,12 +288,12 @@ impl Controller {
         metrics.reconciles.inc();
         // An admission policy may change without any watch event.
         let is_refused = applied.errors.iter().any(|error| error.reason == Reason::ChildRefused);
-        wake.at(is_refused.then(|| now + LAST_RETRY));
+        wake.at(is_refused.then(|| now + RETRY.longest));
         match failure {
             None => self.failures = 0,
             Some(failure) => {
                 metrics.reconcile_errors.inc();
-                let wait = FIRST_RETRY.saturating_mul(1 << self.failures.min(8)).min(LAST_RETRY);
+                let wait = RETRY.nth(self.failures);
                 self.failures += 1;
                 tracing::info!(failure, wait_ms = wait.as_millis(), "reconcile failed; retrying");
                 wake.at(now + wait);

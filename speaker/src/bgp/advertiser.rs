@@ -11,6 +11,7 @@ use std::time::Duration;
 use crds::configuration::Turns;
 use crds::speaker::SessionState;
 use crds::stack::Rollout;
+use pauses::Throttle;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
@@ -38,11 +39,9 @@ pub(crate) use passwords::PasswordGate;
 pub(crate) use report::{Report, Reports};
 pub(crate) use shutdown::Shutdown;
 
-/// After a computation, the task pauses for this many times its duration. That bounds its share of a processor while
+/// After a computation, the task pauses for `factor` times its duration. That bounds its share of a processor while
 /// thousands of Services change, and does not delay a single change.
-const THROTTLE: u32 = 9;
-/// The longest such pause.
-const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+const THROTTLE: Throttle = Throttle { factor: 9, longest: Duration::from_millis(250) };
 
 /// The channels that the advertiser reads.
 pub(crate) struct Inputs {
@@ -96,7 +95,7 @@ impl Advertiser {
         loop {
             let started = Instant::now();
             self.reconcile(started);
-            time::sleep((started.elapsed() * THROTTLE).min(LONGEST_PAUSE)).await;
+            time::sleep(THROTTLE.after(started.elapsed())).await;
             let inputs = &mut self.inputs;
             tokio::select! {
                 changed = inputs.assessments.changed() => if changed.is_err() { return },

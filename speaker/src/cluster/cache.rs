@@ -16,6 +16,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use api_client::error::chain;
+use pauses::Throttle;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::routes::Established;
 use speaker_core::view::{
@@ -32,10 +33,8 @@ use crate::cluster::snapshot::{
 
 /// The minimum time between two writes.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
-/// The maximum pause after a write, however long the write took.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
-/// After a write, the task pauses for this many times its duration.
-const THROTTLE: u32 = 100;
+/// After a write, the task pauses for `factor` times its duration.
+const THROTTLE: Throttle = Throttle { factor: 100, longest: Duration::from_secs(10) };
 /// An unchanged snapshot is written again at this interval, so that it does not expire while it is still correct.
 const REFRESH: Duration = Duration::from_secs(60 * 60);
 /// After this long without a watch failure, the snapshot counts as current.
@@ -162,7 +161,7 @@ pub(crate) async fn run(directory: PathBuf, node: NodeName, mut snapshots: watch
             let (directory, node) = (directory.clone(), node.clone());
             let writing = task::spawn_blocking(move || write(&directory, &node, &snapshot));
             let Ok(result) = writing.await else { return };
-            let pause = (started.elapsed() * THROTTLE).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+            let pause = THROTTLE.after(started.elapsed()).max(SHORTEST_PAUSE);
             if let Err(error) = &result
                 && !failing
             {

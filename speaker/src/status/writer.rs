@@ -13,6 +13,7 @@ use crds::speaker::SpeakerStatus;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ObjectMeta, Patch, PatchParams};
 use kube::{Api, Resource};
+use pauses::Backoff;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
 use runtime::deadline::sleep_until;
@@ -38,10 +39,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const REPORTER_REPEATS: (Duration, u32) = (Duration::from_millis(500), 5);
 /// The same on all but the first three speakers, which are a majority of a small cluster. etcd has a new leader by then.
 const OTHER_REPEATS: (Duration, u32) = (Duration::from_secs(2), 1);
-/// Wait after a failure, doubled up to [`LONGEST_WAIT`].
-const SHORTEST_WAIT: Duration = Duration::from_millis(500);
-/// Longest wait after a failure.
-const LONGEST_WAIT: Duration = Duration::from_secs(8);
+/// The wait after a failure.
+const RETRY: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(8) };
 
 /// Counts status writes.
 #[derive(Debug, Clone, Default)]
@@ -116,7 +115,7 @@ impl Writer {
 
     /// Writes for as long as the process runs.
     pub(crate) async fn run(mut self, mut decisions: watch::Receiver<Arc<Decision>>, mut reports: Reports) {
-        let mut wait = SHORTEST_WAIT;
+        let mut wait = RETRY.first;
         let mut failing = false;
         loop {
             let decision = Arc::clone(&decisions.borrow_and_update());
@@ -125,7 +124,7 @@ impl Writer {
                 Ok(due) => {
                     if failing && due.is_none() {
                         tracing::info!("status writes succeed again");
-                        (wait, failing) = (SHORTEST_WAIT, false);
+                        (wait, failing) = (RETRY.first, false);
                     }
                     tokio::select! {
                         Ok(()) = decisions.changed() => {}
@@ -144,7 +143,7 @@ impl Writer {
                     failing = true;
                     self.known = None;
                     time::sleep(wait).await;
-                    wait = (wait * 2).min(LONGEST_WAIT);
+                    wait = RETRY.after(wait);
                 }
             }
         }

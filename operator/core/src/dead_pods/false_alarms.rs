@@ -1,13 +1,13 @@
 //! Follows marked pods until their kubelet restores `Ready`, and pauses marking on a node that was not dead.
 
 use super::view::{Cluster, Pod, PodRef};
+use pauses::Backoff;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// The pause after a node's first false alarm. It doubles with each further one.
-const FIRST_PAUSE: Duration = Duration::from_mins(1);
-/// The longest pause. A node that has had no false alarm for this long after its pause starts again from the first.
-const LONGEST_PAUSE: Duration = Duration::from_hours(1);
+/// A node that has had no false alarm for `longest` after its pause starts again from the first.
+const PAUSE: Backoff = Backoff { first: Duration::from_mins(1), longest: Duration::from_hours(1) };
 
 #[derive(Debug, Default)]
 pub(super) struct FalseAlarms {
@@ -86,10 +86,10 @@ impl FalseAlarms {
     pub(super) fn evaluate(&mut self, id: &PodRef, current: Option<&Pod>, now: Instant) -> Option<Pod> {
         let Marked { pod, is_own, .. } = self.marked.remove(id)?;
         current.filter(|current| current.uid == pod.uid && current.containers == pod.containers)?;
-        self.pauses.retain(|_, pause| now < pause.until + LONGEST_PAUSE);
+        self.pauses.retain(|_, pause| now < pause.until + PAUSE.longest);
         // The pods of one node are restored together, and are one false alarm for the pause.
         if !self.is_paused(&pod.node, now) {
-            let length = self.pauses.get(&pod.node).map_or(FIRST_PAUSE, |last| LONGEST_PAUSE.min(last.length * 2));
+            let length = self.pauses.get(&pod.node).map_or(PAUSE.first, |last| PAUSE.after(last.length));
             self.pauses.insert(pod.node.clone(), Pause { length, until: now + length });
         }
         is_own.then_some(pod)

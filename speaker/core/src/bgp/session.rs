@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
+use pauses::Backoff;
+
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
 use super::fingerprint::Fingerprint;
@@ -16,8 +18,7 @@ use crate::bfd::NotUp;
 use crate::jitter::Jitter;
 
 /// The wait after the first failure. It doubles with each further one.
-const MIN_RETRY: Duration = Duration::from_secs(1);
-const MAX_RETRY: Duration = Duration::from_secs(30);
+const RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 /// The longest wait while another speaker on this node holds the session. The node has no routes between that speaker's
 /// exit and the next attempt.
 const HELD_RETRY: Duration = Duration::from_secs(2);
@@ -427,7 +428,7 @@ impl Session {
         {
             self.failures = 0;
         }
-        let back_off = MIN_RETRY.saturating_mul(2_u32.saturating_pow(self.failures)).min(MAX_RETRY);
+        let back_off = RETRY.nth(self.failures);
         // A router needs a moment after the other speaker's exit, which must not cost a whole `connectTime`.
         let connect_time = self.config.connect_time.filter(|_| self.error != Some(Error::HeldLocally));
         let wait = connect_time.unwrap_or_else(|| self.jitter.shorten(back_off));

@@ -15,6 +15,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pauses::Throttle;
+
 use super::availability::{ApiServerChange, AvailabilityTracker};
 use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, unserved};
 use super::ownership::{Change, Election, Ownership};
@@ -38,11 +40,9 @@ pub use takeover_cause::TakeoverCause;
 
 /// The longest allowed interval between calls of [`Announcer::handle_timeout`]. Slow timers are checked only then.
 pub const TICK: Duration = Duration::from_secs(1);
-/// After an election, the next one waits for this many times its cost. While thousands of Services get addresses there
+/// After an election, the next one waits for `factor` times its cost. While thousands of Services get addresses there
 /// is always a change, and elections should take a thirtieth of a CPU, not a third.
-const THROTTLE_FACTOR: u32 = 29;
-/// The upper limit of that wait.
-const MAX_THROTTLE: Duration = Duration::from_millis(250);
+const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
 /// How long responder events are batched before an election. A burst of new addresses finishes probing together, and a
 /// returning node makes this one yield thousands at once. The delay is safe because the responder has already acted.
 const EVENT_BATCH: Duration = Duration::from_millis(10);
@@ -215,7 +215,7 @@ impl Announcer {
 
     /// Takes the time that the last observation cost, and throttles the next election accordingly.
     pub fn handle_cost(&mut self, cost: Duration, now: Instant) {
-        self.throttled_until = now + (cost * THROTTLE_FACTOR).min(MAX_THROTTLE);
+        self.throttled_until = now + THROTTLE.after(cost);
     }
 
     /// Takes an event from the responder of an interface.

@@ -1,14 +1,16 @@
 //! The time that a returning node waits before it takes addresses again.
 //!
-//! The first return waits [`SHORTEST`], and each further one twice as long, up to [`LONGEST`]. Each [`QUIET`] period
+//! The first return waits [`SHORTEST`], and each further one twice as long, up to ten minutes. Each [`QUIET`] period
 //! halves the wait. A node that flaps faster than its hold-down ends therefore never takes an address.
 
 use std::time::{Duration, Instant};
 
+use pauses::Backoff;
+
 /// The hold-down after the first return.
 pub const SHORTEST: Duration = Duration::from_secs(10);
-/// The longest hold-down.
-pub const LONGEST: Duration = Duration::from_secs(600);
+/// The hold-downs of a node that keeps returning.
+const WAIT: Backoff = Backoff { first: SHORTEST, longest: Duration::from_secs(600) };
 /// The time without a return that halves the next hold-down.
 pub const QUIET: Duration = Duration::from_secs(3600);
 
@@ -29,7 +31,7 @@ impl HoldDown {
     /// Starts a hold-down.
     pub fn returned(&mut self, now: Instant) {
         let before = self.last.map_or(Duration::ZERO, |last| last.remembered(now));
-        let wait = if before < SHORTEST { SHORTEST } else { (before * 2).min(LONGEST) };
+        let wait = if before < SHORTEST { SHORTEST } else { WAIT.after(before) };
         self.last = Some(Return { at: now, wait, until: now + wait });
     }
 

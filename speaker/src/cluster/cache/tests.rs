@@ -102,7 +102,7 @@ async fn changes_are_written_one_after_the_other_and_the_last_one_is_not_lost() 
     snapshots.send_replace(Some(Arc::new(full())));
     time::sleep(SHORTEST_PAUSE / 4).await;
     assert_eq!(services(), Some(0), "not yet");
-    time::sleep(LONGEST_PAUSE).await;
+    time::sleep(THROTTLE.longest).await;
     assert_eq!(services(), Some(full().services.len()));
 }
 
@@ -112,7 +112,7 @@ async fn restored_snapshot_is_not_written_again() {
     let (snapshots, seen) = watch::channel(None);
     tokio::spawn(run(directory.0.clone(), "a".into(), seen));
     snapshots.send_replace(Some(Arc::new(Snapshot { restored: true, ..full() })));
-    time::sleep(LONGEST_PAUSE).await;
+    time::sleep(THROTTLE.longest).await;
     assert!(read(&directory.0, &"a".into(), SystemTime::now()).is_none());
 }
 

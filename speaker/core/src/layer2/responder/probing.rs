@@ -17,6 +17,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pauses::Backoff;
+
 use crate::mac::Mac;
 
 /// Initial backoff of the speaker with the lower MAC address.
@@ -26,6 +28,7 @@ pub(super) const HIGHER_MAC_BACKOFF: Duration = Duration::from_millis(450);
 /// The longest wait between a reply and the next probe. Together with [`PROBE_WINDOW`] it is shorter than
 /// `HAND_OVER_LIMIT`, so this node takes over before the old owner stops answering.
 pub(super) const MAX_BACKOFF: Duration = Duration::from_millis(800);
+const BACKOFF: Backoff = Backoff { first: HIGHER_MAC_BACKOFF, longest: MAX_BACKOFF };
 /// How long probes must go without a reply. A reply on a local segment takes less than 1% of this.
 const PROBE_WINDOW: Duration = Duration::from_millis(180);
 /// Probes per window.
@@ -79,7 +82,7 @@ impl Probing {
     /// Starts probing a new address. The first probe is due immediately; the backoff applies only after a restart or a
     /// reply.
     pub(super) fn new() -> Self {
-        Self { origin: Origin::New { user: None }, backoff: HIGHER_MAC_BACKOFF, sent: 0, required: PROBES }
+        Self { origin: Origin::New { user: None }, backoff: BACKOFF.first, sent: 0, required: PROBES }
     }
 
     /// Starts probing an address that a member may have taken during a stall. The first probe is due immediately.
@@ -101,7 +104,7 @@ impl Probing {
     /// frames may be the two forms of one announcement, from a member that is about to be declared dead.
     pub(super) fn handle_reply(&mut self) {
         if self.sent > 0 {
-            self.backoff = MAX_BACKOFF.min(self.backoff * 2);
+            self.backoff = BACKOFF.after(self.backoff);
         }
         (self.sent, self.required) = (0, PROBES_AFTER_REPLY);
     }

@@ -16,6 +16,8 @@
 
 use std::time::{Duration, Instant};
 
+use pauses::Backoff;
+
 use super::table::{Member, Table};
 use super::wire::{BUCKETS, DIGEST_STAMPS, Digest, Entry, Stamp, SyncPacket};
 use crate::hash;
@@ -42,29 +44,29 @@ pub(super) struct Reply {
 pub(super) struct Schedule {
     pub(super) next: Instant,
     wait: Duration,
-    longest: Duration,
+    backoff: Backoff,
 }
 
 impl Schedule {
     pub(super) fn new(longest: Duration, now: Instant) -> Self {
-        Self { next: now + longest, wait: longest, longest }
+        Self { next: now + longest, wait: longest, backoff: Backoff { first: FAST_INTERVAL, longest } }
     }
 
     /// Schedules the round after this one. `jitter` is in `0.0..1.0`.
     pub(super) fn begun(&mut self, jitter: f64, now: Instant) {
         self.next = now + self.wait.mul_f64(0.75 + jitter / 2.0);
-        self.wait = self.longest.min(self.wait * 2);
+        self.wait = self.backoff.after(self.wait);
     }
 
     /// Whether the interval is still below the configured one.
     pub(super) fn is_fast(&self) -> bool {
-        self.wait < self.longest
+        self.wait < self.backoff.longest
     }
 
     /// Restarts from the shortest interval.
     pub(super) fn speed_up(&mut self, now: Instant) {
-        self.wait = FAST_INTERVAL;
-        self.next = self.next.min(now + FAST_INTERVAL);
+        self.wait = self.backoff.first;
+        self.next = self.next.min(now + self.wait);
     }
 
     /// Speeds up if `count` missing entries are many.
