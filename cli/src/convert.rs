@@ -124,7 +124,7 @@ fn products(objects: &[Object], notes: &Notes) -> Draft {
         }
     }
     let workloads = objects.iter().filter(|object| !object.is("", "Pod"));
-    workloads.filter_map(placement::speaker_pod).for_each(|pod| placement::warn_of_control_plane(&pod));
+    workloads.filter_map(from_cluster::speaker_pod).for_each(|pod| placement::warn_of_control_plane(&pod));
     draft
 }
 

@@ -4,8 +4,8 @@ use gitops::yaml::Document;
 use serde_json::Value;
 
 use super::notes::Notes;
-use super::source::Object;
-use super::{cilium, kube_vip, metallb, openelb, placement, purelb, workload};
+use super::source::{Field, Object};
+use super::{cilium, kube_vip, metallb, openelb, purelb, workload};
 use crate::cluster::connection::Cluster;
 use crate::cluster::platform::{Platform, Product, Reason, Usage, is_kube_vip, is_metallb_speaker};
 
@@ -83,8 +83,15 @@ fn newest(
 pub(super) fn is_input(object: &Object) -> bool {
     is_configuration(object)
         || cilium::is_config_map(object)
-        || placement::speaker_pod(object).is_some()
+        || speaker_pod(object).is_some()
         || workload::find(object, cilium::is_agent).is_some()
+}
+
+/// The pod spec of a workload that announces addresses. Cilium's agent also runs where Cilium announces nothing, so it
+/// does not count.
+pub(super) fn speaker_pod(object: &Object) -> Option<Field<'_>> {
+    let all = [is_metallb_speaker, is_kube_vip, openelb::is_speaker, purelb::is_agent];
+    all.into_iter().find_map(|is| workload::find(object, is)).map(|(pod, _)| pod)
 }
 
 /// Whether the object configures one of the products.

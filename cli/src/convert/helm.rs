@@ -10,9 +10,8 @@ use gitops::{Object as Entry, helm};
 use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 
-use super::notes::Notes;
+use super::notes::{FROM_CLUSTER, Notes};
 use super::source::{Field, Object, of_kind};
-use super::unused::FROM_CLUSTER;
 use crate::repository::desired::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";

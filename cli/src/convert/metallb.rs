@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 pub(super) use self::install::is_setting;
 use super::draft::{Draft, Protocol};
+use super::notes::FROM_CLUSTER;
 use super::selector;
 use super::source::{Field, Object, of_kind};
-use super::unused::FROM_CLUSTER;
 
 pub(super) const GROUP: &str = "metallb.io";
 pub(super) const FRR_GROUP: &str = "frrk8s.metallb.io";

@@ -11,6 +11,8 @@ use serde_json::Value;
 
 use crate::output::list;
 
+pub(super) const FROM_CLUSTER: &str = "run `lbstack convert --from-cluster`, which reads what is installed";
+
 /// Longer values are cut in messages.
 const LONGEST_VALUE: usize = 160;
 const HIDDEN: &str = "(hidden)";

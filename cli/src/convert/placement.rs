@@ -3,16 +3,7 @@
 use crds::names::label::CONTROL_PLANE;
 use gitops::yaml::field::items;
 
-use super::source::{Field, Object};
-use super::workload;
-use crate::cluster::platform::{is_kube_vip, is_metallb_speaker};
-
-/// The pod spec of a workload that announces addresses. Cilium's agent also runs where Cilium announces nothing, so it
-/// does not count.
-pub(super) fn speaker_pod(object: &Object) -> Option<Field<'_>> {
-    let all = [is_metallb_speaker, is_kube_vip, super::openelb::is_speaker, super::purelb::is_agent];
-    all.into_iter().find_map(|is| workload::find(object, is)).map(|(pod, _)| pod)
-}
+use super::source::Field;
 
 /// Warns about the placement in a pod spec, or in a chart's values, for a product whose placement is not carried over.
 pub(super) fn warn_of_selectors(pod: &Field<'_>) {

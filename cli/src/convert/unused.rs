@@ -11,12 +11,11 @@ use std::path::{Path, PathBuf};
 use gitops::tree::{Tree, absolute, name_of};
 use gitops::yaml::{self, Document};
 
-use super::notes::Notes;
+use super::notes::{FROM_CLUSTER, Notes};
 use super::source::Object;
-use super::{cilium, from_cluster, placement};
+use super::{cilium, from_cluster};
 use crate::output::quote;
 
-pub(super) const FROM_CLUSTER: &str = "run `lbstack convert --from-cluster`, which reads what is installed";
 const LEFT_OUT: &str = "seems to have settings of the old load balancer, which are left out";
 
 /// A larger file is generated.
@@ -66,7 +65,7 @@ impl Candidates {
         let documents = objects.iter().map(|object| &object.document).chain(&self.unapplied);
         let documents = documents.filter(|it| !it.kind().is_empty() && !is_kustomization(it) && signs::in_object(it));
         // Without a DaemonSet in the input, the patches are for one in a remote base or a chart.
-        let has_target = objects.iter().any(|object| placement::speaker_pod(object).is_some());
+        let has_target = objects.iter().any(|object| from_cluster::speaker_pod(object).is_some());
         let patches = self.patches.iter().filter(|_| !has_target);
         for document in documents.filter(|it| !notes.was_used(it)).chain(patches) {
             Object::new(document.clone(), notes).warn(&format!("{LEFT_OUT}; {FROM_CLUSTER}"));

@@ -180,7 +180,7 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
             mac,
             mtu: mtu(message),
             can_answer: can_answer(message),
-            is_bond_port: details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Bond)),
+            is_bond_port: vrf::details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Bond)),
             vrf: vrf::of(message, &links).and_then(name_of).cloned(),
             carrier: message.header.flags.contains(LinkFlags::LowerUp),
             subnets: addresses.iter().map(IpNet::trunc).collect(),
@@ -349,12 +349,7 @@ fn can_answer(message: &LinkMessage) -> bool {
 /// Whether the interface is a port of a bond, team or bridge. An interface in a VRF is not: it answers for itself.
 fn is_port(message: &LinkMessage) -> bool {
     let has_master = message.attributes.iter().any(|it| matches!(it, LinkAttribute::Controller(1..)));
-    has_master && !details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Vrf))
-}
-
-/// The attributes that depend on the kind of the interface or of its master.
-pub(super) fn details(message: &LinkMessage) -> impl Iterator<Item = &LinkInfo> {
-    message.attributes.iter().flat_map(|it| if let LinkAttribute::LinkInfo(all) = it { all.as_slice() } else { &[] })
+    has_master && !vrf::details(message).any(|it| *it == LinkInfo::PortKind(InfoPortKind::Vrf))
 }
 
 /// The address that determines the subnet. On a point-to-point link it is the remote end, and elsewhere the local one.

@@ -36,9 +36,14 @@ pub(crate) fn is_orphaned(socket: &UdpSocket) -> bool {
     SockRef::from(socket).device().is_err_and(|error| error.raw_os_error() == Some(libc::ENODEV))
 }
 
+/// The attributes that depend on the kind of the interface or of its master.
+pub(super) fn details(message: &LinkMessage) -> impl Iterator<Item = &LinkInfo> {
+    message.attributes.iter().flat_map(|it| if let LinkAttribute::LinkInfo(all) = it { all.as_slice() } else { &[] })
+}
+
 /// The routing table of a VRF device; `None` for any other device.
 pub(crate) fn table(device: &LinkMessage) -> Option<u32> {
-    super::links::details(device).find_map(|detail| {
+    details(device).find_map(|detail| {
         let LinkInfo::Data(InfoData::Vrf(all)) = detail else { return None };
         all.iter().find_map(|it| if let InfoVrf::TableId(table) = it { Some(*table) } else { None })
     })
