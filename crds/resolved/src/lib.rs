@@ -14,6 +14,7 @@ mod bfd_profile;
 mod family;
 mod interface_selector;
 mod password;
+pub mod paths;
 mod peer;
 mod pool;
 mod selector;
