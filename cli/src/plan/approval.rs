@@ -53,7 +53,7 @@ pub(super) fn add_hold(
 
 /// The guard holds back only the configuration, so it meets the Services as the commit leaves them.
 fn hold(simulation: &Simulation, [before, after]: [&Decision; 2], nodes: &[Node]) -> Option<Hold> {
-    let mut holdings = Holdings::default();
+    let mut holdings = Holdings { node_addresses: before.node_addresses.clone(), ..Holdings::default() };
     for (key, former) in before.services.iter().filter(|(_, outcome)| is_served(outcome)) {
         let Some(facts) = simulation.service(key) else { continue };
         holdings.describe(facts);
@@ -68,7 +68,7 @@ fn hold(simulation: &Simulation, [before, after]: [&Decision; 2], nodes: &[Node]
         old.iter_mut().chain(&mut new).for_each(|nodes| nodes.retain(|node| !idle.contains(&node.name)));
     }
     let nodes = old.as_deref().zip(new.as_deref()).map(Into::into);
-    let cluster = Surroundings { holdings: &holdings, nodes, is_held: false };
+    let cluster = Surroundings { holdings: &holdings, nodes };
     guard::check(&after.evaluation, content_of(before), cluster)
 }
 

@@ -91,3 +91,32 @@ fn hold_of_the_guard_is_predicted_with_its_id() {
     }
     assert_eq!(approval("l2Advertisements: [{name: lan}]"), Value::Null);
 }
+
+#[test]
+fn loss_of_one_subnet_or_router_of_two_is_shown_and_held() {
+    let live = service("a", "")
+        + "status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}\n\
+           ---\napiVersion: v1\nkind: Node\nmetadata: {name: one}\n\
+           ---\napiVersion: lbstack.dev/v1alpha1\nkind: Speaker\nmetadata: {name: one}\nspec: {nodeName: one}\n\
+           status: {member: {rule: 1, interfaces: [\
+           {name: eth0, mac: '02:00:00:00:00:01', carrier: true, defaultRoute: true, subnets: [198.51.100.0/24]}, \
+           {name: eth1, mac: '02:00:00:00:00:02', carrier: true, subnets: [192.0.2.0/24]}]}}\n";
+    let one = "l2Advertisements: [{name: lan, interfaces: [eth0, eth1]}]";
+    let two = "l2Advertisements: [{name: first, interfaces: [eth0]}, {name: second, interfaces: [eth1]}]";
+    let routed = "bgpAdvertisements: [{name: first, peers: [a]}, {name: second, peers: [b]}], bgpPeers: [\
+                  {name: a, myASN: 1, peerASN: 2, peerAddress: 198.51.100.1}, \
+                  {name: b, myASN: 1, peerASN: 2, peerAddress: 198.51.100.2}]";
+    let mistyped = |old: &str| old.replace("second", "second, serviceSelectors: [{matchLabels: {tier: pubilc}}]");
+    let subnet = ["layer 2 on subnet 192.0.2.0/24", "from subnet 192.0.2.0/24"];
+    for (old, new, [way, place], cause) in [
+        (one, one.replace("eth1", "eht1"), subnet, "the nearest match is eth1"),
+        (two, mistyped(two), subnet, "tier=pubilc"),
+        (routed, mistyped(routed), ["peer b", "from router 198.51.100.2"], "tier=pubilc"),
+    ] {
+        let guarded = |more: &str| stack(&format!("rollout: Guarded, {}, {more}", pool(1, 9)));
+        let checkout = Checkout::with(&[("stack.yaml", &guarded(old)), ("live.txt", &live)]);
+        checkout.write("stack.yaml", &guarded(&new));
+        assert_eq!(checkout.plan("--services live.txt"), format!("3: withdraw 192.0.2.1 {way}"));
+        checkout.run("plan --services live.txt").expect(3, &[place, cause, "`approved: change-"]);
+    }
+}

@@ -1,10 +1,11 @@
 //! Which nodes announce which addresses, on layer 2 or to which peers, as far as the configuration decides it.
 //!
-//! An advertisement gives the addresses of its pools one [`Path`] on layer 2, or one to each peer that it reaches. Every
-//! prediction starts from these paths: `lbstack plan` and `why`, the approval guard, and the stack's count of sessions.
+//! An advertisement gives the addresses of its pools one [`Path`] on layer 2, or one to each peer that it reaches.
+//! [`resolved::paths`] decides which nodes use them, for the speakers and for `lbstack plan`, `why` and the guard.
 //! The speaker adds endpoints and health at run time. A property test in its crate checks that it otherwise agrees.
 //!
-//! - [`Announcers`] applies the paths to the Nodes and Services of a cluster.
+//! - [`Announcers`] applies that rule to the Nodes and Services of a cluster.
+//! - [`Comparison`] finds the subnets and routers that a change takes away in that cluster.
 //! - [`compare`] finds what a change can take away in any cluster.
 
 use std::fmt;
@@ -19,7 +20,7 @@ use resolved::{ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolInde
 mod announcers;
 pub mod compare;
 
-pub use announcers::{Announcers, Node, NodeState};
+pub use announcers::{Announcement, Announcers, Comparison, Holders, Loss, Node, NodeState, SpeakerNodes};
 
 /// The pools, advertisements and peers of a configuration. It leaves out what this release cannot resolve.
 #[derive(Debug)]
@@ -141,15 +142,8 @@ impl<'a> Reach<'a> {
         self.of_protocol(other.protocol()).find(|it| it.name == other.name)
     }
 
-    /// The advertisements that select an address, which Services with these labels hold.
-    #[must_use]
-    pub fn advertisements(&self, address: IpAddr, holders: &[Labels]) -> Vec<&Advertisement<'a>> {
-        let Some(pool) = self.index.position(address).map(|position| &self.pools[position]) else { return Vec::new() };
-        self.advertisements.iter().filter(|it| resolved::covers((&it.pools, &it.services), pool, holders)).collect()
-    }
-
     /// The paths that an advertisement gives to the addresses of one family.
-    pub fn paths<'r>(
+    pub(crate) fn paths<'r>(
         &'r self,
         advertisement: &'r Advertisement<'a>,
         family: Family,
@@ -191,6 +185,13 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
 impl<'a> Advertisement<'a> {
     pub(crate) fn has_pool(&self, name: &str) -> bool {
         self.pools.iter().any(|pool| pool.as_str() == name)
+    }
+
+    const fn interfaces(&self) -> &InterfaceSelector {
+        match &self.medium {
+            Medium::Layer2 { interfaces } => interfaces,
+            Medium::Bgp { .. } => InterfaceSelector::ANY,
+        }
     }
 
     /// Its `peers`.
@@ -237,10 +238,7 @@ impl<'r, 'a> Path<'r, 'a> {
 
     /// The interfaces to which the path is limited.
     const fn interfaces(self) -> &'r InterfaceSelector {
-        match &self.advertisement.medium {
-            Medium::Layer2 { interfaces } => interfaces,
-            Medium::Bgp { .. } => InterfaceSelector::ANY,
-        }
+        self.advertisement.interfaces()
     }
 }
 

@@ -13,8 +13,8 @@ use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::registry::blocked::configured;
 use operator_core::address::status::allocation::Risk;
-use operator_core::reach::{self, Reach};
-use resolved::{Family, Labels};
+use operator_core::reach::{self, Announcers, Reach, SpeakerNodes, Way};
+use resolved::Labels;
 
 use super::chain::{BGP_ADVERTISEMENT, Chain, Facts, L2_ADVERTISEMENT, Link, POOL, Rule, State, Target};
 use super::{nodes, warnings};
@@ -116,8 +116,13 @@ fn announcement(
         return works.then_some(Protocol::Layer2).into_iter().collect();
     }
     let labels = |holder: &&ServiceView| Labels::from_iter(holder.metadata.labels.clone().unwrap_or_default());
-    let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(labels)));
-    let (layer2, bgp): (Vec<_>, Vec<_>) = advertisements.into_iter().partition(|it| it.protocol() == Protocol::Layer2);
+    let keys = Vec::from_iter(holders.iter().map(|holder| holder.key()));
+    // The speakers' reports say which nodes announce, so the paths are those of any node.
+    let any_node = SpeakerNodes::new(&reach, None);
+    let found =
+        Announcers::new(&any_node).announcement(address, &Vec::from_iter(keys.iter().zip(holders.iter().map(labels))));
+    let (layer2, bgp): (Vec<_>, Vec<_>) =
+        found.advertisements.iter().copied().partition(|it| it.protocol() == Protocol::Layer2);
     if layer2.is_empty() && bgp.is_empty() {
         links.push(no_advertisement(pool));
     }
@@ -129,8 +134,8 @@ fn announcement(
     if !bgp.is_empty() {
         links.extend(bgp.iter().map(|it| advertisement_link(Protocol::Bgp, it.name, it.origin, it.implicit)));
         protocols.extend(nodes::add_nodes(facts, address, Protocol::Bgp, links).then_some(Protocol::Bgp));
-        let paths = bgp.iter().flat_map(|found| reach.paths(found, Family::of(address)));
-        peers.extend(paths.filter_map(|path| Some(path.peer?.accepted)));
+        peers
+            .extend(reach.peers().iter().filter(|it| found.ways.contains(&Way::Peer(it.name()))).map(|it| it.accepted));
         nodes::add_peers(facts, peers.iter().copied(), links);
     }
     warnings::add(facts, address, &Vec::from_iter(peers.iter().map(|peer| peer.name.as_str())), links);

@@ -11,7 +11,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Family, ServiceFacts, ServiceKey};
-use operator_core::reach::{Announcers, Reach};
+use operator_core::reach::{Announcers, Reach, SpeakerNodes};
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::input::manifests::Stack;
 
@@ -232,11 +232,12 @@ fn held(decision: &Decision) -> BTreeSet<(ServiceKey, IpAddr, String)> {
     let mut held = BTreeSet::new();
     let Some(configuration) = &decision.configuration else { return held };
     let reach = Reach::new(&configuration.content);
-    let mut announcers = Announcers::new(&reach, None);
+    let nodes = SpeakerNodes::new(&reach, None);
+    let announcers = Announcers::new(&nodes);
     for (key, outcome) in &decision.services {
         for address in &outcome.addresses {
-            let ways = announcers.ways(*address, &[(key, outcome.labels.clone().into_iter().collect())]);
-            let places = ways.iter().map(ToString::to_string).chain([STATUS.to_owned()]);
+            let found = announcers.announcement(*address, &[(key, outcome.labels.clone().into_iter().collect())]);
+            let places = found.ways.iter().map(ToString::to_string).chain([STATUS.to_owned()]);
             held.extend(places.map(|place| (key.clone(), *address, place)));
         }
     }

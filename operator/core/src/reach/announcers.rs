@@ -1,24 +1,32 @@
-//! Applies the paths of a configuration to the Nodes and Services of a cluster.
+//! Applies [`resolved::paths`] to a configuration, and to the Nodes and Services of a cluster.
 //!
 //! It assumes that the nodes are healthy and that the Services have endpoints on all of them.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::rc::Rc;
 
-use crds::configuration::Origin;
 use crds::names::label;
 use crds::speaker::{MemberInterface, Protocol};
 use crds::stack::SpeakersSpec;
 use ipnet::IpNet;
 use regex::RegexSet;
-use resolved::{Family, InterfaceSelector, Labels, SelectedBy, any_matches, select_interfaces};
+use resolved::paths::{self, Obstacle, PathFinder, Paths};
+use resolved::{ConfiguredPeer, InterfaceSelector, Labels, Pool, any_matches, reaches, select_interfaces};
 use serde_json::{Value, json};
 
-use super::{Path, Reach, Way};
+use super::{Advertisement, Path, Peer, Reach, Way};
 use crate::address::ServiceKey;
 use crate::cluster::{self, placement};
 
+mod losses;
 mod obstacles;
+
+pub use losses::{Comparison, Loss};
+
+/// The Services that hold an address, with their labels.
+pub type Holders<'k> = [(&'k ServiceKey, Labels)];
 
 /// A Node, with what its speaker reports.
 #[derive(Clone, Debug, Default)]
@@ -76,114 +84,199 @@ impl Node {
     }
 }
 
-/// The speakers of a cluster under one configuration.
+/// The nodes that run a speaker under one configuration, parsed for [`Announcers`].
 #[derive(Debug)]
-pub struct Announcers<'r, 'a> {
-    reach: &'r Reach<'a>,
-    /// `None` if the nodes are unknown.
-    speakers: Option<Vec<Speaker<'r>>>,
-    api_server: Option<ServiceKey>,
-    /// The positions in `speakers` that each path selects, by advertisement and way. Many addresses share a path.
-    selected: BTreeMap<(&'a str, Origin, Way<'a>), Vec<usize>>,
-    /// Why each path selects no node, if it selects none. The search for the nearest label is too slow to repeat.
-    unmatched: BTreeMap<(&'a str, Origin, Way<'a>), Option<String>>,
+pub struct SpeakerNodes<'r> {
+    reach: &'r Reach<'r>,
+    /// If the nodes are unknown, a single speaker stands for them, and no node selector applies.
+    are_known: bool,
+    speakers: Vec<Speaker<'r>>,
+    peers: Vec<ConfiguredPeer>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Speaker<'r> {
+    name: &'r str,
+    state: NodeState,
     labels: Labels,
     /// The exclude label keeps the node from announcing.
     is_excluded: bool,
-    /// The interfaces that `excludeInterfaces` leaves; `None` if they are unknown.
-    interfaces: Option<Vec<Interface<'r>>>,
+    /// The interfaces that `excludeInterfaces` leaves, with their subnets; `None` if they are unknown.
+    interfaces: Option<Vec<(&'r MemberInterface, Vec<IpNet>)>>,
+    /// A Speaker in a file may give only the names. Any of its interfaces may then have the default route.
+    has_only_names: bool,
 }
 
-#[derive(Debug)]
-struct Interface<'r> {
-    name: &'r str,
-    subnets: Vec<IpNet>,
-    /// The interface may also answer for an address outside its subnets.
-    has_default_route: bool,
-}
-
-impl<'r, 'a> Announcers<'r, 'a> {
+impl<'r> SpeakerNodes<'r> {
     /// `nodes` are those that run a speaker. If they are unknown, every selector and interface is taken to match one.
     #[must_use]
-    pub fn new(reach: &'r Reach<'a>, nodes: Option<&[&'r Node]>) -> Self {
+    pub fn new(reach: &'r Reach<'r>, nodes: Option<&[&'r Node]>) -> Self {
         let settings = &reach.content.speakers;
         // The operator has validated the patterns.
         let excluded = RegexSet::new(&settings.exclude_interfaces).unwrap_or_default();
         let speaker = |node: &&'r Node| Speaker {
+            name: &node.name,
+            state: node.state,
             labels: node.labels.clone().into_iter().collect(),
             is_excluded: !settings.ignore_exclude_label && node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS),
             interfaces: node.interfaces.as_deref().map(|reported| interfaces(reported, &excluded)),
+            has_only_names: node.interfaces.iter().flatten().all(|it| it.subnets.is_empty() && !it.default_route),
         };
-        Self {
-            reach,
-            speakers: nodes.map(|nodes| nodes.iter().map(speaker).collect()),
-            api_server: reach
-                .content
-                .api_server
-                .as_ref()
-                .map(|settings| ServiceKey::of_api_server(&settings.namespace)),
-            selected: BTreeMap::new(),
-            unmatched: BTreeMap::new(),
-        }
+        let speakers = nodes.map_or_else(|| vec![Speaker::default()], |nodes| nodes.iter().map(speaker).collect());
+        let mut peers = Vec::from_iter(reach.peers.iter().map(|peer| peer.resolved.clone()));
+        peers.iter_mut().filter(|_| nodes.is_none()).for_each(|peer| peer.node_selectors.clear());
+        Self { reach, are_known: nodes.is_some(), speakers, peers }
     }
 
-    /// The ways by which at least one node announces an address, which these Services with these labels hold.
-    pub fn ways(&mut self, address: IpAddr, holders: &[(&ServiceKey, Labels)]) -> BTreeSet<Way<'a>> {
-        let reach = self.reach;
-        let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(|it| it.1.clone())));
-        let paths = advertisements.into_iter().flat_map(|it| reach.paths(it, Family::of(address)));
-        let Some(speakers) = &self.speakers else { return paths.map(Path::way).collect() };
-        let ignores_label = self.ignores_exclude_label(holders);
-        // The interfaces that each layer-2 path selects, by the position of the speaker.
-        let (mut ways, mut layer2) = (BTreeSet::new(), BTreeMap::<usize, Vec<_>>::new());
-        for path in paths {
-            let selects = |at: &usize| path.node_selectors().iter().all(|it| any_matches(it, &speakers[*at].labels));
-            let key = (path.advertisement.name, path.advertisement.origin, path.way());
-            let selected = self.selected.entry(key).or_insert_with(|| (0..speakers.len()).filter(selects).collect());
-            let mut admitted = selected.iter().copied().filter(|at| ignores_label || !speakers[*at].is_excluded);
-            match path.way() {
-                Way::Layer2 => admitted.for_each(|at| layer2.entry(at).or_default().push(path.interfaces())),
-                way @ Way::Peer(_) => ways.extend(admitted.next().map(|_| way)),
-            }
-        }
-        ways.extend(layer2.iter().any(|(at, named)| speakers[*at].can_answer(address, named)).then_some(Way::Layer2));
-        ways
+    fn rule<V: ?Sized>(&self, of: &'r Advertisement<'r>, via: &'r V) -> paths::Advertisement<'r, V> {
+        let nodes = if self.are_known { &of.nodes[..] } else { &[] };
+        paths::Advertisement { pools: &of.pools, services: &of.services, nodes, via }
     }
+}
 
-    /// The protocols of [`Announcers::ways`].
-    pub fn protocols(&mut self, address: IpAddr, holders: &[(&ServiceKey, Labels)]) -> BTreeSet<Protocol> {
-        self.ways(address, holders).into_iter().map(Way::protocol).collect()
-    }
-
-    /// Control-plane nodes have the exclude label, so it does not apply to the API server's address.
-    fn ignores_exclude_label(&self, holders: &[(&ServiceKey, Labels)]) -> bool {
-        holders.iter().all(|(key, _)| self.api_server.as_ref() == Some(*key))
-    }
+fn interfaces<'r>(reported: &'r [MemberInterface], excluded: &RegexSet) -> Vec<(&'r MemberInterface, Vec<IpNet>)> {
+    let subnets = |it: &MemberInterface| it.subnets.iter().filter_map(|text| text.parse().ok()).collect();
+    reported.iter().filter(|it| !excluded.is_match(&it.name)).map(|it| (it, subnets(it))).collect()
 }
 
 impl Speaker<'_> {
-    /// Whether the node has an interface that its paths select. If they set no limit, it must lead to the address.
-    fn can_answer(&self, address: IpAddr, selectors: &[&InterfaceSelector]) -> bool {
-        let Some(interfaces) = &self.interfaces else { return true };
-        let (by, selected) = select_interfaces(selectors, interfaces, |it| it.name);
-        let leads_there =
-            |it: &Interface<'_>| it.has_default_route || it.subnets.iter().any(|subnet| subnet.contains(&address));
-        selected.into_iter().any(|it| by != SelectedBy::Default || leads_there(it))
+    fn node(&self) -> paths::Node<'_> {
+        let interfaces = self.interfaces.iter().flatten().map(|(it, subnets)| paths::Interface {
+            name: &it.name,
+            subnets,
+            // A link that is down will return, so it must not let a change through.
+            carrier: true,
+            default_route: it.default_route || self.has_only_names,
+        });
+        paths::Node { labels: &self.labels, is_excluded: self.is_excluded, interfaces: interfaces.collect() }
+    }
+
+    fn interface_names(&self) -> impl Iterator<Item = &str> {
+        self.interfaces.iter().flatten().map(|(it, _)| it.name.as_str())
+    }
+
+    fn has_interface(&self, name: &str) -> bool {
+        self.interface_names().any(|it| it == name)
     }
 }
 
-fn interfaces<'r>(reported: &'r [MemberInterface], excluded: &RegexSet) -> Vec<Interface<'r>> {
-    // A Speaker in a file may give only the names. Any of its interfaces may then have the default route.
-    let has_only_names = reported.iter().all(|it| it.subnets.is_empty() && !it.default_route);
-    let interface = |it: &'r MemberInterface| {
-        let subnets = it.subnets.iter().filter_map(|text| text.parse::<IpNet>().ok());
-        // A single address is not a segment, so nothing is on-link there.
-        let subnets = subnets.filter(|subnet| subnet.prefix_len() < subnet.max_prefix_len()).collect();
-        Interface { name: &it.name, subnets, has_default_route: it.default_route || has_only_names }
-    };
-    reported.iter().filter(|it| !excluded.is_match(&it.name)).map(interface).collect()
+/// The speakers of a cluster under one configuration.
+#[derive(Debug)]
+pub struct Announcers<'r> {
+    nodes: &'r SpeakerNodes<'r>,
+    finder: PathFinder<'r>,
+    /// The advertisements at the positions by which `finder` knows them.
+    layer2: Vec<&'r Advertisement<'r>>,
+    bgp: Vec<&'r Advertisement<'r>>,
+    api_server: Option<ServiceKey>,
+    /// Many addresses share their paths.
+    by_class: RefCell<BTreeMap<usize, Rc<Announcement<'r>>>>,
+}
+
+/// How the speakers announce an address.
+#[derive(Debug)]
+pub struct Announcement<'r> {
+    /// The advertisements that select the address, whichever nodes they select.
+    pub advertisements: Vec<&'r Advertisement<'r>>,
+    /// The ways by which at least one node announces it.
+    pub ways: BTreeSet<Way<'r>>,
+    outlets: Vec<Outlet<'r>>,
+    paths: Rc<Paths<'r>>,
+}
+
+/// An interface or a session on which one node may announce an address.
+#[derive(Debug)]
+struct Outlet<'r> {
+    speaker: &'r Speaker<'r>,
+    via: Via<'r>,
+    /// The paths that use it.
+    paths: Vec<Path<'r, 'r>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Via<'r> {
+    Interface(paths::Interface<'r>),
+    /// The node's interfaces or their subnets are unknown, so the node may be on any segment.
+    UnknownInterface,
+    Peer(&'r Peer<'r>),
+}
+
+impl<'r> Announcers<'r> {
+    /// Prepares the look-up of any number of addresses.
+    #[must_use]
+    pub fn new(nodes: &'r SpeakerNodes<'r>) -> Self {
+        let [layer2, bgp] = [Protocol::Layer2, Protocol::Bgp].map(|it| Vec::from_iter(nodes.reach.of_protocol(it)));
+        let finder = PathFinder::new(
+            layer2.iter().map(|it| nodes.rule(it, it.interfaces())).collect(),
+            bgp.iter().map(|it| nodes.rule(it, it.listed_peers())).collect(),
+            &nodes.peers,
+            nodes.speakers.iter().map(Speaker::node).collect(),
+        );
+        let api_server = nodes.reach.content.api_server.as_ref().map(|it| ServiceKey::of_api_server(&it.namespace));
+        Self { nodes, finder, layer2, bgp, api_server, by_class: RefCell::default() }
+    }
+
+    /// How the speakers announce an address, which these Services hold.
+    pub fn announcement(&self, address: IpAddr, holders: &Holders<'_>) -> Rc<Announcement<'r>> {
+        let Reach { index, pools, .. } = self.nodes.reach;
+        let no_pool = Pool { name: "".into(), ranges: Vec::new(), advertise: false, node_ranges: Vec::new() };
+        let pool = index.position(address).map_or(&no_pool, |at| &pools[at]);
+        // Control-plane nodes have the exclude label, so it does not apply to the API server's address.
+        let is_api_server = holders.iter().all(|(key, _)| self.api_server.as_ref() == Some(*key));
+        let paths = self.finder.paths(address, pool, holders.iter().map(|it| &it.1), is_api_server);
+        Rc::clone(self.by_class.borrow_mut().entry(paths.class).or_insert_with(|| {
+            let layer2 = paths.layer2.advertisements.iter().map(|at| self.layer2[*at]);
+            let advertisements = layer2.chain(paths.bgp.advertisements.iter().map(|at| self.bgp[*at])).collect();
+            let outlets = self.outlets(&paths);
+            let ways = outlets.iter().map(|outlet| outlet.via.way()).collect();
+            Rc::new(Announcement { advertisements, ways, outlets, paths })
+        }))
+    }
+
+    fn outlets(&self, paths: &Paths<'r>) -> Vec<Outlet<'r>> {
+        let SpeakerNodes { reach, speakers, .. } = self.nodes;
+        let needs_fallback = paths.layer2.iter().all(|(_, subnets)| subnets.is_fallback);
+        let mut outlets = Vec::new();
+        for (speaker, subnets) in speakers.iter().zip(&paths.layer2.nodes) {
+            let outlet = |via| self.outlet(speaker, via, &paths.layer2.advertisements);
+            match subnets {
+                Err(Obstacle::NoInterface) if speaker.interfaces.is_none() => {
+                    outlets.push(outlet(Via::UnknownInterface))
+                }
+                Ok(it) if it.is_fallback && speaker.has_only_names => outlets.push(outlet(Via::UnknownInterface)),
+                Ok(it) if !it.is_fallback || needs_fallback => {
+                    outlets.extend(it.interfaces.iter().copied().map(Via::Interface).map(outlet));
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        for (node, routers) in paths.bgp.iter() {
+            let peers = routers.peers.iter().filter_map(|it| reach.peer(&it.config.name));
+            outlets.extend(peers.map(|peer| self.outlet(&speakers[node], Via::Peer(peer), &routers.advertisements)));
+        }
+        outlets
+    }
+
+    /// Finds those of the `covering` advertisements that use an outlet. The guard asks whether a commit deletes them.
+    fn outlet(&self, speaker: &'r Speaker<'r>, via: Via<'r>, covering: &[usize]) -> Outlet<'r> {
+        let uses = |it: &&Advertisement<'_>| match via {
+            _ if self.nodes.are_known && !any_matches(&it.nodes, &speaker.labels) => false,
+            Via::Interface(interface) => admits(it.interfaces(), interface.name),
+            Via::UnknownInterface => true,
+            Via::Peer(peer) => reaches(it.listed_peers(), peer.name()),
+        };
+        let (all, peer) = if let Via::Peer(peer) = via { (&self.bgp, Some(peer)) } else { (&self.layer2, None) };
+        let paths = covering.iter().map(|at| all[*at]).filter(uses).map(|advertisement| Path { advertisement, peer });
+        Outlet { speaker, via, paths: paths.collect() }
+    }
+}
+
+impl<'r> Via<'r> {
+    fn way(self) -> Way<'r> {
+        if let Self::Peer(peer) = self { Way::Peer(peer.name()) } else { Way::Layer2 }
+    }
+}
+
+fn admits(selector: &InterfaceSelector, interface: &str) -> bool {
+    !select_interfaces(&[selector], [&interface], |name| name).1.is_empty()
 }

@@ -5,52 +5,49 @@ use std::net::IpAddr;
 
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::speaker::Protocol;
+use resolved::paths::Obstacle;
 use resolved::{Family, Labels, Selector, any_matches};
 
-use super::{Announcers, Speaker};
-use crate::address::ServiceKey;
+use super::{Announcement, Announcers, Holders, Speaker, SpeakerNodes, admits};
 use crate::reach::{Path, Peer, Reach, Way};
 use crate::text::{listed, named};
 
 const SPEAKER: &str = "node with a speaker";
 
-impl<'r, 'a> Announcers<'r, 'a> {
-    /// The paths of `protocol` on which some node announces the address, and one sentence for each path that selects the
-    /// address in vain.
-    pub fn assess(
-        &mut self,
+impl<'r> Announcers<'r> {
+    /// One sentence for each path of `protocol` that selects the address in vain, or names a missing interface.
+    pub(super) fn obstacles(
+        &self,
         address: IpAddr,
-        holders: &[(&ServiceKey, Labels)],
         protocol: Protocol,
-    ) -> (Vec<Path<'r, 'a>>, BTreeSet<String>) {
-        let (reach, ignores_label) = (self.reach, self.ignores_exclude_label(holders));
-        let advertisements = reach.advertisements(address, &Vec::from_iter(holders.iter().map(|it| it.1.clone())));
-        let of_protocol = advertisements.into_iter().filter(|it| it.protocol() == protocol);
-        let paths = of_protocol.flat_map(|it| reach.paths(it, Family::of(address)));
-        let Some(speakers) = &self.speakers else { return (paths.collect(), BTreeSet::new()) };
-        let (mut working, mut obstacles) = (Vec::new(), BTreeSet::new());
-        for path in paths {
-            let key = (path.advertisement.name, path.advertisement.origin, path.way());
-            let unmatched = self.unmatched.entry(key).or_insert_with(|| unmatched_selector(path, speakers)).clone();
-            let admitted = speakers.iter().filter(|it| selects(path, it) && (ignores_label || !it.is_excluded));
-            match unmatched.or_else(|| unfit_nodes(path, address, &Vec::from_iter(admitted))) {
-                Some(obstacle) => _ = obstacles.insert(obstacle),
-                None => working.push(path),
-            }
-        }
-        (working, obstacles)
+        found: &Announcement<'r>,
+    ) -> Vec<(Path<'r, 'r>, String)> {
+        let SpeakerNodes { reach, speakers, are_known, .. } = self.nodes;
+        let of_node = |at: usize| match protocol {
+            Protocol::Layer2 => found.paths.layer2.nodes[at].as_ref().err().copied(),
+            Protocol::Bgp => found.paths.bgp.nodes[at].as_ref().err().copied(),
+        };
+        let explain = |path| {
+            let nodes = speakers.iter().enumerate().map(|(at, speaker)| (speaker, of_node(at)));
+            let admitted = nodes.filter(|(it, obstacle)| selects(path, it) && *obstacle != Some(Obstacle::Excluded));
+            Some((path, unmatched_selector(path, speakers).or_else(|| unfit_nodes(path, &Vec::from_iter(admitted)))?))
+        };
+        let advertisements = found.advertisements.iter().filter(|it| *are_known && it.protocol() == protocol);
+        advertisements.flat_map(|it| reach.paths(it, Family::of(address))).filter_map(explain).collect()
     }
+}
 
+impl SpeakerNodes<'_> {
     /// Why no node connects to the peer, if none does.
-    #[must_use]
-    pub fn why_no_session(&self, peer: &Peer<'_>) -> Option<String> {
-        unmatched_nodes(&Way::Peer(peer.name()).to_string(), &peer.resolved.node_selectors, self.speakers.as_ref()?)
+    pub(crate) fn why_no_session(&self, peer: &Peer<'_>) -> Option<String> {
+        let speakers = self.are_known.then_some(&self.speakers)?;
+        unmatched_nodes(&Way::Peer(peer.name()).to_string(), &peer.resolved.node_selectors, speakers)
     }
 }
 
 impl Reach<'_> {
-    /// Why an address has no path of `protocol`, whatever the nodes are.
-    pub(crate) fn why_no_path(&self, address: IpAddr, holders: &[(&ServiceKey, Labels)], protocol: Protocol) -> String {
+    /// Why advertisements of its pool give an address no path of `protocol`, whatever the nodes are.
+    pub(super) fn why_no_path(&self, address: IpAddr, holders: &Holders<'_>, protocol: Protocol) -> BTreeSet<String> {
         let (pool, family) = (self.pool(address).map_or("", |pool| &pool.name), Family::of(address));
         let labels = Vec::from_iter(holders.iter().map(|it| &it.1));
         let causes = self.of_protocol(protocol).filter(|it| it.has_pool(pool)).filter_map(|it| {
@@ -58,9 +55,7 @@ impl Reach<'_> {
             unmatched(&format!("serviceSelectors of {it}"), &it.services, "Service with that address", &labels)
                 .or_else(|| is_peerless.then(|| format!("{it} has no peer that gets {family} routes")))
         });
-        let causes = Vec::from_iter(causes);
-        let kind = if protocol == Protocol::Bgp { "BGPAdvertisement" } else { "L2Advertisement" };
-        if causes.is_empty() { format!("no {kind} announces pool {pool}") } else { listed(&causes) }
+        causes.collect()
     }
 }
 
@@ -99,17 +94,23 @@ fn unmatched(field: &str, selectors: &[Selector], noun: &str, objects: &[&Labels
 }
 
 /// `admitted` are the nodes that the path selects and that the exclude label leaves.
-fn unfit_nodes(path: Path<'_, '_>, address: IpAddr, admitted: &[&Speaker<'_>]) -> Option<String> {
+fn unfit_nodes(path: Path<'_, '_>, admitted: &[(&Speaker<'_>, Option<Obstacle>)]) -> Option<String> {
     let (advertisement, wanted) = (path.advertisement, path.interfaces());
     if admitted.is_empty() {
         return Some(format!("every node that {advertisement} selects has the label {EXCLUDE_FROM_LOAD_BALANCERS}"));
     }
-    if path.peer.is_some() || admitted.iter().any(|speaker| speaker.can_answer(address, &[wanted])) {
+    if path.peer.is_some() || admitted.iter().any(|(speaker, _)| speaker.interfaces.is_none()) {
         return None;
     }
-    let present = admitted.iter().flat_map(|it| it.interfaces.iter().flatten()).map(|it| it.name);
-    let names = wanted.names();
-    let parts = names.first().map(|_| named("interface", names)).into_iter().chain(wanted.describe_patterns());
+    let present = BTreeSet::from_iter(admitted.iter().flat_map(|(speaker, _)| speaker.interface_names()));
+    let names = Vec::from_iter(wanted.names().iter().filter(|name| !present.contains(name.as_str())).cloned());
+    let answers =
+        admitted.iter().any(|(_, obstacle)| obstacle.is_none()) && present.iter().any(|it| admits(wanted, it));
+    if answers && names.is_empty() {
+        return None;
+    }
+    let (present, patterns) = (present.into_iter(), wanted.describe_patterns().filter(|_| !answers));
+    let parts = names.first().map(|_| named("interface", &names)).into_iter().chain(patterns);
     let missing = match names.iter().map(String::as_str).chain(wanted.patterns()).next() {
         Some(first) => {
             let hint = if names.is_empty() { among(present) } else { nearest(first, present) };

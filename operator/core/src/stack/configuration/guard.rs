@@ -1,21 +1,20 @@
-//! `rollout: Guarded`: holds back a configuration under which an announced address is no longer announced, or a peer
-//! has no node.
+//! `rollout: Guarded`: holds back a configuration under which an address loses a subnet or a router, or a peer has no node.
 //!
-//! The outcome decides, and a cause only improves the message. Each protocol counts on its own, because clients behind a
-//! router get nothing from ARP. Only a withdrawal that the commit states outright passes (module `outright`).
+//! The outcome decides, and a cause only improves the message. Each subnet and router counts on its own, because each may
+//! have its own clients. The guard ignores what the speakers announce at the moment, because missing pods and sessions
+//! will return. Only a withdrawal that the commit states outright passes (module `outright`).
 
 use super::accept::without_holders;
 use super::{Evaluation, approval};
 use crate::address::input::request::serves_class;
 use crate::address::{Holdings, ServiceKey};
-use crate::reach::{Announcers, Node, NodeState, Path, Peer, Reach};
+use crate::reach::{Comparison, Node, NodeState, Peer, Reach, SpeakerNodes};
 use crate::stack::children::daemonset;
 use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::Stack;
 use crate::text::{listed, listed_with};
-use crds::condition::{self, ConditionType, Reason};
+use crds::condition::Reason;
 use crds::configuration::Content;
-use crds::speaker::Protocol;
 use crds::stack::Rollout;
 use resolved::Labels;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,8 +40,6 @@ pub struct Surroundings<'a> {
     pub holdings: &'a Holdings,
     /// The nodes with a speaker, before and after the change; `None` if the nodes are unknown.
     pub nodes: Option<[&'a [&'a Node]; 2]>,
-    /// The guard already holds a change back. A failover or a restart of a Service's pods must not let it through.
-    pub is_held: bool,
 }
 
 /// Keeps the `active` configuration if the evaluated one would withdraw an address by mistake.
@@ -58,9 +55,7 @@ pub fn apply(evaluation: &mut Evaluation, stack: &Stack, active: &Content, holdi
     if keeps_speakers && evaluation.content.as_ref() == Some(active) {
         return;
     }
-    let validity = condition::get(&stack.status.conditions, ConditionType::ConfigurationValid);
-    let is_held = validity.is_some_and(|it| it.reason == Reason::WouldWithdraw.as_str());
-    let hold = check(evaluation, active, Surroundings { holdings, nodes: Some([&before, &after]), is_held });
+    let hold = check(evaluation, active, Surroundings { holdings, nodes: Some([&before, &after]) });
     if let Some(Hold { id, is_approved: false, reasons }) = hold {
         let reasons = listed_with(&reasons, ". It ");
         let why = format!("holds back a change that {reasons}. Correct that, or set spec.approved to {id}");
@@ -81,9 +76,7 @@ pub fn check(evaluation: &Evaluation, active: &Content, cluster: Surroundings<'_
     if reasons.is_empty() && nodes.any(|node| node.state == NodeState::Down) {
         reasons = change.withdrawals(|node| node.state != NodeState::Down, " while some nodes are down");
     }
-    if reasons.is_empty() {
-        reasons = change.abandoned_peers();
-    }
+    reasons.extend(change.abandoned_peers());
     if reasons.is_empty() {
         return None;
     }
@@ -114,29 +107,33 @@ struct Change<'a> {
 impl Change<'_> {
     /// One phrase for each cause, with the addresses that it withdraws from the nodes for which `counts` holds.
     fn withdrawals(&self, counts: impl Fn(&Node) -> bool, when: &str) -> Vec<String> {
-        let Surroundings { holdings, nodes, is_held } = self.cluster;
+        let Surroundings { holdings, nodes } = self.cluster;
         let [before, after] =
             [0, 1].map(|side| nodes.map(|it| Vec::from_iter(it[side].iter().copied().filter(|node| counts(node)))));
-        let mut old = Announcers::new(&self.old, before.as_deref());
-        let mut new = Announcers::new(&self.new, after.as_deref());
-        let unannounced = BTreeSet::from_iter(holdings.unannounced.iter().filter(|_| !is_held).map(|it| it.address));
-        let mut found = BTreeMap::<String, BTreeMap<IpAddr, &ServiceKey>>::new();
-        for (&address, services) in holdings.by_address.iter().filter(|(address, _)| !unannounced.contains(address)) {
+        let old = SpeakerNodes::new(&self.old, before.as_deref());
+        let new = SpeakerNodes::new(&self.new, after.as_deref());
+        let comparison = Comparison::new(&old, &new);
+        let mut found = BTreeMap::<String, (BTreeMap<IpAddr, &ServiceKey>, BTreeSet<String>)>::new();
+        for (&address, services) in &holdings.by_address {
             let [former, holders] = [&self.old, &self.new].map(|reach| self.served(reach, services));
-            let (had, has) = (old.protocols(address, &former), new.protocols(address, &holders));
-            for &protocol in had.difference(&has) {
-                let (working, known) = old.assess(address, &former, protocol);
-                if !outright::is_stated(&self.old, &self.new, address, &working) {
-                    let obstacle = (&new.assess(address, &holders, protocol).1 - &known).pop_first();
-                    let cause = obstacle.unwrap_or_else(|| self.missing_path(address, &holders, protocol, &working));
-                    found.entry(cause).or_default().extend(former.first().map(|(service, _)| (address, *service)));
+            for loss in &*comparison.losses(address, [&former, &holders]) {
+                // A node that is being replaced may take its own subnet or router with it, but not the last one. The kernel
+                // answers for a node's own address, whichever interfaces the advertisements select.
+                let needs_only_one = loss.retires_nodes || holdings.node_addresses.contains(&address);
+                if (loss.remaining.is_empty() || !needs_only_one)
+                    && !outright::is_stated(&self.old, &self.new, address, loss)
+                {
+                    let cause = comparison.cause(address, [&former, &holders], loss);
+                    let (addresses, places) = found.entry(cause).or_default();
+                    addresses.extend(former.first().map(|(service, _)| (address, *service)));
+                    places.insert(loss.place.clone());
                 }
             }
         }
-        let phrase = |(cause, addresses): (String, BTreeMap<_, _>)| {
+        let phrase = |(cause, (addresses, places)): (String, (BTreeMap<_, _>, BTreeSet<_>))| {
             let addresses =
                 Vec::from_iter(addresses.iter().map(|(address, service)| format!("{address} of {service}")));
-            format!("would withdraw {}{when}: {cause}", listed(&addresses))
+            format!("would withdraw {} from {}{when}: {cause}", listed(&addresses), listed(&Vec::from_iter(places)))
         };
         found.into_iter().map(phrase).collect()
     }
@@ -148,28 +145,12 @@ impl Change<'_> {
         served.map(|key| (key, labels.get(key).cloned().unwrap_or_default())).collect()
     }
 
-    /// Why the new configuration has no path in place of the `lost` ones.
-    fn missing_path(
-        &self,
-        address: IpAddr,
-        holders: &[(&ServiceKey, Labels)],
-        protocol: Protocol,
-        lost: &[Path<'_, '_>],
-    ) -> String {
-        if holders.is_empty() {
-            return format!("spec.loadBalancerClass {:?} is not the class of the Service", self.new.class());
-        }
-        let was_implicit = lost.iter().any(|path| path.advertisement.implicit.is_some());
-        let note = if was_implicit { ", and the pool loses its implicit advertisement" } else { "" };
-        self.new.why_no_path(address, holders, protocol) + note
-    }
-
     /// One phrase for each peer that loses its last node. A node that is down or being drained may be about to be
     /// replaced, so its peer is free to select the next one.
     fn abandoned_peers(&self) -> Vec<String> {
         let Some([before, after]) = self.cluster.nodes else { return Vec::new() };
         let serving = Vec::from_iter(before.iter().copied().filter(|it| it.state == NodeState::Serving));
-        let (old, new) = (Announcers::new(&self.old, Some(&serving)), Announcers::new(&self.new, Some(after)));
+        let (old, new) = (SpeakerNodes::new(&self.old, Some(&serving)), SpeakerNodes::new(&self.new, Some(after)));
         let abandoned = |peer: &Peer<'_>| {
             // Where each node has its own peer for one router, the peers of the other nodes do not continue this one.
             let (same, others): (Vec<_>, Vec<_>) =

@@ -4,17 +4,17 @@
 //! pool or a peer out of an advertisement's list. A commit that puts another path in the place of the removed one means
 //! to keep the address announced, so a rename hides no mistake.
 
-use crate::reach::{Advertisement, Path, Peer, Reach};
+use crate::reach::{Advertisement, Loss, Path, Peer, Reach};
 use crds::ip_address_pool::Advertise;
 use crds::speaker::Protocol;
 use resolved::Family;
 use std::net::IpAddr;
 
-/// Whether the commit states the end of these paths, which are all that announce the address on one protocol.
-pub(super) fn is_stated(old: &Reach<'_>, new: &Reach<'_>, address: IpAddr, paths: &[Path<'_, '_>]) -> bool {
+/// Whether the commit states the end of all paths that led to a subnet or router.
+pub(super) fn is_stated(old: &Reach<'_>, new: &Reach<'_>, address: IpAddr, loss: &Loss<'_>) -> bool {
     let announced = new.pool(address).filter(|pool| pool.spec.advertise != Some(Advertise::None));
     let Some((before, after)) = old.pool(address).zip(announced) else { return true };
-    let Some(protocol) = paths.first().map(|path| path.advertisement.protocol()) else { return false };
+    let (protocol, paths) = (loss.protocol, &loss.paths);
     // Layer 2 only stands in for a BGP advertisement that has no peer. The return of the peer is a repair.
     let stands_in = paths.iter().all(|path| path.peer.is_none() && path.advertisement.implicit.is_some())
         && old.of_protocol(Protocol::Bgp).any(|it| it.implicit.is_none() && it.has_pool(&before.name));
@@ -33,8 +33,12 @@ pub(super) fn is_stated(old: &Reach<'_>, new: &Reach<'_>, address: IpAddr, paths
             now.implicit.is_none() && (is_renamed || now.has_pool(&after.name))
         }
     };
+    // A replacement needs no check if it works. Nor does that of a deleted peer while other routers have the address,
+    // because the node of the new peer may not have joined yet.
+    let deletes_peers = paths.iter().all(|path| path.peer.is_some_and(|peer| deletes(old, new, peer)));
+    let changes_router = loss.gains_router || (deletes_peers && !loss.remaining.is_empty());
     paths.iter().all(|path| removes(old, new, *path, [&before.name, &after.name]))
-        && !new.of_protocol(protocol).any(replaces)
+        && (changes_router || !new.of_protocol(protocol).any(replaces))
 }
 
 /// Whether the peer is gone, and no new peer has its router.

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 struct Cluster {
     nodes: Vec<Node>,
     holdings: Holdings,
-    status: Value,
 }
 
 impl Cluster {
@@ -20,11 +19,7 @@ impl Cluster {
         let mut holdings = Holdings::default();
         holdings.by_address.insert([192, 0, 2, 1].into(), vec![ServiceKey::new("shop", "web")]);
         holdings.labels.insert(ServiceKey::new("shop", "web"), [("tier", "public")].into_iter().collect());
-        Self {
-            nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }],
-            holdings,
-            status: json!({}),
-        }
+        Self { nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }], holdings }
     }
 
     /// Adds a second node, with the label `rack=right`.
@@ -34,12 +29,27 @@ impl Cluster {
         self
     }
 
+    /// Gives every node a further interface.
+    fn with_interface(mut self, name: &str, subnets: &[&str]) -> Self {
+        let interface = json!({"name": name, "mac": "", "carrier": true, "subnets": subnets});
+        for node in &mut self.nodes {
+            node.interfaces.as_mut().unwrap().push(serde_json::from_value(interface.clone()).unwrap());
+        }
+        self
+    }
+
+    #[track_caller]
+    fn assert_holds(&self, old: &Value, new: &Value, words: &[&str]) {
+        let message = self.holds(old, new).unwrap_or_default();
+        assert!(words.iter().all(|it| message.contains(it)), "{new}: {message}");
+    }
+
     /// The message with which a change between two stacks with these further fields is held back.
     fn holds(&self, old: &Value, new: &Value) -> Option<String> {
         let [old, new] = [old, new].map(|fields| {
             let mut spec = json!({"rollout": "Guarded", "pools": [{"name": "main", "addresses": ["192.0.2.0/28"]}]});
             spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
-            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec, "status": self.status}))
+            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec}))
         });
         let objects: &[Value] = &[];
         let evaluate = |stack, active| {
@@ -65,6 +75,30 @@ fn layer2(field: &str, value: Value) -> Value {
 
 fn peer(name: &str, address: &str, rack_name: &str) -> Value {
     json!({"name": name, "myASN": 1, "peerASN": 2, "peerAddress": address, "nodeSelectors": rack(rack_name)})
+}
+
+fn mistyped_tier() -> Value {
+    json!([{"matchLabels": {"tier": "pubilc"}}])
+}
+
+fn advertisement_per_router() -> Value {
+    json!({
+        "bgpPeers": [peer("a", "192.0.2.254", "left"), peer("b", "192.0.2.253", "left")],
+        "bgpAdvertisements": [{"name": "to-a", "peers": ["a"]}, {"name": "to-b", "peers": ["b"]}],
+    })
+}
+
+/// The stack with these fields set in the second entry of a list.
+fn edited(stack: &Value, list: &str, fields: &Value) -> Value {
+    let mut stack = stack.clone();
+    stack[list][1].as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    stack
+}
+
+/// Two nodes, each with a second subnet and with two VLANs in which it has no address.
+fn segments() -> Cluster {
+    let cluster = Cluster::new().with_right(NodeState::Serving).with_interface("eth1", &["198.51.100.0/24"]);
+    cluster.with_interface("vlan10", &[]).with_interface("vlan20", &[])
 }
 
 #[test]
@@ -131,16 +165,24 @@ fn removal_of_a_peer_or_an_advertisement_is_not_held_back() {
 }
 
 #[test]
-fn unannounced_address_starts_no_hold_and_ends_none() {
-    let (mut cluster, new) = (Cluster::new(), layer2("nodeSelectors", rack("right")));
-    assert_eq!(cluster.holds(&layer2("interfaces", json!(["eht0"])), &new), None);
-    let (service, address) = (ServiceKey::new("shop", "web"), [192, 0, 2, 1].into());
-    let (reason, severity) = ("NoEndpoints".to_owned(), Severity::Info);
-    cluster.holdings.unannounced.push(Unannounced { service, address, reason, severity, is_new: false });
-    assert_eq!(cluster.holds(&json!({}), &new), None);
-    cluster.status =
-        json!({"conditions": [condition::condition(ConditionType::ConfigurationValid, false, "WouldWithdraw", "")]});
-    assert!(cluster.holds(&json!({}), &new).is_some());
+fn address_that_the_old_configuration_cannot_announce_starts_no_hold() {
+    let new = layer2("nodeSelectors", rack("right"));
+    assert_eq!(Cluster::new().holds(&layer2("interfaces", json!(["eht0"])), &new), None);
+}
+
+#[test]
+fn address_without_pods_or_sessions_is_guarded() {
+    for (reason, old, list) in [
+        ("NoEndpoints", layer2("interfaces", json!([])), "l2Advertisements"),
+        ("NoSession", advertisement_per_router(), "bgpAdvertisements"),
+    ] {
+        let (mut cluster, mut new) = (Cluster::new(), old.clone());
+        let (service, address) = (ServiceKey::new("shop", "web"), [192, 0, 2, 1].into());
+        let (reason, severity) = (reason.to_owned(), Severity::of(reason));
+        cluster.holdings.unannounced.push(Unannounced { service, address, reason, severity, is_new: false });
+        new[list].as_array_mut().unwrap().iter_mut().for_each(|it| it["serviceSelectors"] = mistyped_tier());
+        cluster.assert_holds(&old, &new, &["tier=pubilc"]);
+    }
 }
 
 #[test]
@@ -235,4 +277,125 @@ fn approved_placement_lets_no_other_one_through() {
 fn return_of_a_deleted_peer_is_not_held_back() {
     let routed = |peers: Value| json!({"bgpAdvertisements": [{"name": "all"}], "bgpPeers": peers});
     assert_eq!(Cluster::new().holds(&routed(json!([])), &routed(json!([peer("tor", "192.0.2.254", "left")]))), None);
+}
+
+#[test]
+fn one_mistyped_interface_of_two_is_held_back() {
+    for (kept, meant, typo, place) in [
+        ("eth1", "eth0", "eht0", "from subnet 192.0.2.0/24:"),
+        ("eth0", "eth1", "eht1", "from subnet 198.51.100.0/24:"),
+        ("vlan10", "vlan20", "vlna20", "from interface vlan20:"),
+    ] {
+        let [old, new] = [meant, typo].map(|it| layer2("interfaces", json!([kept, it])));
+        let cause = format!("has interface {typo}; the nearest match is {meant}");
+        segments().assert_holds(&old, &new, &[place, &cause]);
+        assert_eq!(segments().holds(&new, &old), None);
+    }
+}
+
+#[test]
+fn mistake_in_the_advertisement_of_one_segment_is_held_back() {
+    let inside = json!({"name": "inside", "interfaces": ["eth0"]});
+    let old = json!({"l2Advertisements": [inside, {"name": "outside", "interfaces": ["eth1"]}]});
+    for (fields, cause) in [
+        (json!({"serviceSelectors": mistyped_tier()}), "serviceSelectors of L2Advertisement outside"),
+        (json!({"name": "renamed", "nodeSelectors": rack("lefft")}), "nodeSelectors of L2Advertisement renamed"),
+    ] {
+        segments().assert_holds(
+            &old,
+            &edited(&old, "l2Advertisements", &fields),
+            &["from subnet 198.51.100.0/24:", cause],
+        );
+    }
+    assert_eq!(segments().holds(&old, &json!({"l2Advertisements": [inside]})), None);
+}
+
+#[test]
+fn mistake_in_the_advertisement_of_one_router_is_held_back() {
+    let old = advertisement_per_router();
+    for (fields, cause) in [
+        (json!({"serviceSelectors": mistyped_tier()}), "serviceSelectors of BGPAdvertisement to-b"),
+        (json!({"name": "renamed", "nodeSelectors": rack("lefft")}), "nodeSelectors of BGPAdvertisement renamed"),
+        (json!({"peers": ["a"]}), "no BGPAdvertisement of pool main has a peer there"),
+    ] {
+        Cluster::new().assert_holds(
+            &old,
+            &edited(&old, "bgpAdvertisements", &fields),
+            &["from router 192.0.2.253:", cause],
+        );
+    }
+}
+
+#[test]
+fn loss_of_one_family_on_one_router_is_held_back() {
+    let [dual, single] = [true, false].map(|it| {
+        edited(
+            &advertisement_per_router(),
+            "bgpPeers",
+            &json!({"peerAddress": "2001:db8::1", "dualStackAddressFamily": it}),
+        )
+    });
+    Cluster::new().assert_holds(&dual, &single, &["from router 2001:db8::1:", "gets IPv4 routes"]);
+}
+
+#[test]
+fn move_to_another_subnet_needs_only_the_approval() {
+    let [old, mut new] = ["eth0", "eth1"].map(|it| layer2("interfaces", json!([it])));
+    segments().assert_holds(&old, &new, &["from subnet 192.0.2.0/24:", "only to subnet 198.51.100.0/24"]);
+    let mut with_node_address = segments();
+    with_node_address.holdings.node_addresses.insert([192, 0, 2, 1].into());
+    assert_eq!(with_node_address.holds(&old, &new), None);
+    new["approved"] = json!(segments().holds(&old, &new).unwrap().rsplit(' ').next());
+    assert_eq!(segments().holds(&old, &new), None);
+}
+
+#[test]
+fn one_interface_of_two_is_renamed_node_by_node() {
+    for (position, name) in [(1, "eth1"), (3, "vlan20")] {
+        let mut cluster = segments();
+        let lists = [json!(["vlan10", name]), json!(["vlan10", name, "dmz"]), json!(["vlan10", "dmz"])];
+        let [old, both, new] = lists.map(|it| layer2("interfaces", it));
+        assert_eq!(cluster.holds(&old, &both), None);
+        for node in 0..2 {
+            cluster.nodes[node].interfaces.as_mut().unwrap()[position].name = "dmz".into();
+            assert_eq!((cluster.holds(&both, &new), cluster.holds(&old, &new)), (None, None), "{name}");
+        }
+    }
+}
+
+#[test]
+fn one_router_of_two_is_renumbered() {
+    let old = advertisement_per_router();
+    let in_place = edited(&old, "bgpPeers", &json!({"peerAddress": "192.0.2.252"}));
+    let mut beside = edited(&old, "bgpAdvertisements", &json!({"peers": ["c"]}));
+    let renamed = edited(&beside, "bgpPeers", &peer("c", "192.0.2.252", "left"));
+    beside["bgpPeers"].as_array_mut().unwrap().push(peer("c", "192.0.2.252", "left"));
+    for new in [in_place, renamed, beside] {
+        assert_eq!(Cluster::new().holds(&old, &new), None, "{new}");
+    }
+}
+
+#[test]
+fn node_with_its_own_peer_is_replaced_before_the_next_one_joins() {
+    for [router, next] in [["192.0.2.254"; 2], ["192.0.2.253"; 2], ["192.0.2.253", "192.0.2.252"]] {
+        let old = json!({"bgpPeers": [peer("a", "192.0.2.254", "left"), peer("b", router, "right")]});
+        let new = edited(&old, "bgpPeers", &peer("c", next, "next"));
+        for state in [NodeState::Leaving, NodeState::Down] {
+            assert_eq!(Cluster::new().with_right(state).holds(&old, &new), None, "{new}");
+        }
+    }
+}
+
+#[test]
+fn subnet_of_a_node_that_is_down_counts_until_the_node_is_replaced() {
+    let mut cluster = segments();
+    cluster.nodes[0].interfaces.as_mut().unwrap().truncate(1);
+    cluster.nodes[1].state = NodeState::Down;
+    let [old, typo] = ["eth1", "eht1"].map(|it| layer2("interfaces", json!(["eth0", it])));
+    cluster.assert_holds(&old, &typo, &["from subnet 198.51.100.0/24:"]);
+    let mut without = old.clone();
+    without["l2Advertisements"][0]["nodeSelectors"] = rack("left");
+    assert_eq!(cluster.holds(&old, &without), None);
+    cluster.nodes[1].state = NodeState::Serving;
+    cluster.assert_holds(&old, &without, &["from subnet 198.51.100.0/24:"]);
 }

@@ -7,7 +7,7 @@ use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::speaker::MemberInterface;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::ServiceKey;
-use operator_core::reach::{Announcers, Node, Reach, Way};
+use operator_core::reach::{Announcers, Node, Reach, SpeakerNodes, Way};
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::input::manifests::Stack;
 use proptest::collection::vec;
@@ -139,15 +139,16 @@ fn with_speaker<'n>(decision: &Decision, nodes: &'n [Node]) -> Vec<&'n Node> {
 
 fn predicted(decision: &Decision, nodes: &[Node]) -> Announced {
     let reach = Reach::new(&decision.configuration.as_ref().unwrap().content);
-    let mut announcers = Announcers::new(&reach, Some(&with_speaker(decision, nodes)));
+    let speakers = SpeakerNodes::new(&reach, Some(&with_speaker(decision, nodes)));
+    let announcers = Announcers::new(&speakers);
     let mut announced = Announced::new();
     let keys = SERVICES.map(|(name, ..)| ServiceKey::new(NAMESPACE, name));
     for (.., held) in SERVICES {
         let holders = keys.iter().zip(SERVICES).filter(|(_, (.., address))| *address == held);
         let holders: Vec<_> = holders.map(|(key, (_, tier, _))| (key, Labels::from_iter([("tier", tier)]))).collect();
         let address = held.parse().unwrap();
-        let ways = announcers.ways(address, &holders);
-        announced.extend(ways.iter().map(|way| (address, way.to_string())));
+        let found = announcers.announcement(address, &holders);
+        announced.extend(found.ways.iter().map(|way| (address, way.to_string())));
     }
     announced
 }

@@ -1,0 +1,199 @@
+//! Finds the subnets and routers that an address loses with a change of the configuration. The guard and `plan` share it.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use crds::speaker::Protocol;
+use ipnet::IpNet;
+use resolved::paths::Interface;
+use resolved::{Family, Target, any_matches};
+
+use super::{Announcement, Announcers, Holders, NodeState, Outlet, Speaker, SpeakerNodes, Via};
+use crate::reach::{Path, Peer, Way};
+use crate::text::listed;
+
+/// The speakers before and after a change.
+#[derive(Debug)]
+pub struct Comparison<'r> {
+    /// The speakers before the change.
+    pub old: Announcers<'r>,
+    /// The speakers after the change.
+    pub new: Announcers<'r>,
+    by_classes: RefCell<BTreeMap<[usize; 2], Rc<[Loss<'r>]>>>,
+}
+
+/// A subnet or router to which no node announces an address any more.
+#[derive(Debug)]
+pub struct Loss<'r> {
+    /// The subnet or router, in the words of a message.
+    pub place: String,
+    /// The protocol that announced the address there.
+    pub protocol: Protocol,
+    /// The old paths that led there.
+    pub paths: Vec<Path<'r, 'r>>,
+    /// The places that the address has afterwards with this protocol.
+    pub remaining: Rc<[String]>,
+    /// The address gets a router that it did not have.
+    pub(crate) gains_router: bool,
+    /// Only nodes that are down or leaving led there, and the change no longer selects them.
+    pub(crate) retires_nodes: bool,
+    /// The selector or interface that the change has broken, if there is one.
+    obstacle: Option<String>,
+}
+
+impl<'r> Comparison<'r> {
+    /// Prepares the comparison of any number of addresses.
+    #[must_use]
+    pub fn new(old: &'r SpeakerNodes<'r>, new: &'r SpeakerNodes<'r>) -> Self {
+        Self { old: Announcers::new(old), new: Announcers::new(new), by_classes: RefCell::default() }
+    }
+
+    /// The losses of an address, which these Services hold before and after the change.
+    pub fn losses(&self, address: IpAddr, [former, holders]: [&Holders<'_>; 2]) -> Rc<[Loss<'r>]> {
+        let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
+        let of = |protocol| self.compare(address, protocol, &had, &has);
+        let all = || [Protocol::Layer2, Protocol::Bgp].into_iter().flat_map(of).collect();
+        Rc::clone(self.by_classes.borrow_mut().entry([had.paths.class, has.paths.class]).or_insert_with(all))
+    }
+
+    fn compare(
+        &self,
+        address: IpAddr,
+        protocol: Protocol,
+        had: &Announcement<'r>,
+        has: &Announcement<'r>,
+    ) -> Vec<Loss<'r>> {
+        let [before, after] = [had, has].map(|it| it.places(address, protocol));
+        let lost = Vec::from_iter(before.iter().filter(|(_, outlets)| !has.reaches(outlets)));
+        if lost.is_empty() {
+            return Vec::new();
+        }
+        let remaining: Rc<[String]> = after.keys().cloned().collect();
+        let gains_router = protocol == Protocol::Bgp && after.values().any(|outlets| !had.reaches(outlets));
+        let known = self.old.obstacles(address, protocol, had);
+        let mut obstacles = self.new.obstacles(address, protocol, has);
+        obstacles.retain(|(_, text)| known.iter().all(|(_, old)| old != text));
+        let loss = |(place, outlets): (&String, &Vec<&Outlet<'r>>)| {
+            let paths = outlets.iter().flat_map(|outlet| &outlet.paths);
+            let paths =
+                BTreeMap::from_iter(paths.map(|it| ((it.advertisement.name, it.advertisement.origin, it.way()), *it)));
+            let leads_there = |path: &Path<'_, '_>| {
+                path.peer.is_none_or(|now| paths.values().filter_map(|it| it.peer).any(|was| is_same_router(was, now)))
+            };
+            // If nothing remains, the path that was meant to replace this one may lead elsewhere.
+            let any = obstacles.first().filter(|_| remaining.is_empty());
+            let obstacle = obstacles.iter().find(|(path, _)| leads_there(path)).or(any).map(|(_, text)| text.clone());
+            Loss {
+                place: place.clone(),
+                protocol,
+                paths: paths.into_values().collect(),
+                remaining: Rc::clone(&remaining),
+                gains_router,
+                retires_nodes: outlets.iter().all(|outlet| self.retires(outlet)),
+                obstacle,
+            }
+        };
+        lost.into_iter().map(loss).collect()
+    }
+
+    /// Whether the outlet's node is down or leaving, and the change takes it out of a selector.
+    fn retires(&self, Outlet { speaker, paths, .. }: &Outlet<'r>) -> bool {
+        let SpeakerNodes { reach, speakers, .. } = self.new.nodes;
+        let drops_node = |path: &Path<'_, '_>| {
+            reach.namesake(path.advertisement).is_some_and(|now| !any_matches(&now.nodes, &speaker.labels))
+                || path.peer.is_some_and(|was| !reach.successors(was).any(|now| now.selects(&speaker.labels)))
+        };
+        speaker.state != NodeState::Serving
+            && (speakers.iter().all(|it| it.name != speaker.name) || paths.iter().all(drops_node))
+    }
+
+    /// Names the field that causes a loss.
+    pub fn cause(&self, address: IpAddr, [former, holders]: [&Holders<'_>; 2], loss: &Loss<'_>) -> String {
+        let (old, new) = (self.old.nodes.reach, self.new.nodes.reach);
+        if let Some(obstacle) = &loss.obstacle {
+            return obstacle.clone();
+        }
+        if holders.is_empty() {
+            return format!("spec.loadBalancerClass {:?} is not the class of the Service", new.class());
+        }
+        let (pool, is_total) = (new.pool(address).map_or("", |pool| &pool.name), loss.remaining.is_empty());
+        let known = if is_total { BTreeSet::new() } else { old.why_no_path(address, former, loss.protocol) };
+        let causes = Vec::from_iter(&new.why_no_path(address, holders, loss.protocol) - &known);
+        let cause = match (loss.protocol, is_total) {
+            _ if !causes.is_empty() => listed(&causes),
+            (Protocol::Layer2, true) => format!("no L2Advertisement announces pool {pool}"),
+            (Protocol::Bgp, true) => format!("no BGPAdvertisement announces pool {pool}"),
+            (Protocol::Layer2, false) => format!(
+                "the interfaces and nodes that spec.speakers and the L2Advertisements of pool {pool} select lead only to {}",
+                listed(&loss.remaining)
+            ),
+            (Protocol::Bgp, false) => {
+                format!("no BGPAdvertisement of pool {pool} has a peer there that gets {} routes", Family::of(address))
+            }
+        };
+        let loses_implicit = loss.paths.iter().any(|path| path.advertisement.implicit.is_some())
+            && !new.of_protocol(loss.protocol).any(|it| it.implicit.is_some() && it.has_pool(pool));
+        cause + if loses_implicit { ", and the pool loses its implicit advertisement" } else { "" }
+    }
+}
+
+impl<'r> Announcement<'r> {
+    /// The outlets of one protocol, by subnet or router.
+    fn places(&self, address: IpAddr, protocol: Protocol) -> BTreeMap<String, Vec<&Outlet<'r>>> {
+        let mut places = BTreeMap::<_, Vec<_>>::new();
+        for outlet in self.outlets.iter().filter(|it| it.via.way().protocol() == protocol) {
+            places.entry(outlet.via.place(address)).or_default().push(outlet);
+        }
+        places
+    }
+
+    /// Whether some node announces the address to the place of these outlets of another configuration.
+    fn reaches(&self, place: &[&Outlet<'_>]) -> bool {
+        let mut pairs = place.iter().flat_map(|theirs| self.outlets.iter().map(move |ours| (ours, theirs)));
+        pairs.any(|(ours, theirs)| match (ours.via, theirs.via) {
+            (Via::Peer(a), Via::Peer(b)) => is_same_router(a, b),
+            (Via::Peer(_), _) | (_, Via::Peer(_)) => false,
+            (Via::Interface(a), Via::Interface(b)) => is_same_segment((ours.speaker, a), (theirs.speaker, b)),
+            (Via::UnknownInterface, _) | (_, Via::UnknownInterface) => true,
+        })
+    }
+}
+
+/// A peer that keeps its name renumbers its router. The staged rollout tries the new address on one node first.
+fn is_same_router(a: &Peer<'_>, b: &Peer<'_>) -> bool {
+    a.name() == b.name() || a.resolved.config.has_same_router(&b.resolved.config)
+}
+
+/// Subnets identify a segment. An interface without an address has only its name, which may differ between nodes during a
+/// rename. Two such names therefore count as one segment, unless one of the two nodes has both.
+fn is_same_segment((of_a, a): (&Speaker<'_>, Interface<'_>), (of_b, b): (&Speaker<'_>, Interface<'_>)) -> bool {
+    // Nodes may disagree about the prefix length.
+    let agree = |x: IpNet, y: IpNet| x == y || (a.name == b.name && (x.contains(&y) || y.contains(&x)));
+    match (a.subnets.is_empty(), b.subnets.is_empty()) {
+        (false, false) => a.networks().any(|x| b.networks().any(|y| agree(x, y))),
+        (true, true) => a.name == b.name || !(of_a.has_interface(b.name) || of_b.has_interface(a.name)),
+        (true, false) | (false, true) => a.name == b.name,
+    }
+}
+
+impl Via<'_> {
+    /// The subnet or router, in the words of a message.
+    fn place(self, address: IpAddr) -> String {
+        match self {
+            Self::UnknownInterface => Way::Layer2.to_string(),
+            Self::Interface(interface) => {
+                let rank = |it: &IpNet| (!it.contains(&address), Family::of(it.addr()) != Family::of(address), *it);
+                let subnet = interface.networks().min_by_key(rank);
+                subnet.map_or_else(|| format!("interface {}", interface.name), |subnet| format!("subnet {subnet}"))
+            }
+            Self::Peer(peer) => match &peer.resolved.config.target {
+                Target::Address(address) => format!("router {address}"),
+                Target::LinkLocal { address, interface } => format!("router {address}%{interface}"),
+                Target::Unnumbered { interface } => format!("the router on {interface}"),
+                Target::DefaultGateway(family) => format!("the {family} default gateway"),
+            },
+        }
+    }
+}
