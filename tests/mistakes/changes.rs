@@ -25,8 +25,8 @@ pub(crate) struct Edit {
     /// The field's path in the schema, such as `.pools[].name`.
     pub(crate) field: String,
     /// The JSON pointer at which `value` goes. The value includes any parents of the field that were absent.
-    pointer: String,
-    value: Value,
+    pub(crate) pointer: String,
+    pub(crate) value: Value,
 }
 
 impl Edit {

@@ -1,7 +1,8 @@
 //! Changes every field of every example stack, and checks that `rollout: Guarded` keeps the addresses on the network.
 //!
 //! The operator's validation, guard and staged rollout are under test, in [`cluster`]. The harm is measured in
-//! [`network`], with the speakers' core and routers that keep their settings. It uses no prediction of the operator's.
+//! [`network`], with a [`model`] of the speakers and routers that keep their settings. It uses no prediction of the
+//! operator's. Each segment and each router has clients of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ mod cluster;
 #[allow(clippy::duplicate_mod, reason = "the test of the metrics includes it too")]
 #[path = "../../../../../../tests/docs/generated.rs"]
 mod generated;
+mod model;
 mod network;
 
 /// The number of random pairs for each stack. `LBSTACK_MISTAKE_PAIRS` sets another.
@@ -29,72 +31,84 @@ struct Exception {
     change: &'static str,
     reason: &'static str,
     /// Whether an edit, as part of a change, may cause a loss.
-    covers: fn(&Edit, &Change, &Loss) -> bool,
+    covers: fn(&Edit, &Change, &Loss, &Cluster) -> bool,
 }
 
-const EXCEPTIONS: [Exception; 9] = [
+const EXCEPTIONS: [Exception; 8] = [
     Exception {
         change: "A wrong AS number, in a commit that deletes the peer of the only other node that announces an address",
         reason: "The remaining node must reset its session to try the number.",
-        covers: |_, change, loss| {
-            let deletes = change.0.iter().any(|it| it.kind == Kind::Remove && is(it, &["bgpPeers"]));
-            matches!(loss, Loss::Route(_)) && deletes && change.0.iter().any(|it| is(it, &["myASN", "peerASN"]))
+        covers: |edit, change, loss, cluster| {
+            let Loss::Route(address, router) = loss else { return false };
+            let senders = cluster.announced().senders(*address).filter(|it| format!("{:?}", it.1.target) == *router);
+            let [(_, a), (_, b)] = Vec::from_iter(senders)[..] else { return false };
+            let names =
+                |pointer: &str, peer: &str| cluster.spec().pointer(pointer).is_some_and(|it| it["name"] == peer);
+            [(a, b), (b, a)].into_iter().any(|(gone, kept)| {
+                let deletes =
+                    |it: &Edit| it.kind == Kind::Remove && is(it, &["bgpPeers"]) && names(&it.pointer, &gone.name);
+                let breaks = |it: &Edit| is(it, &["myASN", "peerASN", "localASN"]) && names(it.parent(), &kept.name);
+                (deletes(edit) || breaks(edit)) && change.0.iter().any(deletes) && change.0.iter().any(breaks)
+            })
         },
     },
     Exception {
-        change: "Deleting a peer or an advertisement, or a name from an advertisement's list",
+        change: "Deleting a peer or an advertisement, or a name from `ipAddressPools` or `peers`; or replacing one protocol's advertisements by the other's",
         reason: "The commit says so outright. `requireApproval` holds it back.",
-        covers: |edit, change, _| {
-            let lists = ["bgpPeers", "l2Advertisements", "bgpAdvertisements", "ipAddressPools", "peers"];
-            let deletes = |edit: &Edit| edit.kind == Kind::Remove && is(edit, &lists);
+        covers: |edit, change, loss, _| {
+            let lists = ["bgpPeers", "l2Advertisements", "bgpAdvertisements"];
+            let is_name = |edit: &Edit| edit.field.ends_with(".ipAddressPools[]") || edit.field.ends_with(".peers[]");
+            let deletes = |edit: &Edit| edit.kind == Kind::Remove && (is(edit, &lists) || is_name(edit));
             // A commit may move a pool to the other protocol.
             let moves = |from, to| edit.creates(to) && change.0.iter().any(|it| deletes(it) && is(it, &[from]));
-            deletes(edit) || moves(lists[1], lists[2]) || moves(lists[2], lists[1])
+            matches!(loss, Loss::Segment(..) | Loss::Route(..) | Loss::Router(_))
+                && (deletes(edit) || moves(lists[1], lists[2]) || moves(lists[2], lists[1]))
         },
     },
     Exception {
         change: "Giving a peer a new name and a wrong router address in one commit",
         reason: "That deletes one peer and adds another. `requireApproval` holds it back.",
-        covers: |edit, change, _| {
+        covers: |edit, change, loss, _| {
             let router = ["peerAddress", "interface", "defaultGateway"];
             let replaces = |a: &Edit, b: &Edit| is(a, &["name"]) && is(b, &router) && a.parent() == b.parent();
-            change.0.iter().any(|other| replaces(edit, other) || replaces(other, edit))
+            matches!(loss, Loss::Route(..) | Loss::Router(_) | Loss::Sessions)
+                && change.0.iter().any(|other| replaces(edit, other) || replaces(other, edit))
         },
     },
     Exception {
         change: "Taking an address out of `apiServer`, or out of the pools with `onRemoval: Release` or `Renumber`",
         reason: "A mistyped range looks like a renumbering. `requireApproval` holds it back.",
-        covers: |edit, _, loss| {
+        covers: |edit, change, loss, cluster| {
             let fields = ["pools", "apiServer", "addresses", "exclude", "avoidBuggyIPs", "allowNodeAddresses"];
             // `Renumber` releases an address only if some pool assigns another.
             let policies = ["onRemoval", "autoAssign"];
-            matches!(loss, Loss::Released(_)) && (is(edit, &fields) || is(edit, &policies))
+            let releases = matches!(change.apply(cluster.spec())["onRemoval"].as_str(), Some("Release" | "Renumber"));
+            matches!(loss, Loss::Released(_))
+                && (releases || edit.field.starts_with(".apiServer"))
+                && (is(edit, &fields) || is(edit, &policies))
         },
     },
     Exception {
         change: "`advertise: None`",
         reason: "The commit says so outright. `requireApproval` holds it back.",
-        covers: |edit, _, _| is(edit, &["advertise"]),
+        covers: |edit, _, loss, _| {
+            is(edit, &["advertise"]) && edit.value == "None" && matches!(loss, Loss::Segment(..) | Loss::Route(..))
+        },
     },
     Exception {
         change: "Any mistake in the commit that leaves `rollout: Guarded`",
         reason: "The commit's own value of `rollout` applies.",
-        covers: |edit, _, _| is(edit, &["rollout"]),
+        covers: |edit, _, _, _| is(edit, &["rollout"]),
     },
     Exception {
         change: "A community or prefix length that the router's filter discards",
         reason: "BGP does not tell a speaker which routes the router has accepted.",
-        covers: |_, _, loss| matches!(loss, Loss::Filtered(_)),
-    },
-    Exception {
-        change: "Moving an address to an interface that exists, but leads to another segment",
-        reason: "The address is still announced, and lbstack does not know where its clients are.",
-        covers: |_, _, loss| matches!(loss, Loss::Segment(_)),
+        covers: |_, _, loss, _| matches!(loss, Loss::Filtered(_)),
     },
     Exception {
         change: "Selecting only nodes without a pod of a Service with `externalTrafficPolicy: Local`",
         reason: "Pods move, so the guard assumes that every node has endpoints.",
-        covers: |_, _, loss| matches!(loss, Loss::Endpoints(_)),
+        covers: |_, _, loss, _| matches!(loss, Loss::Endpoints(_)),
     },
 ];
 
@@ -106,7 +120,7 @@ fn is(edit: &Edit, names: &[&str]) -> bool {
 /// The exception that explains a loss. The edits that exceptions cover must cause the loss without the other edits, so
 /// that a deletion does not excuse a typo in the same commit.
 fn exception(cluster: &Cluster, change: &Change, loss: &Loss) -> Option<&'static str> {
-    let covering = |edit: &Edit| EXCEPTIONS.iter().find(|it| (it.covers)(edit, change, loss));
+    let covering = |edit: &Edit| EXCEPTIONS.iter().find(|it| (it.covers)(edit, change, loss, cluster));
     let covered = Change(change.0.iter().filter(|edit| covering(edit).is_some()).cloned().collect());
     let found = covering(covered.0.first()?)?;
     let is_cause = covered == *change

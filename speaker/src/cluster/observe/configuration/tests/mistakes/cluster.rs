@@ -1,7 +1,7 @@
 //! The operator's side: a cluster that runs a stack, and takes a commit through validation, the guard and the rollout.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Turns};
@@ -19,17 +19,17 @@ use operator_core::stack::rollout::Stager;
 use serde_json::{Value, json};
 use speaker_core::bgp::Password;
 use speaker_core::testing::epoch;
-use speaker_core::view::{Labels, Service, ServiceName, TrafficPolicy};
+use speaker_core::view::Labels;
 
+use super::model::{Announced, Model, Served};
 use super::network::{self, Desired, Loss, NODES, Network, OWN_ADDRESS};
 use crate::cluster::observe::configuration::configuration;
-use crate::cluster::snapshot::HeldService;
 
 /// The schema of a stack's `spec`.
 pub(super) static SCHEMA: LazyLock<JSONSchemaProps> =
     LazyLock::new(|| crds::schema::of("LoadBalancerStack").unwrap().properties.unwrap().remove("spec").unwrap());
 
-/// The Service with `externalTrafficPolicy: Local`. Like the others, it has no pod on the last node.
+/// The Service with `externalTrafficPolicy: Local`. It has no pod on the last node.
 const LOCAL: &str = "local";
 
 /// The result of a commit.
@@ -96,6 +96,10 @@ impl Cluster {
 
     pub(super) fn spec(&self) -> &Value {
         &self.stack.object["spec"]
+    }
+
+    pub(super) fn announced(&self) -> &Announced {
+        &self.desired.announced
     }
 
     /// Tries another spec, and leaves the cluster as it is. The API server's CEL rules do not run, as with `valuesFrom`.
@@ -232,32 +236,20 @@ fn desired(
     [installed, now]: [&Evaluation; 2],
     nodes: &[usize],
 ) -> Desired {
-    let mut accepted = configuration(&serde_json::to_string(active).unwrap()).unwrap();
-    for peer in accepted.peers.iter_mut().filter(|peer| peer.needs_password) {
+    let accepted = configuration(&serde_json::to_string(active).unwrap()).unwrap();
+    let mut peers = crds::resolve::peers(&active.content).unwrap();
+    for peer in peers.iter_mut().filter(|peer| peer.needs_password) {
         // The operator does not reveal a password, so its position among the installed ones stands in for it.
         let position = installed.passwords.values().position(|it| *it == now.passwords[&peer.config.name]);
         peer.config.password = Some(Password::new(format!("{position:?}")));
     }
-    Desired::new(&accepted, &Vec::from_iter(services.iter().map(held)), nodes)
-}
-
-fn held(facts: &ServiceFacts) -> HeldService {
-    let key = facts.key.to_string();
-    let (namespace, name) = key.split_once('/').unwrap();
-    let service = Service {
-        name: ServiceName::new(namespace, name),
-        labels: Labels::from_iter(facts.labels.clone()),
-        addresses: facts.status.addresses.iter().copied().collect(),
-        traffic_policy: if name == LOCAL { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
-        endpoints: NODES[..2].iter().map(|node| speaker_core::view::NodeName::from(*node)).collect(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        probing: Default::default(),
-        health_check_port: None,
-    };
-    HeldService { service: Arc::new(service), class: facts.class.as_deref().map(Into::into) }
+    let peers = Vec::from_iter(peers.into_iter().map(|it| (it.config, it.node_selectors)));
+    let classes = [active.content.load_balancer_class.as_str(), crds::names::LOAD_BALANCER_CLASS];
+    let ours = services.iter().filter(|it| classes.contains(&it.class.as_deref().unwrap_or_default()));
+    let served = Vec::from_iter(ours.flat_map(|facts| {
+        let (labels, is_local) = (Labels::from_iter(facts.labels.clone()), facts.key == ServiceKey::new("shop", LOCAL));
+        facts.status.addresses.iter().map(move |&address| Served { address, labels: labels.clone(), is_local })
+    }));
+    let held = services.iter().flat_map(|it| &it.status.addresses).copied().collect();
+    Desired::new(&Model { configuration: &accepted.facts, peers: &peers, nodes }, active.content.rollout, held, &served)
 }

@@ -1,4 +1,4 @@
-//! The network's side: three nodes that run the speakers' election, route selection and BGP sessions, and routers that
+//! The network's side: three nodes that announce what the [`Model`] says over the speakers' BGP sessions, and routers that
 //! were set up for the installed stack and keep those settings.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,18 +13,12 @@ use ipnet::IpNet;
 use operator_core::address::AddressRange;
 use operator_core::cluster::Progress;
 use operator_core::stack::rollout::Participant;
-use speaker_core::Mac;
-use speaker_core::bgp::routes::{Input, Phase, Reason, routes};
 use speaker_core::bgp::{
-    Attributes, Family, LocalAddresses, Peer, PeerAsn, PeerConfig, RouteTable, Session, Stage, State, Target, continued,
+    Attributes, Family, LocalAddresses, Peer, PeerAsn, PeerConfig, Session, Stage, State, Target, continued,
 };
-use speaker_core::eligibility::Withheld;
-use speaker_core::layer2::election::{Outcome, elect};
 use speaker_core::testing::epoch;
-use speaker_core::view::{self, InterfaceName, Member, MemberRecord, NodeName, View};
 
-use crate::cluster::observe::is_ours;
-use crate::cluster::snapshot::{Accepted, HeldService};
+use super::model::{Announced, Model, Served};
 
 /// The names of the nodes. Elsewhere a node is its index in this list.
 pub(super) const NODES: [&str; 3] = ["node0", "node1", "node2"];
@@ -36,13 +30,11 @@ pub(super) const OWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 10)
 pub(super) enum Loss {
     /// No Service has the address.
     Released(IpAddr),
-    /// No node answers for the address.
-    Layer2(IpAddr),
-    /// A node answers for the address, but not on the clients' segment.
-    Segment(IpAddr),
-    /// No router gets a route to the address.
-    Route(IpAddr),
-    /// The routers discard every route to the address.
+    /// No node answers for the address on the segment of this interface.
+    Segment(IpAddr, String),
+    /// This router gets no route to the address.
+    Route(IpAddr, String),
+    /// A router discards every route to the address.
     Filtered(IpAddr),
     /// The nodes that may announce the address have no local endpoints.
     Endpoints(IpAddr),
@@ -76,101 +68,32 @@ fn source(node: usize) -> Ipv4Addr {
     Ipv4Addr::new(192, 168, 33, 10 + node as u8)
 }
 
-fn member(node: usize) -> Member {
-    let interfaces = interfaces(node).into_iter().map(|it| view::Interface {
-        name: it.name.as_str().into(),
-        mac: Mac([2, 0, 0, 0, 0, node as u8]),
-        subnets: it.subnets.iter().map(|subnet| subnet.parse().unwrap()).collect(),
-        carrier: it.carrier,
-        default_route: it.default_route,
-    });
-    Member::alive(MemberRecord { interfaces: interfaces.collect(), ..MemberRecord::default() })
-}
-
 /// The decisions of all speakers under one configuration.
-#[derive(Default)]
 pub(super) struct Desired {
     number: u64,
     rollout: Rollout,
     /// The addresses in the statuses of the Services.
     held: BTreeSet<IpAddr>,
-    /// The interfaces that answer for each layer-2 address.
-    answers: BTreeMap<IpAddr, Arc<[InterfaceName]>>,
-    /// The addresses that some node would announce if it had endpoints, on layer 2 and with BGP.
-    lack_endpoints: [BTreeSet<IpAddr>; 2],
-    /// The peers of each node that runs a speaker.
-    peers: BTreeMap<usize, Vec<(PeerConfig, RouteTable)>>,
+    pub(super) announced: Announced,
+    /// What the speakers would announce if every node had endpoints.
+    with_endpoints: Announced,
 }
 
 impl Desired {
-    pub(super) fn new(accepted: &Accepted, services: &[HeldService], speakers: &[usize]) -> Self {
-        let name = |node: usize| NodeName::from(NODES[node]);
-        let facts = |node| view::Node { labels: labels(node).into_iter().collect(), ..view::Node::default() };
-        let ours = services.iter().filter(|held| is_ours(held, &accepted.load_balancer_class));
-        let own =
-            view::NodeAddress { node: name(0), interface: "eth0".into(), role: view::NodeRole::Own { carrier: true } };
-        let mut view = View {
-            node: name(0),
-            configuration: Arc::clone(&accepted.facts),
-            services: ours.map(|held| Arc::clone(&held.service)).collect(),
-            nodes: (0..NODES.len()).map(|node| (name(node), facts(node))).collect(),
-            members: speakers.iter().map(|node| (name(*node), member(*node))).collect(),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
-            node_addresses: [(OWN_ADDRESS, own)].into(),
-        };
-        let held = services.iter().flat_map(|held| held.service.addresses.iter().copied()).collect();
-        let mut desired = Self { number: accepted.facts.number, rollout: accepted.rollout, held, ..Self::default() };
-        for &node in speakers {
-            view.node = name(node);
-            desired.decide(node, &view, accepted);
-        }
-        desired
-    }
-
-    fn decide(&mut self, node: usize, view: &View, accepted: &Accepted) {
-        for (address, decision) in elect(view).addresses {
-            match decision.outcome {
-                Outcome::Announce { interfaces, .. } => _ = self.answers.insert(address, interfaces),
-                Outcome::Withheld(Withheld::NoLocalEndpoints) => _ = self.lack_endpoints[0].insert(address),
-                Outcome::Withheld(_) => {}
-            }
-        }
-        let (no_nodes, no_sessions) = (BTreeSet::new(), BTreeMap::new());
-        let routes = routes(&Input {
-            node: &view.node,
-            configuration: &view.configuration,
-            peers: &accepted.peers,
-            services: &view.services,
-            nodes: &view.nodes,
-            serving: &no_nodes,
-            sessions: &no_sessions,
-            arriving: &view.arriving,
-            node_addresses: &view.node_addresses,
-            api_servers_not_ready: &no_nodes,
-            phase: Phase::Serving,
-            med_counter: view::MedCounter::default(),
-        });
-        let lacking = routes.addresses.iter().filter(|it| it.peers == Err(Reason::Shared(Withheld::NoLocalEndpoints)));
-        self.lack_endpoints[1].extend(lacking.map(|it| it.address));
-        self.peers.insert(node, routes.peers.into_iter().map(|(peer, table)| (peer.config.clone(), table)).collect());
+    pub(super) fn new(model: &Model<'_>, rollout: Rollout, held: BTreeSet<IpAddr>, served: &[Served]) -> Self {
+        let everywhere = Vec::from_iter(served.iter().map(|it| Served { is_local: false, ..it.clone() }));
+        let (announced, with_endpoints) = (model.announce(served), model.announce(&everywhere));
+        Self { number: model.configuration.number, rollout, held, announced, with_endpoints }
     }
 
     /// Whether the speakers do exactly the same under both configurations.
     pub(super) fn acts_like(&self, other: &Self) -> bool {
-        (&self.held, &self.answers, &self.peers) == (&other.held, &other.answers, &other.peers)
+        (&self.held, &self.announced) == (&other.held, &other.announced)
     }
 
     /// The nodes that run a speaker.
     pub(super) fn nodes(&self) -> Vec<usize> {
-        self.peers.keys().copied().collect()
-    }
-
-    /// Whether some node wants to send a route to the address.
-    fn routes(&self, address: IpAddr) -> bool {
-        let offering = self.peers.values().flatten().filter(|(config, _)| config.offers(Family::of(address)));
-        offering.flat_map(|(_, table)| table.routes()).any(|(prefix, _)| prefix.contains(&address))
+        self.announced.peers.keys().copied().collect()
     }
 }
 
@@ -213,14 +136,16 @@ impl<'a> Network<'a> {
         assert!(self.links.iter().all(Link::is_up));
         assert_eq!(self.lost_addresses(self.installed), []);
         for address in self.installed.held.iter().filter(|address| **address != OWN_ADDRESS) {
-            assert!(self.installed.answers.contains_key(address) || self.installed.routes(*address), "{address}");
+            let announced = &self.installed.announced;
+            let is_answered = announced.answers.iter().any(|it| it.0 == *address);
+            assert!(is_answered || announced.senders(*address).next().is_some(), "{address}");
         }
     }
 
     /// Starts, updates and ends the sessions, as each speaker's supervisor does.
     pub(super) fn configure(&mut self, desired: &Desired, turns: &Turns, now: Instant) {
         let mut previous = std::mem::take(&mut self.links);
-        for (&node, peers) in &desired.peers {
+        for (&node, peers) in &desired.announced.peers {
             let own = Vec::from_iter(previous.extract_if(.., |link| link.node == node));
             let former = Vec::from_iter(own.iter().map(|link| &link.peer.config));
             let positions = continued(&former, &Vec::from_iter(peers.iter().map(|(config, _)| config)));
@@ -242,7 +167,8 @@ impl<'a> Network<'a> {
     pub(super) fn connect(&mut self, now: Instant) {
         for index in 0..self.links.len() {
             let (node, config) = (self.links[index].node, self.links[index].session.config());
-            let router = self.installed.peers.values().flatten().find(|(known, _)| accepts(known, config, node));
+            let router =
+                self.installed.announced.peers.values().flatten().find(|(known, _)| accepts(known, config, node));
             // A router takes one session from each node.
             let Some((known, _)) = router.filter(|_| !self.neighbours(&config.target).contains(&node)) else {
                 continue;
@@ -262,45 +188,59 @@ impl<'a> Network<'a> {
     }
 
     /// A router's filter passes the prefix lengths of the installed routes, if they have their communities.
-    fn passes_filter(&self, (prefix, attributes): &(IpNet, Arc<Attributes>)) -> bool {
-        self.installed.peers.values().flatten().flat_map(|(_, table)| table.routes()).any(|(known, required)| {
+    fn passes_filter(&self, router: &Target, (prefix, attributes): &(IpNet, Arc<Attributes>)) -> bool {
+        let sessions = self.installed.announced.peers.values().flatten().filter(|(peer, _)| peer.target == *router);
+        sessions.flat_map(|(_, table)| table.routes()).any(|(known, required)| {
             known.prefix_len() == prefix.prefix_len() && required.communities.is_subset(&attributes.communities)
         })
     }
 
-    /// The addresses that clients on a segment or behind the routers cannot reach now.
+    /// The addresses that clients on some segment or behind some router cannot reach now.
     pub(super) fn lost_addresses(&self, desired: &Desired) -> Vec<Loss> {
         let mut losses = Vec::from_iter(self.installed.held.difference(&desired.held).copied().map(Loss::Released));
-        for &address in self.installed.held.intersection(&desired.held) {
-            let [layer2_lacks_pods, bgp_lacks_pods] = desired.lack_endpoints.each_ref().map(|it| it.contains(&address));
-            losses.extend(match (self.installed.answers.get(&address), desired.answers.get(&address)) {
-                (None, _) => None,
-                (Some(_), None) if layer2_lacks_pods => Some(Loss::Endpoints(address)),
-                (Some(_), None) => Some(Loss::Layer2(address)),
-                (Some(old), Some(new)) => old.iter().any(|it| !new.contains(it)).then_some(Loss::Segment(address)),
+        let unanswered = self.installed.announced.answers.difference(&desired.announced.answers);
+        for answer @ (address, interface) in unanswered.filter(|it| desired.held.contains(&it.0)) {
+            let lacks_pods = desired.with_endpoints.answers.contains(answer);
+            losses.push(if lacks_pods {
+                Loss::Endpoints(*address)
+            } else {
+                Loss::Segment(*address, interface.clone())
             });
-            let sent = Vec::from_iter(self.links.iter().flat_map(|link| link.routes(address)));
-            if self.installed.routes(address) && !sent.iter().any(|route| self.passes_filter(route)) {
-                losses.push(match sent[..] {
-                    [] if bgp_lacks_pods && !desired.routes(address) => Loss::Endpoints(address),
-                    [] => Loss::Route(address),
-                    _ => Loss::Filtered(address),
-                });
-            }
+        }
+        for &address in self.installed.held.intersection(&desired.held) {
+            let senders = self.installed.announced.senders(address);
+            losses.extend(senders.filter_map(|(_, peer)| self.lost_route(desired, address, &peer.target)));
         }
         losses
+    }
+
+    fn lost_route(&self, desired: &Desired, address: IpAddr, router: &Target) -> Option<Loss> {
+        let links = self.links.iter().filter(|link| link.session.config().target == *router);
+        let sent = Vec::from_iter(links.flat_map(|link| link.routes(address)));
+        let wants = |it: &Announced| it.senders(address).any(|(_, peer)| peer.target == *router);
+        match sent[..] {
+            [] if wants(&desired.with_endpoints) && !wants(&desired.announced) => Some(Loss::Endpoints(address)),
+            [] => Some(Loss::Route(address, format!("{router:?}"))),
+            _ => sent.iter().all(|route| !self.passes_filter(router, route)).then_some(Loss::Filtered(address)),
+        }
     }
 
     /// The nodes that have lost a router, and have a session that does not come up.
     pub(super) fn failed_nodes(&self) -> BTreeSet<usize> {
         let has_lost = |node: &usize| {
-            self.installed.peers.get(node).into_iter().flatten().any(|it| !self.neighbours(&it.0.target).contains(node))
+            self.installed
+                .announced
+                .peers
+                .get(node)
+                .into_iter()
+                .flatten()
+                .any(|it| !self.neighbours(&it.0.target).contains(node))
         };
         self.links.iter().filter(|link| !link.is_up()).map(|link| link.node).filter(has_lost).collect()
     }
 
     pub(super) fn lost_sessions(&self) -> Vec<Loss> {
-        let routers = self.installed.peers.values().flatten().map(|(config, _)| &config.target);
+        let routers = self.installed.announced.peers.values().flatten().map(|(config, _)| &config.target);
         let lost = routers.filter(|it| self.neighbours(it).is_empty()).map(|it| Loss::Router(format!("{it:?}")));
         lost.chain((self.failed_nodes().len() > 1).then_some(Loss::Sessions)).collect()
     }
