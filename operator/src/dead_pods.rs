@@ -2,7 +2,7 @@
 //! `operator_core::dead_pods`.
 //!
 //! This controller runs on every replica and does not use the fence, because the leader may have been on the dead
-//! node. While the switch is off, it watches only the active configuration.
+//! node. While the switch is off, it reads only the active configuration.
 
 mod api;
 mod checks;
@@ -11,20 +11,16 @@ mod kubelet;
 mod watch;
 
 use crate::context::{Context, FastFailover};
-use crate::watch::{Slim, Stores, config, events};
+use crate::watch::Stores;
 use crds::names::object::CONFIGURATION;
 use futures::{Stream, StreamExt as _, future};
-use k8s_openapi::api::core::v1::ConfigMap;
-use kube::Api;
-use kube::runtime::watcher::Event;
 use operator_core::stack::configuration::active::Stored;
 use operator_core::stack::status::update::ConditionUpdate;
-use serde_json::json;
 use std::pin::pin;
 
 /// Runs until it is dropped. Fails only if a watch ends.
 pub(crate) async fn run(context: Context, stores: Stores, condition: FastFailover) -> anyhow::Error {
-    let mut switch = pin!(switch(&context));
+    let mut switch = pin!(switch(&stores));
     while let Some(is_on) = switch.next().await {
         if is_on {
             tracing::info!("fastFailover.pods is on; watching for dead nodes");
@@ -45,21 +41,13 @@ fn publish(condition: &FastFailover, update: ConditionUpdate) {
 }
 
 /// The value of the switch in the active configuration, after each change of its ConfigMap.
-fn switch(context: &Context) -> impl Stream<Item = bool> + use<> {
-    let api = Api::<Slim<ConfigMap>>::namespaced(context.client.clone(), &context.namespace);
-    let is_on = |config_map: Slim<ConfigMap>| match Stored::read(Some(&json!(config_map))) {
-        Stored::Intact(configuration) => Some(configuration.content.fast_failover.pods),
-        // The leader restores an edited ConfigMap.
-        Stored::Absent | Stored::Damaged(_) => None,
-    };
-    let mut is_listed = false;
-    events(api, config().fields(&format!("metadata.name={CONFIGURATION}")), "ConfigMap").filter_map(move |event| {
-        let was_listed = std::mem::replace(&mut is_listed, matches!(event, Event::InitApply(_)));
-        future::ready(match event {
-            Event::Init => None,
-            Event::InitApply(config_map) | Event::Apply(config_map) => is_on(config_map),
-            Event::InitDone => (!was_listed).then_some(false),
-            Event::Delete(_) => Some(false),
+fn switch(stores: &Stores) -> impl Stream<Item = bool> + use<> {
+    stores.config_maps.snapshots().filter_map(|all| {
+        future::ready(match Stored::read(all.get(CONFIGURATION).map(AsRef::as_ref)) {
+            Stored::Intact(configuration) => Some(configuration.content.fast_failover.pods),
+            Stored::Absent => Some(false),
+            // The leader restores an edited ConfigMap.
+            Stored::Damaged(_) => None,
         })
     })
 }

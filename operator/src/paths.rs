@@ -7,7 +7,7 @@
 use crate::context::{Context, Links};
 use crate::events::reference;
 use crate::wake::Wake;
-use crate::watch::{Slim, Stores, config, events};
+use crate::watch::Stores;
 use api_client::error::chain;
 use crds::announcement::AnnouncementReason;
 use crds::configuration::TakenOut;
@@ -18,7 +18,6 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
 use kube::runtime::events::EventType;
-use kube::runtime::watcher::Event;
 use operator_core::address::status::forwarding;
 use operator_core::paths::Paths;
 use runtime::deadline::sleep_until;
@@ -32,8 +31,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 /// Runs until shutdown. API errors are retried.
 pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> anyhow::Result<()> {
-    let api = Api::<Slim<ConfigMap>>::namespaced(context.client.clone(), &context.namespace);
-    let mut config_maps = events(api, config().fields(&format!("metadata.name={CONFIGURATION}")), "ConfigMap").boxed();
+    let mut config_maps = stores.config_maps.snapshots();
     let (mut reports, mut slices) = (stores.speakers.snapshots(), stores.slices.snapshots());
     let mut configuration = links.configuration.subscribe();
     let (mut stored, mut speakers, mut serving, mut paths, mut wake) = (None, None, None, None, Wake::default());
@@ -41,13 +39,9 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
         let wake_at = wake.0.take();
         tokio::select! {
             () = context.shutdown.cancelled() => return Ok(()),
-            Some(event) = config_maps.next() => match event {
-                Event::InitApply(it) | Event::Apply(it) => {
-                    stored = Some(TakenOut::read(json!(it)["data"][TAKEN_OUT_KEY].as_str()));
-                }
-                Event::Init | Event::Delete(_) => stored = None,
-                Event::InitDone => {}
-            },
+            Some(all) = config_maps.next() => {
+                stored = all.get(CONFIGURATION).map(|it| TakenOut::read(it["data"][TAKEN_OUT_KEY].as_str()));
+            }
             Some(all) = reports.next() => speakers = Some(all),
             Some(all) = slices.next() => serving = Some(crate::speakers::serving(&all)),
             changed = configuration.changed() => changed?,

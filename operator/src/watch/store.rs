@@ -1,5 +1,5 @@
-//! One typed store each for the Nodes, the Speakers and the speakers' EndpointSlices. Every replica keeps them, and all
-//! its controllers share them.
+//! One typed store each for the Nodes, the Speakers, the speakers' EndpointSlices and the configuration's ConfigMap.
+//! Every replica keeps them, and all its controllers share them.
 //!
 //! A subscriber reads the latest state, so a slow controller delays no other and needs no queue: it only skips
 //! intermediate versions. A subscriber never sees an incomplete list.
@@ -29,6 +29,8 @@ pub(crate) struct Stores {
     pub(crate) speakers: Store<SpeakerStatus>,
     /// The EndpointSlices of the speakers' headless Service.
     pub(crate) slices: Store<EndpointSlice>,
+    /// Only the ConfigMap [`object::CONFIGURATION`].
+    pub(crate) config_maps: Store<Value>,
 }
 
 impl Stores {
@@ -40,7 +42,10 @@ impl Stores {
         let speakers = watch(own(ApiResource::erase::<Speaker>(&())), config(), "Speaker");
         let of_speakers = config().labels(&format!("{}={}", label::SERVICE_NAME, object::SPEAKERS_SERVICE));
         let slices = watch(own(ApiResource::erase::<EndpointSlice>(&())), of_speakers, "EndpointSlice");
+        let by_name = config().fields(&format!("metadata.name={}", object::CONFIGURATION));
+        let config_maps = watch(own(ApiResource::erase::<core::ConfigMap>(&())), by_name, "ConfigMap");
         tokio::select! {
+            never = self.config_maps.reflect(config_maps, Value::clone) => never,
             never = self.nodes.reflect(nodes, Node::read) => never,
             never = self.speakers.reflect(speakers, speaker_status) => never,
             never = self.slices.reflect(slices, |slice| EndpointSlice::deserialize(slice).unwrap_or_default()) => never,
@@ -52,6 +57,7 @@ impl Stores {
         self.nodes.relist();
         self.speakers.relist();
         self.slices.relist();
+        self.config_maps.relist();
     }
 }
 

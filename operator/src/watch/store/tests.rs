@@ -112,3 +112,16 @@ async fn unreadable_speaker_is_listed_as_empty_beside_the_others() {
     let speakers = stores.speakers.snapshots().next().await.unwrap();
     assert_eq!(["newer", "usual"].map(|name| speakers[name].member.is_some()), [false, true]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_lists_the_configuration_again() {
+    let config_map = |name| json!({"metadata": {"name": name}, "data": {"key": name}});
+    let (stores, requests) = serving("/configmaps", [object::CONFIGURATION, "other"].map(config_map));
+    for lists in [1, 2] {
+        let all = stores.config_maps.snapshots().next().await.unwrap();
+        assert_eq!(all[object::CONFIGURATION]["data"]["key"], object::CONFIGURATION);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(*requests.lock().unwrap(), lists * 2);
+        stores.relist();
+    }
+}
