@@ -79,7 +79,7 @@ fn unreadable_secret(lab: &Lab) -> Result<()> {
     lab.kubectl(&["rollout", "restart", "-n", NAMESPACE, "daemonset/lbstack-speaker"])?;
     until("the stack to name the Secret", DEFAULT_TIMEOUT, || {
         let (_, _, message) = platform.condition("Degraded")?;
-        let awaited = format!("waits for the password of peer router: Secret {BGP_PASSWORDS} cannot be read");
+        let awaited = format!("waiting for the password of peer router: Secret {BGP_PASSWORDS} cannot be read");
         ensure!(message.contains(&awaited), "Degraded has the message {message:?}");
         lab.log(message);
         Ok(())
@@ -91,7 +91,7 @@ fn unreadable_secret(lab: &Lab) -> Result<()> {
     platform.wait_speakers()?;
     until("the stack to end its warning", DEFAULT_TIMEOUT, || {
         let (_, _, message) = platform.condition("Degraded")?;
-        ensure!(!message.contains("waits for"), "{message}");
+        ensure!(!message.contains("waiting for"), "{message}");
         Ok(())
     })?;
     let (report, changes) = (probe.stop()?, router.route_changes(&address, since)?);

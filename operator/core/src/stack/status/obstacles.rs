@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 const POD_SECURITY_LABEL: &str = "pod-security.kubernetes.io/enforce=privileged";
 /// The reason of the event in which a kubelet reports the output of a failed probe.
 pub const PROBE_FAILED: &str = "Unhealthy";
+/// The kubelet's words before the output of a startup probe in that event.
+const BEFORE_PROBE_OUTPUT: &str = "Startup probe failed: ";
 /// Every speaker fails its first probes, so a shorter wait is no obstacle. The kubelet throttles a pod's events after
 /// 25, which the startup probe reaches in as many seconds.
 const USUAL_START: SignedDuration = SignedDuration::from_secs(15);
@@ -73,12 +75,12 @@ fn awaited_by(pod: &Value, probes: &[&Value]) -> Option<String> {
     let time = |event: &Value, field: &str| event[field].as_str()?.parse::<Timestamp>().ok();
     let own = probes.iter().filter(|event| event["involvedObject"]["uid"] == pod["metadata"]["uid"]);
     let answers = own.filter_map(|event| {
-        let (_, awaited) = event["message"].as_str()?.split_once("not ready: waiting for ")?;
-        Some((time(event, "lastTimestamp")?, time(event, "firstTimestamp")?, awaited.trim_end()))
+        let (_, output) = event["message"].as_str()?.split_once(BEFORE_PROBE_OUTPUT)?;
+        Some((time(event, "lastTimestamp")?, time(event, "firstTimestamp")?, output.trim_end()))
     });
     let first = answers.clone().map(|(_, first, _)| first).min()?;
-    let (last, _, awaited) = answers.max()?;
-    (last.duration_since(first) >= USUAL_START).then(|| format!("the new speaker waits for {awaited}"))
+    let (last, _, output) = answers.max()?;
+    (last.duration_since(first) >= USUAL_START).then(|| format!("the new speaker fails its startup probe: {output}"))
 }
 
 fn obstacle_of(pod: &Value) -> Option<String> {

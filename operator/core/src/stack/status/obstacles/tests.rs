@@ -69,7 +69,13 @@ fn speaker_that_stays_unready_is_explained_by_its_latest_probe() {
             "message": format!("Startup probe failed: not ready: waiting for {awaited}\n"),
         })
     });
-    assert_eq!(explained(&pod("new", false), &probes), ["on a: the new speaker waits for a gossip key"]);
+    let quoting = |output| [format!("on a: the new speaker fails its startup probe: {output}")];
+    assert_eq!(explained(&pod("new", false), &probes), quoting("not ready: waiting for a gossip key"));
+    let mut reworded = probes.clone();
+    reworded[1]["message"] = json!("Startup probe failed: any words");
+    assert_eq!(explained(&pod("new", false), &reworded), quoting("any words"));
+    reworded[0]["message"] = json!("Liveness probe failed: any words");
+    assert_eq!(explained(&pod("new", false), &reworded).len(), 0, "an earlier container is no part of the wait");
     assert_eq!(explained(&pod("new", false), &probes[..1]).len(), 0, "every start takes a moment");
     assert_eq!(explained(&pod("new", true), &probes).len(), 0, "the events outlive the wait");
     assert_eq!(explained(&pod("other", false), &probes).len(), 0);
