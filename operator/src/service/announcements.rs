@@ -109,7 +109,7 @@ impl AnnouncementTracker {
     fn update_reachability(&mut self, record: &mut Record, now: Instant) {
         let Some(announced) = &record.announced else { return };
         record.reachable = self.reachability(record, announced, now);
-        if let DesiredReachability::KeptUntil(until) = record.reachable {
+        if let DesiredReachability::KeptUntil(until, _) = record.reachable {
             self.scan_at.at(Instant::from_std(until));
         }
     }
@@ -119,8 +119,8 @@ impl AnnouncementTracker {
         if self.skips_probes || probed_ports.is_empty() {
             DesiredReachability::Absent
         } else {
-            let shown = observed.reachable.as_ref().map_or("", |condition| &condition.message);
-            let measured = self.current.reachability(&observed.addresses, probed_ports, shown);
+            let evidence = reachable.evidence(observed.reachable.as_ref());
+            let measured = self.current.reachability(&observed.addresses, probed_ports, &evidence);
             reachable.next(observed.reachable.as_ref(), announced.announced, measured, now.into_std())
         }
     }

@@ -81,7 +81,7 @@ impl DesiredStatus {
         let reachable = match (&self.reachable, desired) {
             (Desired::Absent, _) | (_, DesiredReachability::Absent) => Desired::Absent,
             (_, DesiredReachability::Is(reachability)) => Desired::Is(reachability.condition()),
-            (_, DesiredReachability::Undecided | DesiredReachability::KeptUntil(_)) => Desired::Leave,
+            (_, DesiredReachability::Undecided | DesiredReachability::KeptUntil(..)) => Desired::Leave,
         };
         Self { reachable, ..self }
     }

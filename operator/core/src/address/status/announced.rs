@@ -6,7 +6,7 @@
 //! condition then says. Messages are stable while nothing changes.
 
 use super::liveness::Liveness;
-use super::reachable::{Probes, Reachability};
+use super::reachable::{Evidence, Probes, Reachability};
 use super::warnings::{self, Warning};
 use crate::address::input::facts::ServicePort;
 use crate::address::{AddressRange, Holdings, ServiceKey, Unannounced};
@@ -132,11 +132,16 @@ impl Announcements {
         self.unready.contains(service)
     }
 
-    /// What the probes have found for a Service whose condition has the message `shown`; `None` while they have no result.
+    /// What the probes have found for a Service with this earlier `evidence`; `None` while they have no result.
     #[must_use]
-    pub fn reachability(&self, addresses: &[IpAddr], ports: &[ServicePort], shown: &str) -> Option<Reachability> {
+    pub fn reachability(
+        &self,
+        addresses: &[IpAddr],
+        ports: &[ServicePort],
+        evidence: &Evidence,
+    ) -> Option<Reachability> {
         let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
-        self.probes.measure(addresses, ports, shown, |node, address| {
+        self.probes.measure(addresses, ports, evidence, |node, address| {
             let mut groups = self.groups.iter().filter(|it| it.node == node && it.withheld.as_ref().is_none_or(is_own));
             groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
         })

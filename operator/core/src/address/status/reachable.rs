@@ -3,11 +3,12 @@
 //! Only results through a node that announces an address count for its Service. A node is blamed if a speaker finds
 //! that nothing answers through it, and that speaker's example answers through another node.
 //!
-//! A speaker knows only the answers that it has seen itself. The Service's condition remembers those before its start.
+//! A speaker knows only the answers that it has seen itself. [`Evidence`] remembers those before its start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crds::announcement::AnnouncementReason;
@@ -25,12 +26,12 @@ const RESULT_GRACE: Duration = Duration::from_secs(20);
 
 /// The results of all live speakers, by port.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Probes(BTreeMap<String, Vec<Probe>>);
+pub struct Probes(BTreeMap<Arc<str>, Vec<Probe>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Probe {
     prober: String,
-    node: String,
+    node: Arc<str>,
     reason: ReachableReason,
     accuses: bool,
     is_pinned: bool,
@@ -45,22 +46,17 @@ impl Probe {
     /// The other node through which an address answers that this result holds against its node.
     fn answering<'a>(&self, address: IpAddr, all: &'a [Self]) -> Option<&'a str> {
         let mut others = all.iter().filter(|it| self.accuses && it.reason == ReachableReason::Answered);
-        others.find(|it| it.node != self.node && it.covers(address)).map(|it| it.node.as_str())
+        others.find(|it| it.node != self.node && it.covers(address)).map(|it| &*it.node)
     }
 
-    /// The reason for one address, and its part of the message. `shown` is the message that the Service has now.
-    fn describe(&self, address: IpAddr, port: &str, all: &[Self], shown: &str) -> (ReachableReason, String) {
+    /// The reason for one address, and its part of the message.
+    fn describe(&self, address: IpAddr, port: &str, all: &[Self], evidence: &Evidence) -> (ReachableReason, String) {
         let Self { prober, node, .. } = self;
-        let (subject, other) = (format!("{address} port {port} "), self.answering(address, all));
-        let has_answered = |part: &str| {
-            part.contains(ReachableReason::NoAnswer.meaning())
-                || part.contains(&format!("through node {node}: {}", ReachableReason::Answered.meaning()))
-        };
-        let has_evidence =
-            || other.is_some() || shown.split("; ").any(|it| it.starts_with(&subject) && has_answered(it));
+        let other = self.answering(address, all);
+        let has_evidence = || other.is_some() || evidence.has_answer(address, port, node);
         let is_proven = self.reason == ReachableReason::NeverAnswered && has_evidence();
         let reason = if is_proven { ReachableReason::NoAnswer } else { self.reason };
-        let from = if prober == node { String::new() } else { format!("from node {prober} ") };
+        let from = if **prober == **node { String::new() } else { format!("from node {prober} ") };
         let note = match other {
             Some(other) => format!(" (it answers through node {other})"),
             None if self.is_pinned => {
@@ -68,7 +64,7 @@ impl Probe {
             }
             None => String::new(),
         };
-        (reason, format!("{subject}{from}through node {node}: {}{note}", reason.meaning()))
+        (reason, format!("{address} port {port} {from}through node {node}: {}{note}", reason.meaning()))
     }
 }
 
@@ -80,8 +76,9 @@ impl Probes {
                 let Some(reason) = ReachableReason::parse(&result.reason) else { continue };
                 let is_unproven = reason == ReachableReason::NoAnswer && !result.has_answered;
                 let reason = if is_unproven { ReachableReason::NeverAnswered } else { reason };
-                let (prober, node, ranges) = ((*prober).to_owned(), result.node.clone(), result.ranges().collect());
-                by_port.entry(result.port.clone()).or_default().push(Probe {
+                let (prober, node, ranges) =
+                    ((*prober).to_owned(), result.node.as_str().into(), result.ranges().collect());
+                by_port.entry(Arc::from(result.port.as_str())).or_default().push(Probe {
                     prober,
                     node,
                     reason,
@@ -97,7 +94,7 @@ impl Probes {
     /// The nodes through which nothing answers on a path that is known to work, even if no other node answers now.
     pub(super) fn silent_nodes(&self) -> BTreeSet<String> {
         let accusing = self.0.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);
-        accusing.map(|probe| probe.node.clone()).collect()
+        accusing.map(|probe| probe.node.to_string()).collect()
     }
 
     /// One warning for each of these live speakers whose node is to blame. It names no address, because the condition
@@ -110,7 +107,7 @@ impl Probes {
                 if let Some(address) = starts.find(|address| probe.answering(*address, all).is_some()) {
                     examples
                         .entry(probe.node.clone())
-                        .or_insert_with(|| (address, probe.describe(address, port, all, "").1));
+                        .or_insert_with(|| (address, probe.describe(address, port, all, &Evidence::default()).1));
                 }
             }
         }
@@ -134,16 +131,20 @@ impl Probes {
         &self,
         addresses: &[IpAddr],
         ports: &[ServicePort],
-        shown: &str,
+        evidence: &Evidence,
         announces: impl Fn(&str, IpAddr) -> bool,
     ) -> Option<Reachability> {
         let (mut found, rank) =
             (Vec::new(), |reason: &ReachableReason| (*reason == ReachableReason::Answered, *reason));
-        for (port, all) in ports.iter().filter_map(|port| self.0.get_key_value(&port.to_string())) {
+        let mut answers = Vec::new();
+        for (port, all) in ports.iter().filter_map(|port| self.0.get_key_value(port.to_string().as_str())) {
             for &address in addresses {
                 let results = all.iter().filter(|it| it.covers(address) && announces(&it.node, address));
-                let worst = results.map(|it| it.describe(address, port, all, shown)).min_by_key(|it| rank(&it.0));
-                found.extend(worst.map(|(reason, text)| (reason, address, text)));
+                let described = results.map(|it| (it.describe(address, port, all, evidence), &it.node));
+                if let Some(((reason, text), node)) = described.min_by_key(|((reason, _), _)| rank(reason)) {
+                    answers.extend(Answer::of(reason, address, port, node));
+                    found.push((reason, address, text));
+                }
             }
         }
         found.sort_by_key(|(reason, ..)| rank(reason));
@@ -152,7 +153,51 @@ impl Probes {
         Some(Reachability {
             reason,
             message: listed_with(&Vec::from_iter(found.into_iter().map(|(.., text)| text)), "; "),
+            evidence: Evidence(answers.into()),
         })
+    }
+}
+
+/// The ports of a Service that are known to have answered. Silence is a failure only on those.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Evidence(Box<[Answer]>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Answer {
+    address: IpAddr,
+    port: Arc<str>,
+    /// `None` once the port has failed, because it then stays failed when the address moves to another node.
+    through: Option<Arc<str>>,
+}
+
+impl Answer {
+    fn of(reason: ReachableReason, address: IpAddr, port: &Arc<str>, node: &Arc<str>) -> Option<Self> {
+        let through = (reason == ReachableReason::Answered).then(|| node.clone());
+        (through.is_some() || reason == ReachableReason::NoAnswer).then(|| Self {
+            address,
+            port: port.clone(),
+            through,
+        })
+    }
+}
+
+impl Evidence {
+    fn has_answer(&self, address: IpAddr, port: &str, node: &str) -> bool {
+        let mut answers = self.0.iter().filter(|it| it.address == address && *it.port == *port);
+        answers.any(|it| it.through.as_deref().is_none_or(|through| through == node))
+    }
+
+    /// Reads the condition's message, because a Service's status has no other place that outlives a leader.
+    fn read_stored(message: &str) -> Self {
+        let answers = message.split("; ").filter_map(|part| {
+            let (address, rest) = part.split_once(" port ")?;
+            let (port, rest) = rest.split_once(' ')?;
+            let (node, result) = rest.split_once("through node ")?.1.split_once(": ")?;
+            let mut reasons = [ReachableReason::Answered, ReachableReason::NoAnswer].into_iter();
+            let reason = reasons.find(|it| result.starts_with(it.meaning()))?;
+            Answer::of(reason, address.parse().ok()?, &port.into(), &node.into())
+        });
+        Self(answers.collect())
     }
 }
 
@@ -163,11 +208,12 @@ pub struct Reachability {
     pub reason: ReachableReason,
     /// What was tried, from where, and what came back.
     pub message: String,
+    evidence: Evidence,
 }
 
 impl From<ReachableReason> for Reachability {
     fn from(reason: ReachableReason) -> Self {
-        Self { reason, message: reason.meaning().to_owned() }
+        Self { reason, message: reason.meaning().to_owned(), evidence: Evidence::default() }
     }
 }
 
@@ -189,12 +235,22 @@ pub enum DesiredReachability {
     /// Probes are turned off.
     Absent,
     /// The Service keeps its condition until this time, although no speaker reports a result.
-    KeptUntil(Instant),
+    KeptUntil(Instant, Evidence),
     /// The Service gets this condition.
     Is(Reachability),
 }
 
 impl DesiredReachability {
+    /// The Service's earlier answers. A new leader takes them from the condition that its predecessor stored.
+    #[must_use]
+    pub fn evidence(&self, observed: Option<&Condition>) -> Evidence {
+        match self {
+            Self::Undecided => observed.map(|it| Evidence::read_stored(&it.message)).unwrap_or_default(),
+            Self::Absent => Evidence::default(),
+            Self::KeptUntil(_, evidence) | Self::Is(Reachability { evidence, .. }) => evidence.clone(),
+        }
+    }
+
     /// Follows a change of the results, or of the condition `lbstack.dev/Announced`. A Service without a result changes
     /// together with that condition, which saves a write.
     #[must_use]
@@ -207,11 +263,11 @@ impl DesiredReachability {
     ) -> Self {
         let shown = observed.and_then(|condition| ReachableReason::parse(&condition.reason));
         let shows_result = !matches!(shown, None | Some(ReachableReason::NotAnnounced | ReachableReason::NotProbed));
-        let until = if let Self::KeptUntil(until) = self { *until } else { now + RESULT_GRACE };
+        let until = if let Self::KeptUntil(until, _) = self { *until } else { now + RESULT_GRACE };
         match measured {
             _ if !is_announced => Self::Is(ReachableReason::NotAnnounced.into()),
             Some(measured) => Self::Is(measured),
-            None if shows_result && now < until => Self::KeptUntil(until),
+            None if shows_result && now < until => Self::KeptUntil(until, self.evidence(observed)),
             None => Self::Is(ReachableReason::NotProbed.into()),
         }
     }
@@ -220,7 +276,7 @@ impl DesiredReachability {
     #[must_use]
     pub fn is_met_by(&self, observed: Option<&Condition>) -> bool {
         match self {
-            Self::Undecided | Self::KeptUntil(_) => true,
+            Self::Undecided | Self::KeptUntil(..) => true,
             Self::Absent => observed.is_none(),
             Self::Is(desired) => {
                 observed.is_some_and(|it| it.reason == desired.reason.as_str() && it.message == desired.message)

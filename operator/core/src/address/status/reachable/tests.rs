@@ -21,7 +21,7 @@ fn evaluate(probes: Vec<ProbeResult>, addresses: &[IpAddr]) -> (Option<Reachabil
     let speakers = [("a", &probed), ("b", &probed), ("c", &prober)];
     let probes = Probes::of(&speakers);
     (
-        probes.measure(addresses, &[PORT], "", |node, _| node == "a"),
+        probes.measure(addresses, &[PORT], &Evidence::default(), |node, _| node == "a"),
         probes.warnings(&speakers).iter().map(Warning::problem).collect(),
     )
 }
@@ -31,7 +31,7 @@ fn failure_without_a_working_node_marks_only_the_service() {
     let message = "192.0.2.7 port 80/TCP from node c through node a: the connection was refused".to_owned();
     assert_eq!(
         evaluate(vec![through("a", Refused)], &[ADDRESS]),
-        (Some(Reachability { reason: Refused, message }), vec![])
+        (Some(Reachability { reason: Refused, message, evidence: Evidence::default() }), vec![])
     );
 }
 
@@ -67,7 +67,7 @@ fn condition_outlives_its_result_briefly_but_never_the_announcement() {
     use DesiredReachability::{Is, KeptUntil, Undecided};
     let (now, shown) = (crate::testing::epoch(), Reachability::from(Answered).condition());
     let kept = Undecided.next(Some(&shown), true, None, now);
-    assert_eq!(kept, KeptUntil(now + RESULT_GRACE));
+    assert_eq!(kept, KeptUntil(now + RESULT_GRACE, Evidence::default()));
     assert_eq!(kept.next(Some(&shown), true, None, now + RESULT_GRACE), Is(NotProbed.into()));
     assert_eq!(kept.next(Some(&shown), false, Some(Answered.into()), now), Is(NotAnnounced.into()));
     assert_eq!(Undecided.next(None, true, None, now), Is(NotProbed.into()));
@@ -77,7 +77,7 @@ fn condition_outlives_its_result_briefly_but_never_the_announcement() {
 fn silence_is_a_failure_only_with_an_answer_before_or_through_another_node() {
     let measure = |probes: &[ProbeResult], shown: &str| {
         let status = SpeakerStatus { probes: probes.to_vec(), ..SpeakerStatus::default() };
-        Probes::of(&[("c", &status)]).measure(&[ADDRESS], &[PORT], shown, |_, _| true).unwrap()
+        Probes::of(&[("c", &status)]).measure(&[ADDRESS], &[PORT], &Evidence::read_stored(shown), |_, _| true).unwrap()
     };
     let silent = [through("a", NeverAnswered)];
     let mut of_0_5 = through("a", NoAnswer);
@@ -89,7 +89,8 @@ fn silence_is_a_failure_only_with_an_answer_before_or_through_another_node() {
         (through("a", Answered), NoAnswer),
         (through("b", NoAnswer), NoAnswer),
     ] {
-        let shown = measure(&[before], "").message;
+        let Reachability { message: shown, evidence, .. } = measure(&[before], "");
+        assert_eq!(Evidence::read_stored(&shown), evidence, "a new leader knows as much as the old one");
         assert_eq!(measure(&silent, &shown).reason, expected, "{shown}");
         assert_eq!(measure(&silent, &shown.replace("80/TCP", "443/TCP")).reason, NeverAnswered);
     }
@@ -97,4 +98,23 @@ fn silence_is_a_failure_only_with_an_answer_before_or_through_another_node() {
     assert_eq!(measure(&both, "").reason, NoAnswer);
     both[0].suspects_pod = true;
     assert_eq!(measure(&both, "").reason, NeverAnswered);
+}
+
+#[test]
+fn leader_remembers_an_answer_through_a_gap_whatever_the_message_says() {
+    let answered = evaluate(vec![through("a", Answered)], &[ADDRESS]).0.unwrap();
+    let reworded = Condition { message: "other words".to_owned(), ..answered.condition() };
+    let kept = DesiredReachability::Is(answered).next(Some(&reworded), true, None, crate::testing::epoch());
+    assert!(kept.evidence(Some(&reworded)).has_answer(ADDRESS, "80/TCP", "a"));
+}
+
+#[test]
+fn new_leader_reads_the_answers_that_0_6_stored() {
+    let message = "192.0.2.7 port 443/TCP through node a: no TCP answer came back, although the port has answered before \
+                   or elsewhere (it answers through node b); 192.0.2.7 port 80/TCP from node c through node a: a SYN-ACK \
+                   came back";
+    let stored = condition(ConditionType::ServiceReachable, false, "NoAnswer", message);
+    let evidence = DesiredReachability::Undecided.evidence(Some(&stored));
+    let paths = [("443/TCP", "c"), ("80/TCP", "a"), ("80/TCP", "c"), ("22/TCP", "a")];
+    assert_eq!(paths.map(|(port, node)| evidence.has_answer(ADDRESS, port, node)), [true, true, false, false]);
 }
