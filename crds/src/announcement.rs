@@ -225,7 +225,16 @@ impl fmt::Display for AnnouncementReason {
     }
 }
 
-/// Reads the node of each layer-2 address from the message of a Service's condition `lbstack.dev/Announced`.
+/// The sentence that stores the node of a layer-2 address in a Service's condition `lbstack.dev/Announced`.
+///
+/// Speakers read it since 0.6.0, so it must not change. A Service's status has no field for the node, and reading the
+/// owner's `Speaker` instead would send every report to every node.
+#[must_use]
+pub fn layer2_owner_sentence(address: std::net::IpAddr, node: &str) -> String {
+    format!("announcing {address} from node {node} with protocol layer2")
+}
+
+/// Reads each [`layer2_owner_sentence`] in the message of a Service's condition `lbstack.dev/Announced`.
 pub fn layer2_owners(message: &str) -> impl Iterator<Item = (std::net::IpAddr, &str)> {
     message.split("announcing ").filter_map(|sentence| {
         let (address, node) = sentence.split_once(" with protocol layer2")?.0.split_once(" from node ")?;
@@ -236,6 +245,15 @@ pub fn layer2_owners(message: &str) -> impl Iterator<Item = (std::net::IpAddr, &
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn layer2_owner_is_stored_as_0_6_writes_and_reads_it() {
+        let stored = "announcing 2001:db8::1 from node a.example with protocol layer2";
+        let address = "2001:db8::1".parse().unwrap();
+        assert_eq!(layer2_owner_sentence(address, "a.example"), stored);
+        let message = format!("announcing 192.0.2.1 from node b with protocol bgp; {stored}; other words");
+        assert!(layer2_owners(&message).eq([(address, "a.example")]));
+    }
 
     #[test]
     fn every_string_names_one_reason_and_every_problem_has_a_fix() {

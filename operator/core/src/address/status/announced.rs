@@ -12,7 +12,7 @@ use crate::address::input::facts::ServicePort;
 use crate::address::{AddressRange, Holdings, ServiceKey, Unannounced};
 use crate::text::named;
 use crds::SpeakerStatus;
-use crds::announcement::{AnnouncementReason, Severity};
+use crds::announcement::{AnnouncementReason, Severity, layer2_owner_sentence};
 use crds::configuration::AcceptedPool;
 use crds::speaker::{Protocol, UnservedService};
 use crds::status::{LIST_CAP, NAMED_NODES};
@@ -288,6 +288,9 @@ impl<'a> Outcomes<'a> {
     /// One sentence for each protocol. `shown` is the reason of the condition.
     fn describe(&self, address: IpAddr, shown: Option<&str>) -> impl Iterator<Item = String> {
         self.0.iter().map(move |(protocol, outcome)| match outcome {
+            Outcome::By(nodes) if *protocol == Protocol::Layer2 && nodes.len() == 1 => {
+                layer2_owner_sentence(address, nodes[0])
+            }
             Outcome::By(nodes) => {
                 format!("announcing {address} from {} with protocol {}", name(nodes), protocol.as_str())
             }
