@@ -310,6 +310,10 @@ pub struct SessionStatus {
     /// next hop for them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub families: Vec<AddressFamily>,
+    /// Whether the speaker does not connect because it lacks the peer's password. In a rollout, the node's next speaker
+    /// then does not wait for that password.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_password: bool,
 }
 
 /// An address family.

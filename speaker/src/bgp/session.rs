@@ -296,6 +296,7 @@ impl Task {
             bfd: self.session.config().bfd.map(|_| report::bfd_state(bfd.state)),
             families: report::families(&self.session),
             last_error: self.session.describe_problems(bfd.problem, bfd.not_up),
+            lacks_password: false,
         }
     }
 

@@ -114,8 +114,8 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) without_password: Vec<String>,
 }
 
-/// How a session's `lastError` starts while the speaker lacks its password. A successor reads this from a speaker of
-/// any release, so the text must not change.
+/// How a session's `lastError` starts while the speaker lacks its password. Release 0.6.0 writes and reads this text
+/// in place of `lacksPassword`, so an upgrade and a rollback need it unchanged.
 pub(crate) const WITHOUT_PASSWORD: &str = "no MD5 password, not connecting";
 
 /// Identifies an object and its version.

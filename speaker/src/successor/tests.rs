@@ -84,12 +84,20 @@ async fn successor_waits_for_a_slow_unreadable_or_incomplete_secret() {
 
 #[tokio::test(start_paused = true)]
 async fn successor_waits_for_the_password_of_a_failed_session_unless_its_predecessor_lacks_it_too() {
-    for (error, waits) in [
-        ("connection refused", true),
-        ("no MD5 password, the session keeps its previous settings: Secret lbstack-bgp-passwords has no key tor", true),
-        ("no MD5 password, not connecting: Secret lbstack-bgp-passwords has no key tor", false),
+    for (error, lacks, waits) in [
+        ("connection refused", false, true),
+        ("any words", true, false),
+        (
+            "no MD5 password, the session keeps its previous settings: Secret lbstack-bgp-passwords has no key tor",
+            false,
+            true,
+        ),
+        ("no MD5 password, not connecting: Secret lbstack-bgp-passwords has no key tor", false, false),
     ] {
-        let bgp = json!({"announcingCount": 0, "sessions": [{"peer": "tor", "state": "Idle", "lastError": error}]});
+        let mut bgp = json!({"announcingCount": 0, "sessions": [{"peer": "tor", "state": "Idle", "lastError": error}]});
+        if lacks {
+            bgp["sessions"][0]["lacksPassword"] = true.into();
+        }
         let own = observe::speaker(serde_json::from_value(json!({"metadata": {}, "status": {"bgp": bgp}})).unwrap());
         let speakers = Arc::new([("a".into(), Arc::new(own))].into());
         let awaited = World::start(&["bgp"]).see(Snapshot { speakers, ..with_password(&json!([])) }).await;

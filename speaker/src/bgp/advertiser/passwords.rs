@@ -41,7 +41,12 @@ struct Watch {
 pub(super) struct Admitted {
     pub(super) peers: Vec<Peer>,
     /// The problem with each missing password, by peer name.
-    pub(super) problems: BTreeMap<String, String>,
+    pub(super) problems: BTreeMap<String, MissingPassword>,
+}
+
+pub(super) struct MissingPassword {
+    pub(super) keeps_session: bool,
+    pub(super) message: String,
 }
 
 impl PasswordGate {
@@ -122,10 +127,10 @@ impl PasswordGate {
         Some(PeerConfig { password: Some(password.clone()), ..peer.config.clone() })
     }
 
-    fn problem(&self, peer: &str, is_kept: bool) -> String {
+    fn problem(&self, peer: &str, is_kept: bool) -> MissingPassword {
         let effect =
             if is_kept { "no MD5 password, the session keeps its previous settings" } else { WITHOUT_PASSWORD };
-        format!("{effect}: {}", self.cause(peer))
+        MissingPassword { keeps_session: is_kept, message: format!("{effect}: {}", self.cause(peer)) }
     }
 
     fn cause(&self, peer: &str) -> String {

@@ -11,6 +11,7 @@ use speaker_core::eligibility::explain_node_address;
 use speaker_core::view::{Configuration, NodeAddresses, Service};
 use tokio::sync::watch;
 
+use super::passwords::MissingPassword;
 use super::warnings;
 use crate::bgp::report::SessionReport;
 use crate::host::links::Link;
@@ -48,7 +49,7 @@ impl Report {
         mut addresses: Vec<Decision>,
         node_addresses: &NodeAddresses,
         reports: Vec<SessionReport>,
-        problems: BTreeMap<String, String>,
+        problems: BTreeMap<String, MissingPassword>,
     ) -> Self {
         let mut warnings = Vec::from_iter(reports.iter().filter_map(warnings::awaiting_turn));
         let mut sessions = Vec::from_iter(reports.into_iter().map(|report| report.status));
@@ -57,7 +58,8 @@ impl Report {
                 sessions.insert(index, SessionStatus { peer, ..SessionStatus::default() });
                 index
             });
-            sessions[index].last_error = Some(problem);
+            sessions[index].last_error = Some(problem.message);
+            sessions[index].lacks_password = !problem.keeps_session;
         }
         warnings.extend(sessions.iter().filter_map(|session| warnings::of_session(session, &addresses)));
         let mut explanations = BTreeMap::new();

@@ -215,6 +215,7 @@ async fn a_peer_gets_its_password_and_keeps_it_when_the_secret_goes() {
     world.secret(None).await;
     assert_eq!(world.peer(), Some(peer));
     assert!(world.last_error().contains("keeps its previous settings: Secret lbstack-bgp-passwords has no key tor"));
+    assert!(!world.report().sessions[0].lacks_password);
     world.see(cluster(false)).await;
     assert!(world.watches.lock().unwrap()[0].is_closed(), "the watch ends with the last peer that needs it");
 }
@@ -229,6 +230,7 @@ async fn a_peer_never_connects_without_the_password_that_it_needs() {
         world.last_error(),
         "no MD5 password, not connecting: Secret lbstack-bgp-passwords cannot be read (forbidden)"
     );
+    assert!(world.report().sessions[0].lacks_password);
     assert!(world.readiness.is_ready());
 }
 

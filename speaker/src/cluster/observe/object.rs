@@ -206,8 +206,9 @@ pub(crate) fn has_other_responder(warnings: &[crds::speaker::Warning]) -> bool {
     warnings.iter().any(|warning| warning.reason == AnnouncementReason::AnotherResponder.as_str())
 }
 
+/// Releases up to 0.6.0 stored this only in the text of the error.
 fn lacks_password(session: &SessionStatus) -> bool {
-    session.last_error.as_ref().is_some_and(|error| error.starts_with(WITHOUT_PASSWORD))
+    session.lacks_password || session.last_error.as_ref().is_some_and(|error| error.starts_with(WITHOUT_PASSWORD))
 }
 
 pub(crate) fn established(bgp: &BGPStatus) -> Established {
