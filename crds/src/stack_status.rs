@@ -41,6 +41,9 @@ pub struct LoadBalancerStackStatus {
     /// The last value of the annotation `reconcile.fluxcd.io/requestedAt` that the operator handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
+    /// The first 200 nodes for which the condition `Degraded` reports `NodeDown`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes_down: Vec<String>,
 }
 
 /// The values that `kubectl get` shows.

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use crds::Speaker;
 use crds::condition::{self, ConditionType};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use crds::stack_status::LoadBalancerStackStatus;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator_core::address::status::liveness::Liveness;
 use operator_core::problems::DECLARED_DEAD;
-use operator_core::stack::status::degraded::split_nodes_down;
+use operator_core::stack::status::degraded::NodesDown;
 
 use crate::cluster::installation::reports;
 
@@ -23,9 +23,9 @@ pub(super) struct Death {
 /// By the name of the node.
 pub(super) type DeadNodes = BTreeMap<String, Death>;
 
-pub(super) fn find(stack: &[Condition], speakers: &[Speaker], liveness: &Liveness) -> DeadNodes {
-    let degraded = condition::get(stack, ConditionType::Degraded);
-    let down = degraded.and_then(|it| split_nodes_down(&it.message));
+pub(super) fn find(stack: &LoadBalancerStackStatus, speakers: &[Speaker], liveness: &Liveness) -> DeadNodes {
+    let degraded = condition::get(&stack.conditions, ConditionType::Degraded);
+    let down = NodesDown::of(stack);
     let is_reported = |node: &str| {
         reports(speakers).any(|(by, status)| liveness.is_live(by) && status.dead_nodes.iter().any(|it| it == node))
     };

@@ -18,7 +18,7 @@ use operator_core::address::status::map::{PoolMap, pool_maps};
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
-use operator_core::stack::status::degraded::split_nodes_down;
+use operator_core::stack::status::degraded::NodesDown;
 use serde::{Deserialize as _, Serialize};
 
 use super::dead_nodes::{self, DeadNodes, Death};
@@ -145,8 +145,10 @@ struct ServiceProblem {
 pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     let mut status =
         Status { server: live.cluster.server().to_owned(), namespace: live.namespace.clone(), ..Status::default() };
+    let reported = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
+    let reported = reported.unwrap_or_default();
     if let Some(stack) = &live.stack {
-        let reported = LoadBalancerStackStatus::deserialize(&stack["status"]).unwrap_or_default();
+        let reported = reported.clone();
         status.stack = stack["metadata"]["name"].as_str().map(str::to_owned);
         status.is_current = reported.observed_generation == stack["metadata"]["generation"].as_i64();
         status.ready =
@@ -165,8 +167,8 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     let speakers = live.speakers()?;
     let announcements = live.announcements(&speakers)?;
     let services = live.cluster.services()?;
-    let dead = dead_nodes::find(&status.conditions, &speakers, announcements.liveness());
-    status.attention = attention(&status.conditions, &dead);
+    let dead = dead_nodes::find(&reported, &speakers, announcements.liveness());
+    status.attention = attention(&status.conditions, NodesDown::of(&reported), &dead);
     if let Some(active) = &live.configuration {
         status.add_full_pools(&active.content, &services);
         status.pool_maps =
@@ -197,12 +199,12 @@ fn without_stack(live: &Installation<'_>, announcements: &Announcements) -> Stri
     }
 }
 
-fn attention(conditions: &[Condition], dead: &DeadNodes) -> Vec<Shown> {
+fn attention(conditions: &[Condition], down: Option<NodesDown<'_>>, dead: &DeadNodes) -> Vec<Shown> {
     let ready = conditions.iter().find(|it| is_ready(it));
     let others = conditions.iter().filter(|it| ready.is_none_or(|ready| ready.message != it.message));
+    let repeated = down.filter(|down| !down.has_more && down.nodes.iter().all(|node| dead.contains_key(*node)));
     let without_dead_nodes = |condition: &Condition| {
-        let down = split_nodes_down(&condition.message);
-        let repeated = down.filter(|down| !down.has_more && down.nodes.iter().all(|node| dead.contains_key(*node)));
+        let repeated = repeated.as_ref().filter(|_| condition.type_ == ConditionType::Degraded.as_str());
         let message = repeated.map_or(condition.message.as_str(), |down| down.others).to_owned();
         (!message.is_empty()).then(|| Problem { message, ..condition.into() }.into())
     };

@@ -59,15 +59,15 @@ pub(crate) fn explain(
     let speakers = live.speakers()?;
     let announcements = &live.announcements(&speakers)?;
     let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
-    let conditions = stack.unwrap_or_default().conditions;
-    let dead = dead_nodes::find(&conditions, &speakers, announcements.liveness());
+    let stack = stack.unwrap_or_default();
+    let dead = dead_nodes::find(&stack, &speakers, announcements.liveness());
     let speakers = speakers.into_iter().map(|speaker| {
         let node = speaker.name_any();
         let status = speaker.status.filter(|_| announcements.liveness().is_live(&node));
         (node, status)
     });
     let content = live.configuration.clone().unwrap_or_default().content;
-    let mut slow_failover = conditions;
+    let mut slow_failover = stack.conditions;
     let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
     slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
     let facts = Facts {

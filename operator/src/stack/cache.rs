@@ -5,6 +5,7 @@
 
 use crate::watch::{Changes, reduce_managed_fields};
 use crds::SpeakerStatus;
+use crds::names::annotation;
 use crds::names::object::BGP_PASSWORDS;
 use operator_core::cluster::{ByName, Node, SpeakerSummary};
 use operator_core::json::text;
@@ -196,7 +197,9 @@ fn reduce(watched: Watched, mut object: Value) -> Value {
         | Watched::PasswordSources
         | Watched::Passwords => object,
         Watched::Definitions => {
-            json!({"metadata": pick(&object["metadata"], &["name", "uid", "resourceVersion", "deletionTimestamp"])})
+            let mut metadata = pick(&object["metadata"], &["name", "uid", "resourceVersion", "deletionTimestamp"]);
+            metadata["annotations"] = pick(&object["metadata"]["annotations"], &[annotation::CRD_NUMBER]);
+            json!({"metadata": metadata})
         }
         Watched::Elsewhere(_) => {
             let kept = ["name", "namespace", "uid", "resourceVersion", "generation", "deletionTimestamp"];

@@ -24,6 +24,7 @@ use operator_core::address::Holdings;
 use operator_core::cluster::{GOSSIP_PORT, Node};
 use operator_core::json;
 use operator_core::problems::Subject;
+use operator_core::stack::children::custom_resources;
 use operator_core::stack::children::daemonset::gossip_port;
 use operator_core::stack::children::inventory::Inventory;
 use operator_core::stack::children::node_rules;
@@ -194,6 +195,9 @@ impl Reporter {
         };
         let mut report = report(stack, outcome, &observed_state);
         report.source = source;
+        if declares_nodes_down(cache) {
+            report.nodes_down = observed_state.nodes_down();
+        }
         let observed = observe::observed(cache, &self.context.namespace);
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
         let (wanted, look_again) = report::status(&stack.status, &report, &mut self.active.debounce, now);
@@ -404,6 +408,14 @@ impl Reporter {
     }
 }
 
+/// Whether the stack's CRD has `status.nodesDown`. The CRD may be older than the operator, and the API server would
+/// then refuse the whole status.
+fn declares_nodes_down(cache: &Cache) -> bool {
+    const FIRST_CRD_NUMBER: u64 = 9;
+    let crd = cache.get(Watched::Definitions, "", &crds::schema::stack_crd_name());
+    crd.and_then(custom_resources::number).is_some_and(|number| number >= FIRST_CRD_NUMBER)
+}
+
 fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
     Report {
         generation: stack.generation,
@@ -415,6 +427,7 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         configuration: None,
         holdings: None,
         speakers: None,
+        nodes_down: Vec::new(),
         peers: Vec::new(),
         sessions: None,
         source: None,

@@ -364,3 +364,19 @@ async fn the_configuration_does_not_change_before_the_holdings_are_known() {
     let pools = configuration(&api.get(CONFIG).unwrap())["pools"].clone();
     assert_eq!(pools[0]["draining"], json!(["192.0.2.1"]), "the holder keeps it");
 }
+
+#[tokio::test(start_paused = true)]
+async fn node_that_is_down_is_listed_once_the_crd_has_the_field() {
+    let api = with_stack();
+    let _operator = Operator::start(&api).await;
+    settle(&api).await;
+    for (number, ready, expected) in
+        [("8", "False", Value::Null), ("9", "False", json!(["node"])), ("9", "True", Value::Null)]
+    {
+        api.edit(CRD, |crd| crd["metadata"]["annotations"] = json!({annotation::CRD_NUMBER: number}));
+        api.edit("/api/v1/nodes/node", |node| node["status"]["conditions"][0]["status"] = json!(ready));
+        settle(&api).await;
+        assert_eq!(is(&api, "Degraded") == "True/TrafficAtRisk", ready == "False");
+        assert_eq!(api.get(STACK).unwrap()["status"]["nodesDown"], expected, "CRD {number}, Ready {ready}");
+    }
+}

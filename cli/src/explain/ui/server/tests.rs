@@ -243,6 +243,16 @@ fn node_stays_dead_after_kubernetes_notices_and_is_listed_once_with_its_own_time
 }
 
 #[test]
+fn node_in_nodes_down_is_dead_whatever_the_message_says() {
+    let mut degraded = condition("Degraded", "True", "TrafficAtRisk", 29);
+    degraded["message"] = json!("other words");
+    let speaker = json!({"metadata": {"name": "b"}, "spec": {}, "status": {}});
+    let stack = stack(&json!({"conditions": [degraded], "nodesDown": ["b"]}));
+    let (_, text) = status_with(&[stack, ("speakers", speaker)], &[]);
+    assert!(text.contains(" Dead ") && text.contains("other words"), "{text}");
+}
+
+#[test]
 fn services_are_counted_once_and_problems_have_their_time() {
     let service = |name: &str, conditions: &[&Value]| {
         let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}, "conditions": conditions});

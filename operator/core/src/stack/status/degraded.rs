@@ -8,9 +8,11 @@ use crate::stack::status::observed::ObservedState;
 use crate::stack::status::update::ConditionUpdate;
 use crate::text::listed_with;
 use crds::announcement::AnnouncementReason;
-use crds::condition::Reason;
+use crds::condition::{self, ConditionType, Reason};
 use crds::configuration::Content;
 use crds::resolve;
+use crds::stack_status::LoadBalancerStackStatus;
+use crds::status::LIST_CAP;
 use std::collections::BTreeSet;
 
 const SUMMARY_PREFIX: &str = "; Degraded: ";
@@ -24,30 +26,42 @@ pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
     warnings.extend(optional_sessions_down(observed));
     warnings.extend(leftovers::warnings(observed.stack));
     // A dead node comes first, because it often causes the other warnings.
-    nodes_down(observed).into_iter().chain(warnings).collect()
+    nodes_down(observed.nodes_down()).into_iter().chain(warnings).collect()
 }
 
-/// It lasts from the speakers' first reports until the node returns. [`split_nodes_down`] reads it back.
-fn nodes_down(observed: &ObservedState<'_>) -> Option<Warning> {
-    let (reason, nodes) = (AnnouncementReason::NodeDown, observed.nodes_down());
+/// It lasts from the speakers' first reports until the node returns.
+fn nodes_down(nodes: Vec<String>) -> Option<Warning> {
+    let reason = AnnouncementReason::NodeDown;
     let message = "the Node is NotReady or the other speakers have declared it dead, so fewer nodes can take over";
     (!nodes.is_empty()).then(|| Warning { nodes, ..Warning::new(reason, message.to_owned()) })
 }
 
-/// The parts of a message of `Degraded` that reports `NodeDown`.
+/// The warning `NodeDown` in a stack's status.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NodesDown<'a> {
-    /// The nodes that the message names.
+    /// The nodes that the status names.
     pub nodes: Vec<&'a str>,
-    /// Whether further nodes are down, which the message only counts.
+    /// Whether further nodes may be down.
     pub has_more: bool,
-    /// The other warnings; empty if there are none.
+    /// The other warnings of `Degraded`; empty if there are none.
     pub others: &'a str,
 }
 
-/// Reads a message of `Degraded` for `lbstack status`, whose account need not be allowed to read Nodes.
-#[must_use]
-pub fn split_nodes_down(message: &str) -> Option<NodesDown<'_>> {
+impl<'a> NodesDown<'a> {
+    /// Reads the warning for `lbstack status`, whose account need not be allowed to read Nodes.
+    #[must_use]
+    pub fn of(status: &'a LoadBalancerStackStatus) -> Option<Self> {
+        let message = condition::get(&status.conditions, ConditionType::Degraded)?.message.as_str();
+        let Some(warning) = nodes_down(status.nodes_down.clone()) else { return split_nodes_down(message) };
+        // If the operator words the warning differently, `lbstack status` only shows it twice.
+        let others = message.strip_prefix(&warning.to_string()).unwrap_or(message).trim_start_matches(". ");
+        let nodes = Vec::from_iter(status.nodes_down.iter().map(String::as_str));
+        Some(Self { has_more: nodes.len() >= LIST_CAP, nodes, others })
+    }
+}
+
+/// Releases up to 0.6.0 stored the nodes only in the message of `Degraded`.
+pub(super) fn split_nodes_down(message: &str) -> Option<NodesDown<'_>> {
     let reason = AnnouncementReason::NodeDown;
     let (subject, rest) = message.strip_prefix(&format!("{reason} on node"))?.split_once(": ")?;
     let (_, nodes) = subject.split_once(' ')?;

@@ -81,7 +81,8 @@ pub struct ObservedState<'a> {
 
 impl ObservedState<'_> {
     /// The Nodes that ran a speaker and are down. A joining Node is NotReady too, but has had no speaker yet.
-    pub(super) fn nodes_down(&self) -> Vec<String> {
+    #[must_use]
+    pub fn nodes_down(&self) -> Vec<String> {
         self.fleet.down.iter().filter(|node| self.acting.contains_key(*node)).cloned().collect()
     }
 

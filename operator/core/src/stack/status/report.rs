@@ -44,6 +44,8 @@ pub struct Report<'a> {
     pub holdings: Option<&'a Holdings>,
     /// The numbers of ready and desired speakers, such as `2/3`.
     pub speakers: Option<String>,
+    /// The nodes of the warning `NodeDown`.
+    pub nodes_down: Vec<String>,
     /// The active peers.
     pub peers: Vec<PeerStatus>,
     /// The numbers of established and desired sessions, such as `2/2`.
@@ -79,6 +81,9 @@ pub fn status(
         status.observed_generation = Some(report.generation);
     }
     status.conditions = conditions(before, report, &kstatus, now.wall);
+    if !report.condition_updates.contains(&(ConditionType::Degraded, ConditionUpdate::Unchanged)) {
+        status.nodes_down = report.nodes_down.iter().take(LIST_CAP).cloned().collect();
+    }
     if let Some(token) = report.requested_at {
         status.last_handled_reconcile_at = Some(token.to_owned());
     }

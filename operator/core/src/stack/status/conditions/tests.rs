@@ -461,5 +461,11 @@ fn nodes_that_are_down_are_read_back_from_the_message() {
         let ConditionUpdate::Is(.., message) = world.condition_update(ConditionType::Degraded) else { panic!() };
         let expected = degraded::NodesDown { nodes: names[..number.min(5)].to_vec(), has_more: number > 5, others: "" };
         assert_eq!(degraded::split_nodes_down(&message), Some(expected));
+
+        let condition = crds::condition::condition(ConditionType::Degraded, true, "", format!("{message}. Another"));
+        let (conditions, nodes_down) = (vec![condition], world.fleet.down.clone());
+        let status = crds::stack_status::LoadBalancerStackStatus { conditions, nodes_down, ..Default::default() };
+        let all = degraded::NodesDown { nodes: names[..number].to_vec(), has_more: false, others: "Another" };
+        assert_eq!(degraded::NodesDown::of(&status), Some(all));
     }
 }

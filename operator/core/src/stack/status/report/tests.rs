@@ -35,6 +35,7 @@ fn report(stack_state: StackState) -> Report<'static> {
         )],
         configuration: None,
         holdings: None,
+        nodes_down: Vec::new(),
         speakers: Some("3/3".to_owned()),
         peers: Vec::new(),
         sessions: None,
