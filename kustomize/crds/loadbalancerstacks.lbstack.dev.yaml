@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "8"
+    lbstack.dev/crd-number: "9"
   name: loadbalancerstacks.lbstack.dev
 spec:
   group: lbstack.dev
@@ -1756,6 +1756,11 @@ spec:
                   The last value of the annotation `reconcile.fluxcd.io/requestedAt` that the
                   operator handled.
                 type: string
+              nodesDown:
+                description: The first 200 nodes for which the condition `Degraded` reports `NodeDown`.
+                items:
+                  type: string
+                type: array
               observedGeneration:
                 description: >-
                   The generation of the spec that this status describes, or -1 before the first

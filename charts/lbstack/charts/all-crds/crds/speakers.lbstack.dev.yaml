@@ -6,7 +6,7 @@ metadata:
   labels:
     lbstack.dev/managed-by: lbstack-operator
   annotations:
-    lbstack.dev/crd-number: "8"
+    lbstack.dev/crd-number: "9"
   name: speakers.lbstack.dev
 spec:
   group: lbstack.dev
@@ -172,6 +172,11 @@ spec:
                             - IPv6
                             type: string
                           type: array
+                        lacksPassword:
+                          description: >-
+                            Whether the speaker does not connect because it lacks the peer's password. In a
+                            rollout, the node's next speaker then does not wait for that password.
+                          type: boolean
                         lastError:
                           description: The reason why the session last failed, or the problem that currently limits it.
                           type: string
