@@ -12,6 +12,7 @@ mod interfaces;
 mod node_address;
 mod non_preemption;
 mod properties;
+mod releases;
 mod returning;
 mod rolling;
 mod shared;
