@@ -51,6 +51,7 @@ const RELEASE_0_2: Release = Release { version: "0.2.0", commit: "e183123" };
 const RELEASE_0_3: Release = Release { version: "0.3.0", commit: "41575260" };
 const RELEASE_0_4: Release = Release { version: "0.4.0", commit: "3fcdbaaf" };
 const RELEASE_0_5: Release = Release { version: "0.5.0", commit: "6e569861" };
+const RELEASE_0_6: Release = Release { version: "0.6.0", commit: "6374903e" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -74,14 +75,17 @@ const FROM_0_4: (&str, Test) =
     ("long::from_0_4_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_4));
 const FROM_0_5: (&str, Test) =
     ("long::from_0_5_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_5));
+const FROM_0_6: (&str, Test) =
+    ("long::from_0_6_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_6));
 
 /// Each release takes minutes to build, so each test has a kind of lab with only its own release.
-pub(crate) const SUITES: [Suite; 5] = [
+pub(crate) const SUITES: [Suite; 6] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_2])], lab: || RELEASE_0_2.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_3])], lab: || RELEASE_0_3.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_4])], lab: || RELEASE_0_4.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_5])], lab: || RELEASE_0_5.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_6])], lab: || RELEASE_0_6.lab() },
 ];
 
 fn from_0_1(lab: &Lab) -> Result<()> {
