@@ -15,15 +15,15 @@ mod supervisor;
 mod tests;
 mod transport;
 
-use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use anyhow::Context;
 pub(crate) use metrics::Metrics;
 use report::SessionReport;
 use runtime::health::Part;
-use speaker_core::catch_up::Rejoin;
+use speaker_core::nodes::Members;
 use speaker_core::view::{MedState, NodeName};
 use supervisor::Supervisor;
 pub(crate) use supervisor::{Desired, Stop};
@@ -47,8 +47,7 @@ pub(crate) struct Setup {
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
-    pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
-    pub(crate) rejoin: watch::Receiver<Rejoin>,
+    pub(crate) members: watch::Receiver<Option<Arc<Members>>>,
     /// Set once the routes are known.
     pub(crate) ready: Part,
     pub(crate) metrics: Metrics,
@@ -64,15 +63,14 @@ pub(crate) struct Bgp {
 
 /// Starts the driver, and the advertiser that computes its routes.
 pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { passwords, snapshots, links, assessments, leaving, med, api_servers_not_ready, ready, .. } = setup;
+    let Setup { passwords, snapshots, links, assessments, leaving, med, members, ready, .. } = setup;
     let outputs = advertiser::Outputs { desired: watch::Sender::default(), reports: watch::Sender::default(), ready };
     let (ending_tx, ending) = watch::channel(false);
     let driver = Driver::start(args.node(), &args.namespace, args.host_ip, setup.metrics, outputs.desired.subscribe())
         .context("cannot start the BGP driver")?;
 
     let (sessions, reports) = (driver.sessions.clone(), outputs.reports.subscribe());
-    let inputs =
-        advertiser::Inputs { links, assessments, sessions, ending, med, api_servers_not_ready, rejoin: setup.rejoin };
+    let inputs = advertiser::Inputs { links, assessments, sessions, ending, med, members };
     tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
 
     let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());

@@ -7,15 +7,13 @@
 pub(crate) mod announcer;
 pub(crate) mod driver;
 
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use runtime::health::{Health, Part};
 use runtime::memory;
-use speaker_core::catch_up::Rejoin;
-use speaker_core::view::NodeName;
+use speaker_core::nodes::Members;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{self, Instant};
@@ -64,8 +62,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) leaving: watch::Receiver<bool>,
     pub(crate) med_counter: SharedCounter,
     pub(crate) api_server: watch::Receiver<LocalServer>,
-    pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
-    pub(crate) rejoin: watch::Sender<Rejoin>,
+    pub(crate) members: watch::Sender<Option<Arc<Members>>>,
     pub(crate) health: &'a Health,
     /// Set once the announcer has a snapshot.
     pub(crate) watches_ready: Part,
@@ -96,8 +93,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         takeovers: setup.takeovers,
         membership_config: watch::Sender::default(),
         answered: watch::Sender::default(),
-        api_servers_not_ready: setup.api_servers_not_ready,
-        rejoin: setup.rejoin,
+        members: setup.members,
     };
     let channels = membership::Channels {
         input: outputs.membership_config.subscribe(),

@@ -114,7 +114,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     // Protocols.
     let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
-    let (api_servers_not_ready, rejoin) = (watch::Sender::default(), watch::Sender::default());
+    let members = watch::Sender::default();
     let setup = bgp::Setup {
         passwords,
         snapshots: snapshots.clone(),
@@ -122,8 +122,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         assessments: assessments.clone(),
         leaving: shutdown.leaving(),
         med: med_counter.subscribe(),
-        api_servers_not_ready: api_servers_not_ready.subscribe(),
-        rejoin: rejoin.subscribe(),
+        members: members.subscribe(),
         ready: routes_ready,
         metrics: metrics.bgp.clone(),
     };
@@ -135,8 +134,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         leaving: shutdown.leaving(),
         med_counter,
         api_server: api_server.clone(),
-        api_servers_not_ready,
-        rejoin,
+        members,
         health: &health,
         watches_ready,
         takeovers: metrics.takeovers.clone(),

@@ -15,6 +15,7 @@ use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
 use speaker_core::layer2::election::{Announcements, elect};
+use speaker_core::membership::member_table::before_joining;
 use speaker_core::node_rules::relay::{self, Lists};
 use speaker_core::node_rules::{self as policy, Input, Table, UnusedGateway};
 use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
@@ -151,7 +152,7 @@ impl Task {
         } else if snapshot.configuration.is_some() {
             let links = Arc::clone(&self.inputs.links.borrow());
             let mut view = observe::view(&snapshot, &self.node, &links);
-            relay::add_running_members(&mut view, &observe::speakers(&snapshot));
+            view.members = before_joining(&self.node, &observe::speakers(&snapshot), now());
             let [ip, ip6] = self.relay(&snapshot, &view, &elect(&view), &links);
             self.apply([Table::default(), Table::default(), ip, ip6]).await;
         }
@@ -191,10 +192,10 @@ impl Task {
             self.lists.send_replace(Lists::default());
             return Default::default();
         }
-        let (cluster, mut lists) = (observe::cluster(snapshot, view, layer2), self.lists.borrow().clone());
-        lists.handle_cluster(&cluster, now());
+        let mut lists = self.lists.borrow().clone();
+        lists.handle_cluster(view, layer2, now());
         let links = real_links(links);
-        let tables = Family::ALL.map(|family| relay::table(&cluster, &lists, &links, family));
+        let tables = Family::ALL.map(|family| relay::table(view, &lists, &links, family));
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {
             self.lists.send_replace(lists);

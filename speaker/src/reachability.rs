@@ -91,7 +91,8 @@ impl Task {
         let links = Arc::clone(&self.links.borrow());
         let view = decision.view(&snapshot, &links);
         let plan = plan(&Input {
-            cluster: &observe::cluster(&snapshot, &view, &decision.announcements),
+            view: &view,
+            layer2: &decision.announcements,
             reroutes: has_calico_ebpf(&links),
             has_cilium: has_cilium(&links),
             pods: &snapshot.endpoints,

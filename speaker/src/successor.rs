@@ -107,7 +107,7 @@ impl Successor {
     fn missing_password(&self, snapshot: &Snapshot, passwords: &mut PasswordGate) -> Option<Missing> {
         let labels = &snapshot.nodes.get(&self.node)?.node.labels;
         let lacked = snapshot.speakers.get(&self.node).map_or(&[][..], |speaker| &speaker.without_password);
-        let peers = snapshot.configuration.as_ref()?.peers.iter();
+        let peers = snapshot.configuration.as_ref()?.facts.peers.iter();
         let mut held = peers.filter(|it| any_matches(&it.node_selectors, labels) && !lacked.contains(&it.config.name));
         held.find_map(|it| Some(Missing::Password { cause: passwords.why_missing(it)?, peer: it.config.name.clone() }))
     }

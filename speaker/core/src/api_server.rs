@@ -3,10 +3,7 @@
 //! Each speaker checks its own node's server and publishes the result in its member record, so failover needs no API
 //! server. A failing node leaves the address to one that passes. If all fail, the address stays announced.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
-
-use crate::view::{Member, NodeName, View};
 
 /// Time between checks.
 pub const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -42,21 +39,6 @@ impl Monitor {
         *self = Self::Checked { is_ready, contrary };
         is_ready
     }
-}
-
-/// The nodes that BGP must not count on for the API server's address: their check fails, or their speaker is not alive.
-///
-/// Only its own check puts this node into the set, so that a lost heartbeat never withdraws a route.
-#[must_use]
-pub fn not_ready(view: &View, own_check_fails: bool) -> BTreeSet<NodeName> {
-    if view.configuration.settings.api_server.is_none() {
-        return BTreeSet::new();
-    }
-    let is_down = |member: &Member| {
-        !member.liveness.counts() || member.record.as_ref().is_some_and(|record| record.api_server_not_ready)
-    };
-    let others = view.members.iter().filter(|(node, member)| **node != view.node && is_down(member));
-    others.map(|(node, _)| node).chain(own_check_fails.then_some(&view.node)).cloned().collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! The conditions that layer 2 and BGP share: pools, endpoints, traffic policy and the exclude label.
 //!
-//! All of them come from the API server. Membership, carrier and hold-downs affect only layer 2, so they can never
-//! withdraw a route.
+//! All of them come from the API server. The state of the nodes is in [`crate::nodes`].
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -8,7 +8,8 @@
 //! | `Unchecked` | the speaker has just started | none | any, with the first check |
 //! | `Absent` | no service proxy answers | unfit if one is healthy on another node | `Syncing` |
 //! | `Syncing` | the proxy answers, which it does before its first sync | stays as it was | `Working` after 2 s |
-//! | `Working` | the proxy has its rules | fit | `Absent` or `Failing` after five failed checks |
+//! | `Working` | the proxy has its rules | fit | `Absent` or `Failing` after five failed checks, `Hung` after 30 timeouts |
+//! | `Hung` | the proxy has stopped answering | unfit | `Syncing` |
 //! | `Failing` | the proxy answers 503 | unfit | `Working` |
 //!
 //! A speaker cannot tell a boot from a restart of its container, and the records in the API server predate both. So it
@@ -20,10 +21,13 @@
 use std::time::{Duration, Instant};
 
 use crate::eligibility::{PROGRAMMING_TIME, Withheld};
-use crate::view::{KubeProxy, MemberRecord, Node};
+pub use crate::view::Cause;
+use crate::view::KubeProxy;
 
 /// A restarting kube-proxy fails fewer checks in a row than this, while its rules keep working.
 const FAILURE_THRESHOLD: u32 = 5;
+/// A busy node may miss a few checks. A proxy that misses this many in a row has stopped updating its rules.
+const TIMEOUT_THRESHOLD: u32 = 30;
 /// The taints that Kubernetes and Cilium put on a Node until its network plugin runs.
 const NETWORK_TAINTS: [&str; 4] = [
     "node.kubernetes.io/not-ready",
@@ -34,53 +38,17 @@ const NETWORK_TAINTS: [&str; 4] = [
 /// A node that shows no trace of Cilium for this long is not meant to run it, although other nodes do.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Why a node is unfit. If several apply, the first one counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Cause {
-    /// The Node asks to be drained.
-    #[error("it is drained")]
-    Draining,
-    /// Its service proxy has failed, or has not started.
-    #[error("its service proxy is unhealthy or has not started")]
-    ServiceProxy,
-    /// Its network plugin has failed, or has not started.
-    #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
-    Network,
-    /// The operator has taken it out, on the evidence of other nodes' probes.
-    #[error(
-        "no Service answered through it, so it is taken out by fastFailover.paths until it has forwarded for a while"
-    )]
-    NotForwarding,
-}
-
 impl Cause {
-    /// Whether a member's Node and record show this cause. A record has one value for every fault that the Node does not
-    /// show, which all releases obey.
-    #[must_use]
-    pub fn shows(self, node: &Node, record: &MemberRecord) -> bool {
-        match self {
-            Self::Draining => record.draining,
-            Self::ServiceProxy | Self::NotForwarding => record.kube_proxy == KubeProxy::Unhealthy,
-            Self::Network => node.network_unavailable,
-        }
-    }
-
     /// The reason for which the node withholds its addresses.
     #[must_use]
     pub const fn reason(self) -> Withheld {
         match self {
             Self::Draining => Withheld::Draining,
-            Self::ServiceProxy => Withheld::KubeProxyUnhealthy,
+            Self::ServiceProxy | Self::ServiceProxyHangs => Withheld::KubeProxyUnhealthy,
             Self::Network => Withheld::NodeNetworkUnavailable,
             Self::NotForwarding => Withheld::NodeNotForwarding,
         }
     }
-}
-
-/// Whether a member is fit, as far as the other nodes can see.
-#[must_use]
-pub fn is_fit(node: &Node, record: &MemberRecord) -> bool {
-    ![Cause::Draining, Cause::ServiceProxy, Cause::Network].iter().any(|cause| cause.shows(node, record))
 }
 
 /// The fitness of this node.
@@ -101,7 +69,9 @@ pub enum Check {
     Bad,
     /// The connection was refused.
     Refused,
-    /// A timeout or any other outcome.
+    /// There was no response in time.
+    Timeout,
+    /// Any other outcome.
     Unclear,
 }
 
@@ -124,7 +94,7 @@ pub struct Signals<'a> {
     pub is_drained: bool,
     /// `fastFailover.paths` has taken this node out.
     pub is_taken_out: bool,
-    /// See [`Node::network_unavailable`].
+    /// See [`crate::view::Node::network_unavailable`].
     pub network_unavailable: bool,
     /// The keys of this Node's taints.
     pub taints: &'a [String],
@@ -141,12 +111,14 @@ enum State {
     Syncing { until: Instant },
     Working { failures: u32 },
     Failing,
+    Hung,
 }
 
 /// The machine behind the [`Verdict`]. Its two waits end for good, because a plugin's rules stay when it restarts.
 #[derive(Debug)]
 pub struct Fitness {
     state: State,
+    timeouts_in_a_row: u32,
     /// The [`AGENT_TIMEOUT`] of the wait for Cilium, while that wait lasts.
     agent_by: Option<Instant>,
     is_agent_loading: bool,
@@ -159,22 +131,32 @@ impl Fitness {
     #[must_use]
     pub fn new(now: Instant) -> Self {
         let agent_by = Some(now + AGENT_TIMEOUT);
-        Self { state: State::Unchecked, agent_by, is_agent_loading: false, awaits_taints: true, has_verdict: false }
+        Self {
+            state: State::Unchecked,
+            timeouts_in_a_row: 0,
+            agent_by,
+            is_agent_loading: false,
+            awaits_taints: true,
+            has_verdict: false,
+        }
     }
 
     /// Takes a check of this node, which is due once a second. `ports` count only while [`Fitness::awaits_agent`].
     pub fn handle_check(&mut self, check: Check, ports: AgentPorts, now: Instant) {
+        self.timeouts_in_a_row = if check == Check::Timeout { self.timeouts_in_a_row.saturating_add(1) } else { 0 };
         self.state = match (self.state, check) {
-            (State::Unchecked | State::Absent, Check::Good) => State::Syncing { until: now + PROGRAMMING_TIME },
-            (State::Working { .. } | State::Failing, Check::Good) => State::Working { failures: 0 },
-            (State::Syncing { .. }, Check::Good) | (State::Working { .. } | State::Failing, Check::Unclear) => {
-                self.state
+            (State::Working { .. }, _) if self.timeouts_in_a_row >= TIMEOUT_THRESHOLD => State::Hung,
+            (State::Unchecked | State::Absent | State::Hung, Check::Good) => {
+                State::Syncing { until: now + PROGRAMMING_TIME }
             }
+            (State::Working { .. } | State::Failing, Check::Good) => State::Working { failures: 0 },
+            (State::Syncing { .. }, Check::Good)
+            | (State::Working { .. } | State::Failing | State::Hung, Check::Timeout | Check::Unclear) => self.state,
             (State::Working { failures }, _) if failures + 1 < FAILURE_THRESHOLD => {
                 State::Working { failures: failures + 1 }
             }
             (_, Check::Bad) => State::Failing,
-            (_, Check::Refused | Check::Unclear) => State::Absent,
+            (_, Check::Refused | Check::Timeout | Check::Unclear) => State::Absent,
         };
         let is_late = ports.is_open_elsewhere.unwrap_or(self.is_agent_loading);
         // In a cold start, no node has opened its port yet.
@@ -192,7 +174,12 @@ impl Fitness {
             _ if inherited == Some(KubeProxy::Healthy) => self.state = State::Working { failures: 0 },
             State::Syncing { until } if until <= now || !may_wait => self.state = State::Working { failures: 0 },
             State::Unchecked | State::Syncing { .. } if !self.has_verdict => return None,
-            State::Unchecked | State::Absent | State::Syncing { .. } | State::Working { .. } | State::Failing => {}
+            State::Unchecked
+            | State::Absent
+            | State::Syncing { .. }
+            | State::Working { .. }
+            | State::Failing
+            | State::Hung => {}
         }
         let is_tainted = signals.taints.iter().any(|key| NETWORK_TAINTS.contains(&key.as_str()));
         self.awaits_taints &= is_tainted;
@@ -220,13 +207,16 @@ impl Fitness {
             _ if self.is_agent_loading => KubeProxy::Unhealthy,
             State::Working { .. } => KubeProxy::Healthy,
             State::Absent if !signals.proxy_runs_elsewhere => KubeProxy::Unknown,
-            State::Unchecked | State::Absent | State::Syncing { .. } | State::Failing => KubeProxy::Unhealthy,
+            State::Unchecked | State::Absent | State::Syncing { .. } | State::Failing | State::Hung => {
+                KubeProxy::Unhealthy
+            }
         };
         let causes = [
             (signals.is_drained, Cause::Draining),
-            (proxy == KubeProxy::Unhealthy, Cause::ServiceProxy),
+            (proxy == KubeProxy::Unhealthy && self.state != State::Hung, Cause::ServiceProxy),
             (signals.network_unavailable || self.awaits_taints, Cause::Network),
             (signals.is_taken_out, Cause::NotForwarding),
+            (self.state == State::Hung, Cause::ServiceProxyHangs),
         ];
         let cause = causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause));
         Verdict {

@@ -13,11 +13,10 @@
 //!   gossip                     report                ARP, NDP
 //! ```
 //!
-//! The [`Announcer`] holds all policy. It is composed of [`availability`], [`election`] and [`ownership`].
+//! The [`Announcer`] holds all policy. It is composed of [`election`] and [`ownership`].
 
 pub mod announcer;
 mod arp;
-pub mod availability;
 mod drop_reason;
 pub mod election;
 mod ethernet;

@@ -6,11 +6,11 @@
 //! | [`membership`] | detects dead nodes, and spreads each node's record |
 //! | [`eligibility`] | the conditions for announcing an address that layer 2 and BGP share |
 //! | [`fitness`] | decides whether this node should carry addresses |
-//! | [`catch_up`] | holds back a node that was cut off, until its service proxy is current |
+//! | [`nodes`] | ranks each node as serving, deferring, broken or dead |
+//! | [`cluster`] | joins those ranks with the paths of each address |
 //! | [`layer2`] | elects one node per address, which answers ARP and NDP for it |
 //! | [`bgp`] | computes routes and runs BGP sessions |
 //! | [`bfd`] | runs BFD sessions for BGP peers |
-//! | [`candidates`] | finds the nodes that may announce an address with either protocol |
 //! | [`node_rules`] | computes the node's nftables rules |
 //! | [`reachability`] | probes Services through other nodes |
 //!
@@ -30,8 +30,7 @@
 pub mod api_server;
 pub mod bfd;
 pub mod bgp;
-pub mod candidates;
-pub mod catch_up;
+pub mod cluster;
 pub mod eligibility;
 pub mod fitness;
 mod hash;
@@ -41,6 +40,7 @@ pub mod layer2;
 pub mod mac;
 pub mod membership;
 pub mod node_rules;
+pub mod nodes;
 pub mod reachability;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

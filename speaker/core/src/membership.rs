@@ -157,7 +157,7 @@ impl Membership {
         self.settle(now);
     }
 
-    /// Sets the earliest end of a hold-down that begins from now on; see [`crate::catch_up`].
+    /// Sets the earliest end of a hold-down that begins from now on; see [`crate::nodes::catch_up`].
     pub fn handle_catch_up(&mut self, end: Option<Instant>) {
         self.own.catch_up_end = end;
     }

@@ -8,6 +8,7 @@
 //! conclusions about one port, and `blame` about a whole node. The results go to the operator.
 
 mod blame;
+mod candidates;
 mod evidence;
 mod packet;
 mod plan;

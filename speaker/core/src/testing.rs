@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use crate::hash;
 use crate::layer2::{Output, Responder};
 use crate::mac::Mac;
-use crate::view::{Availability, Liveness, Member, MemberRecord};
+use crate::view::{Availability, Liveness, Member, MemberRecord, Sessions};
 
 mod frames;
 
@@ -293,4 +293,13 @@ impl Attached {
 
 fn destination(frame: &[u8]) -> Mac {
     frame.first_chunk().map_or(Mac::BROADCAST, |bytes| Mac(*bytes))
+}
+
+impl Sessions {
+    /// The sessions of a ready speaker with these peers, for both families.
+    #[must_use]
+    pub fn with(peers: &[&str]) -> Self {
+        let established = peers.iter().map(|peer| ((*peer).to_owned(), resolved::Family::ALL.into())).collect();
+        Self { established, is_pod_ready: true }
+    }
 }

@@ -4,7 +4,7 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -25,23 +25,23 @@ pub use endpoints::{EndpointConditions, Endpoints};
 pub use few::Few;
 pub use interface_filter::{InterfaceFilter, InterfacePatternError};
 pub use med_counter::{MedCounter, MedState};
-pub use member::{Interface, KubeProxy, Liveness, Member, MemberRecord};
+pub use member::{Cause, Interface, KubeProxy, Liveness, Member, MemberRecord};
 pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use probing::{Port, Probing};
 pub use resolved::{
-    AddressRange, AddressRangeError, BgpAdvertisement, InterfaceSelector, Labels, Operator, PatternError, Pool,
-    PoolName, Requirement, Selector, any_matches,
+    AddressRange, AddressRangeError, BgpAdvertisement, ConfiguredPeer, InterfaceSelector, Labels, Operator,
+    PatternError, Pool, PoolName, Requirement, Selector, any_matches,
 };
-pub use speakers::{Failures, SAME_OUTAGE, SpeakerEndpoint, Speakers};
+pub use speakers::{Established, Failures, SAME_OUTAGE, Sessions, SpeakerEndpoint, Speakers};
 
 use crate::mac::Mac;
 
 /// The label that excludes a Node from load balancing, whatever its value (KEP-1143).
 pub const EXCLUDE_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/// The whole input of the layer-2 election.
-#[derive(Debug, Clone)]
+/// The input of the election, the routes, the probes and the node rules.
+#[derive(Debug, Clone, Default)]
 pub struct View {
     /// This node.
     pub node: NodeName,
@@ -53,6 +53,12 @@ pub struct View {
     pub nodes: BTreeMap<NodeName, Node>,
     /// The speakers of the cluster, including this one.
     pub members: BTreeMap<NodeName, Member>,
+    /// The nodes that `fastFailover.paths` has taken out.
+    pub taken_out: Arc<BTreeSet<NodeName>>,
+    /// The BGP sessions of each speaker.
+    pub sessions: BTreeMap<NodeName, Sessions>,
+    /// Why this node may not forward, by its own checks.
+    pub own_fault: Option<Cause>,
     /// The current owner of each address. Empty unless [`Settings::addresses_stay`] is set.
     pub answering: BTreeMap<IpAddr, NodeName>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
@@ -82,6 +88,8 @@ pub struct Configuration {
     pub l2_advertisements: Vec<L2Advertisement>,
     /// The BGP advertisements, including those that the operator added.
     pub bgp_advertisements: Vec<BgpAdvertisement>,
+    /// The BGP peers of all nodes, sorted by name.
+    pub peers: Vec<ConfiguredPeer>,
     /// The settings of all speakers.
     pub settings: Settings,
 }

@@ -1,10 +1,8 @@
 //! The BGP counterpart of `announcer`: computes every peer's routes after each change and hands them to the driver.
 //!
-//! This task reads the snapshot, and from membership only the MED counter, the API servers' readiness and this node's
-//! [`Rejoin`]. It publishes nothing before it has a configuration, so the driver never takes an incomplete state for a
-//! request to withdraw.
+//! This task reads the snapshot, the [`Members`] and the MED counter. It publishes nothing before it has a configuration,
+//! so the driver never takes an incomplete state for a request to withdraw.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,11 +12,13 @@ use crds::stack::Rollout;
 use pauses::Throttle;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
-use speaker_core::bgp::routes::{Drain, Input, Phase, routes};
+use speaker_core::bgp::routes::{Drain, Input, Phase, Routes, StaleSessions, routes};
 use speaker_core::bgp::{Peer, Stage};
-use speaker_core::catch_up::{self, CatchUp, Rejoin};
 use speaker_core::fitness::Cause;
-use speaker_core::view::{MedState, NodeName};
+use speaker_core::membership::member_table::before_joining;
+use speaker_core::nodes::Members;
+use speaker_core::nodes::catch_up::{self, CatchUp};
+use speaker_core::view::{MedState, NodeName, View};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
@@ -31,7 +31,6 @@ use crate::host::links::Links;
 mod passwords;
 mod report;
 mod shutdown;
-mod speakers;
 mod warnings;
 
 use passwords::Admitted;
@@ -52,9 +51,8 @@ pub(crate) struct Inputs {
     /// True once this pod ends without a successor.
     pub(crate) ending: watch::Receiver<bool>,
     pub(crate) med: watch::Receiver<MedState>,
-    /// See [`speaker_core::api_server::not_ready`].
-    pub(crate) api_servers_not_ready: watch::Receiver<BTreeSet<NodeName>>,
-    pub(crate) rejoin: watch::Receiver<Rejoin>,
+    /// `None` until the announcer has run.
+    pub(crate) members: watch::Receiver<Option<Arc<Members>>>,
 }
 
 /// The channels that the advertiser writes.
@@ -75,6 +73,7 @@ pub(crate) struct Advertiser {
     configuration: u64,
     drain: Drain,
     catch_up: CatchUp,
+    stale: StaleSessions,
 }
 
 impl Advertiser {
@@ -87,6 +86,7 @@ impl Advertiser {
             configuration: 0,
             drain: Drain::default(),
             catch_up: CatchUp::default(),
+            stale: StaleSessions::default(),
         }
     }
 
@@ -103,10 +103,10 @@ impl Advertiser {
                 Ok(()) = inputs.sessions.changed() => {}
                 Ok(()) = inputs.ending.changed() => {}
                 Ok(()) = inputs.med.changed() => {}
-                Ok(()) = inputs.api_servers_not_ready.changed() => {}
-                Ok(()) = inputs.rejoin.changed() => {}
+                Ok(()) = inputs.members.changed() => {}
                 () = self.passwords.changed() => {}
                 () = sleep_until(self.drain.poll_timeout().map(Instant::from_std)) => {}
+                () = sleep_until(self.stale.poll_timeout().map(Instant::from_std)) => {}
                 () = sleep_until(self.catch_up.poll_timeout().map(Instant::from_std)) => {}
             }
         }
@@ -116,8 +116,10 @@ impl Advertiser {
         let Some(assessment) = self.inputs.assessments.borrow_and_update().clone() else { return };
         let Assessment { snapshot, health, .. } = &*assessment;
         let Some(accepted) = &snapshot.configuration else { return };
-        let uses_bgp = !(accepted.peers.is_empty() && accepted.facts.bgp_advertisements.is_empty());
-        let services = if uses_bgp { observe::services(snapshot) } else { Vec::new() };
+        let members = self.inputs.members.borrow_and_update().as_deref().cloned().unwrap_or_else(|| Members {
+            by_node: before_joining(&self.node, &observe::speakers(snapshot), now.into_std()),
+            ..Members::default()
+        });
         let med = *self.inputs.med.borrow_and_update();
         // A starting speaker learns the other nodes' MED first. One that already announces continues meanwhile.
         let is_learning = accepted.facts.settings.fast_failover.routes && matches!(med, MedState::Learning(_));
@@ -125,42 +127,36 @@ impl Advertiser {
             return;
         }
         // Only the API server shows whether another route remains. On k3s, the service proxies fail together with it.
-        if let (Some(Cause::ServiceProxy), Some(failures)) = (health.verdict.cause, snapshot.failures) {
+        if let (Some(Cause::ServiceProxy | Cause::ServiceProxyHangs), Some(failures)) =
+            (health.verdict.cause, snapshot.failures)
+        {
             self.drain.postpone(failures.last + SAME_OUTAGE);
         }
         let sessions = self.inputs.sessions.borrow_and_update().clone();
         let has_session = sessions.iter().any(|it| it.status.state == SessionState::Established);
         let end = catch_up::end(snapshot.failures, snapshot.restored);
-        self.catch_up.handle_state(*self.inputs.rejoin.borrow_and_update(), has_session, end, now.into_std());
+        self.catch_up.handle_state(members.rejoin, has_session, end, now.into_std());
         let phase = self.phase(health.verdict.cause, now);
-        let node_addresses = observe::node_addresses(snapshot, &self.node, &self.inputs.links.borrow_and_update());
-        let (nodes, serving) = (observe::nodes(snapshot), speakers::serving(snapshot));
-        let established = speakers::sessions(snapshot);
-        let api_servers_not_ready = self.inputs.api_servers_not_ready.borrow_and_update().clone();
-        let node = self.node.clone();
-        let routes = routes(&Input {
-            node: &node,
-            configuration: &accepted.facts,
-            peers: &accepted.peers,
-            services: &services,
-            nodes: &nodes,
-            serving: &serving,
-            sessions: &established,
-            arriving: &health.arriving_for_routes,
-            node_addresses: &node_addresses,
-            api_servers_not_ready: &api_servers_not_ready,
-            phase,
-            med_counter: med.counter(),
-        });
+        let mut view = View {
+            members: members.by_node,
+            arriving: health.arriving_for_routes.clone(),
+            ..observe::view(snapshot, &self.node, &self.inputs.links.borrow_and_update())
+        };
+        if accepted.facts.bgp_advertisements.is_empty() {
+            view.services.clear();
+        }
+        self.stale.handle_view(&view, now.into_std());
+        let (stale, is_api_server_failing) = (&self.stale, members.is_own_api_server_failing);
+        let Routes { peers, addresses } =
+            routes(&Input { view: &view, stale, is_api_server_failing, phase, med_counter: med.counter() });
         let previous = self.outputs.desired.borrow().clone();
-        let Some(mut admitted) = self.passwords.admit(routes.peers, previous.as_deref(), &sessions) else { return };
+        let Some(mut admitted) = self.passwords.admit(peers, previous.as_deref(), &sessions) else { return };
         self.stage(&mut admitted, accepted, &snapshot.turns);
         // The driver lags behind a new configuration, and reports nothing while it takes over from an older pod.
         let wanted = admitted.peers.iter().map(|peer| (&peer.config.name, self.configuration));
         if sessions.iter().map(|session| (&session.status.peer, session.configuration)).eq(wanted) {
-            let report =
-                Report::new(self.configuration, routes.addresses, &node_addresses, sessions, admitted.problems);
-            let report = report.check_subnets(&accepted.facts, &services, &self.inputs.links.borrow());
+            let report = Report::new(self.configuration, addresses, &view.node_addresses, sessions, admitted.problems);
+            let report = report.check_subnets(&accepted.facts, &view.services, &self.inputs.links.borrow());
             publish(&self.outputs.reports, Arc::new(report));
         }
         publish(&self.outputs.desired, admitted.peers.into());

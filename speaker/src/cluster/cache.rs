@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 use api_client::error::chain;
 use pauses::Throttle;
 use serde::{Deserialize, Serialize};
-use speaker_core::bgp::routes::Established;
+use speaker_core::view::Established;
 use speaker_core::view::{
     EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, TrafficPolicy,
 };

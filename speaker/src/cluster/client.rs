@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use anyhow::Context;
 use api_client::{Endpoints, Timeouts};
 use kube::{Client, Config};
-use speaker_core::layer2::availability::MAX_READ_TIMEOUT;
+use speaker_core::nodes::availability::MAX_READ_TIMEOUT;
 
 use crate::args::Args;
 

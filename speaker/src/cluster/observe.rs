@@ -2,13 +2,11 @@
 //!
 //! A Service of another load-balancer class is left out. So is a malformed part of an object; the rest is still used.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crds::names::LOAD_BALANCER_CLASS;
-use speaker_core::candidates::Cluster;
-use speaker_core::layer2::election::Announcements;
-use speaker_core::view::{Node, NodeName, Service, Speakers, View};
+use speaker_core::view::{NodeName, Service, Sessions, Speakers, View};
 
 use crate::cluster::snapshot::{HeldService, Snapshot};
 use crate::host::links::Link;
@@ -32,24 +30,20 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
         node: node.clone(),
         configuration: snapshot.configuration.as_ref().map(|accepted| Arc::clone(&accepted.facts)).unwrap_or_default(),
         services: services(snapshot),
-        nodes: nodes(snapshot),
-        members: BTreeMap::new(),
-        answering: BTreeMap::new(),
-        arriving: BTreeMap::new(),
-        departing: BTreeMap::new(),
+        nodes: snapshot.nodes.iter().map(|(name, facts)| (name.clone(), facts.node.clone())).collect(),
+        taken_out: Arc::clone(&snapshot.taken_out),
+        sessions: sessions(snapshot),
         node_addresses: node_addresses(snapshot, node, links),
+        ..View::default()
     }
 }
 
-/// Adds the state of BGP to a view and its election.
-pub(crate) fn cluster<'a>(snapshot: &'a Snapshot, view: &'a View, layer2: &'a Announcements) -> Cluster<'a> {
-    Cluster {
-        view,
-        layer2,
-        sessions: snapshot.speakers.iter().map(|(node, speaker)| (node, &speaker.established)).collect(),
-        peers: snapshot.configuration.as_ref().map_or(&[], |it| &it.peers),
-        taken_out: &snapshot.taken_out,
-    }
+fn sessions(snapshot: &Snapshot) -> BTreeMap<NodeName, Sessions> {
+    let ready = BTreeSet::from_iter(snapshot.endpoints.iter().filter(|pod| pod.ready).map(|pod| &pod.node));
+    let sessions = snapshot.speakers.iter().map(|(node, speaker)| {
+        (node.clone(), Sessions { established: speaker.established.clone(), is_pod_ready: ready.contains(node) })
+    });
+    sessions.collect()
 }
 
 /// The speakers' pods and published records.
@@ -68,10 +62,6 @@ pub(crate) fn speakers(snapshot: &Snapshot) -> Speakers {
 pub(crate) fn services(snapshot: &Snapshot) -> Vec<Arc<Service>> {
     let class = snapshot.configuration.as_ref().map_or("", |accepted| accepted.load_balancer_class.as_str());
     snapshot.services.iter().filter(|held| is_ours(held, class)).map(|held| Arc::clone(&held.service)).collect()
-}
-
-pub(crate) fn nodes(snapshot: &Snapshot) -> BTreeMap<NodeName, Node> {
-    snapshot.nodes.iter().map(|(name, facts)| (name.clone(), facts.node.clone())).collect()
 }
 
 /// Whether the Node is drained: by its annotation or label, or by a signal that `speakers.drainOn` names.

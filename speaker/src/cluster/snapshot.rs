@@ -10,8 +10,7 @@ use crds::configuration::Turns;
 use crds::speaker::NodeAddress;
 use crds::stack::{DrainOn, Rollout};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use speaker_core::bgp::routes::{ConfiguredPeer, Established};
-use speaker_core::view::{self, MemberRecord, NodeName, Service};
+use speaker_core::view::{self, Established, MemberRecord, NodeName, Service};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -50,10 +49,8 @@ pub(crate) struct Snapshot {
 pub(crate) struct Accepted {
     /// The document, as the operator wrote it.
     pub(crate) document: Box<str>,
-    /// The pools and advertisements.
+    /// The pools, advertisements and peers.
     pub(crate) facts: Arc<view::Configuration>,
-    /// The BGP peers of all nodes, sorted by name.
-    pub(crate) peers: Vec<ConfiguredPeer>,
     pub(crate) rollout: Rollout,
     /// `fastFailover.paths`.
     pub(crate) takes_nodes_out: bool,

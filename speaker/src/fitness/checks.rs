@@ -21,7 +21,9 @@ pub(super) async fn proxy(address: SocketAddr) -> Check {
     if check != Check::Refused || address.ip() != Ipv4Addr::LOCALHOST {
         return check;
     }
-    Some(ask((Ipv6Addr::LOCALHOST, address.port()).into()).await).filter(|it| *it != Check::Unclear).unwrap_or(check)
+    Some(ask((Ipv6Addr::LOCALHOST, address.port()).into()).await)
+        .filter(|it| matches!(it, Check::Good | Check::Bad))
+        .unwrap_or(check)
 }
 
 pub(super) async fn agents(own: IpAddr, nodes: &[IpAddr], port: u16, has_interface: bool) -> AgentPorts {
@@ -44,7 +46,8 @@ async fn ask(address: SocketAddr) -> Check {
         Ok(Ok(Some(200))) => Check::Good,
         Ok(Ok(Some(503))) => Check::Bad,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Check::Refused,
-        Ok(Ok(_)) | Ok(Err(_)) | Err(_) => Check::Unclear,
+        Ok(_) => Check::Unclear,
+        Err(_) => Check::Timeout,
     }
 }
 

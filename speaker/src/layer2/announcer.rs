@@ -3,16 +3,15 @@
 //! Nothing is announced before the first snapshot of the cluster. After that, only a new snapshot changes the cluster
 //! that the policy sees; a failing watch does not. The liveness probe checks that this task runs.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use runtime::deadline::sleep_until;
 use runtime::health::{Part, Readiness, Watchdog};
-use speaker_core::catch_up::Rejoin;
 use speaker_core::layer2::Output as Event;
 use speaker_core::layer2::announcer::{self as policy, Observation, Output, Report};
 use speaker_core::membership::{MembershipInput, MembershipState};
+use speaker_core::nodes::Members;
 use speaker_core::view::{Configuration, InterfaceName, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};
@@ -65,9 +64,8 @@ pub(crate) struct Outputs {
     pub(crate) membership_config: watch::Sender<Option<Arc<MembershipInput>>>,
     /// The addresses that this node owns, for its next speaker.
     pub(crate) answered: watch::Sender<Arc<[IpAddr]>>,
-    /// The nodes that BGP must not count on for the API server's address.
-    pub(crate) api_servers_not_ready: watch::Sender<BTreeSet<NodeName>>,
-    pub(crate) rejoin: watch::Sender<Rejoin>,
+    /// The members of the latest decision. BGP needs only these, and they change less often.
+    pub(crate) members: watch::Sender<Option<Arc<Members>>>,
 }
 
 /// A thread that the announcer needs has ended, which only a bug can cause.
@@ -214,9 +212,9 @@ impl Announcer {
         let host = self.inputs.host.borrow_and_update().clone();
         let is_control_plane = observe::is_control_plane(snapshot, &self.node);
         self.outputs.takeovers.add(&report.takeovers);
-        self.outputs.rejoin.send_if_modified(|it| std::mem::replace(it, report.rejoin) != report.rejoin);
-        if *self.outputs.api_servers_not_ready.borrow() != report.api_servers_not_ready {
-            self.outputs.api_servers_not_ready.send_replace(report.api_servers_not_ready);
+        let members = Arc::new(report.members);
+        if self.outputs.members.borrow().as_ref() != Some(&members) {
+            self.outputs.members.send_replace(Some(Arc::clone(&members)));
         }
         self.outputs.decisions.send_replace(Arc::new(Decision {
             node: self.node.clone(),
@@ -229,7 +227,7 @@ impl Announcer {
             record: observe::own_record(&links, &configuration.settings.interface_filter, &report.record),
             configuration: snapshot.configuration.as_ref().map(|accepted| accepted.facts.number),
             configuration_error: snapshot.configuration_error.clone(),
-            members: report.members,
+            members,
             lost_interface_for: report.lost_interface_for,
             suspect_settings: host.as_ref().map(|host| host.suspects_of(&report.record.interfaces)),
             findings: host.map(|host| preflight::findings(&host, &planned, &report.elected)),

@@ -1,4 +1,4 @@
-use super::Check::{Bad, Good, Refused, Unclear};
+use super::Check::{Bad, Good, Refused, Timeout, Unclear};
 use super::*;
 use crate::testing::epoch;
 
@@ -38,7 +38,7 @@ impl Speaker<'_> {
 
 #[test]
 fn booted_node_is_unfit_until_its_proxy_has_had_time_to_sync() {
-    for late in [Refused, Unclear] {
+    for late in [Refused, Timeout, Unclear] {
         let mut speaker = Speaker::new(true);
         assert_eq!([&[][..], &[late], &[Good]].map(|checks| speaker.after(checks)), [None, UNHEALTHY, UNHEALTHY]);
         assert_eq!(speaker.fitness.poll_timeout(), Some(speaker.now + PROGRAMMING_TIME));
@@ -75,6 +75,15 @@ fn five_failures_in_a_row_make_the_node_unfit_and_a_restart_of_the_proxy_does_no
     assert_eq!(speaker.after(&[Refused, Refused, Bad, Bad, Good, Bad, Bad, Bad, Bad]), FIT);
     assert_eq!(speaker.after(&[Unclear; 9]), FIT);
     assert_eq!([Bad, Unclear, Good].map(|check| speaker.after(&[check])), [UNHEALTHY, UNHEALTHY, FIT]);
+}
+
+#[test]
+fn proxy_that_times_out_thirty_times_in_a_row_hangs_until_it_has_synced_again() {
+    let hung = Some(Verdict { cause: Some(Cause::ServiceProxyHangs), kube_proxy: KubeProxy::Unhealthy });
+    let mut speaker = Speaker::working();
+    assert_eq!([&[Timeout; 29][..], &[Good], &[Timeout; 29]].map(|checks| speaker.after(checks)), [FIT; 3]);
+    assert_eq!([Timeout; 2].map(|check| speaker.after(&[check])), [hung; 2]);
+    assert_eq!([Good; 3].map(|check| speaker.after(&[check])), [UNHEALTHY, UNHEALTHY, FIT]);
 }
 
 #[test]

@@ -17,17 +17,17 @@ use std::time::{Duration, Instant};
 
 use pauses::Throttle;
 
-use super::availability::{ApiServerChange, AvailabilityTracker};
 use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, unserved};
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
-use crate::api_server;
-use crate::catch_up::{self, Rejoin};
 use crate::fitness::{Cause, Verdict};
 use crate::mac::Mac;
 use crate::membership::member_table::{self, MemberTable};
 use crate::membership::{MembershipInput, MembershipState};
-use crate::view::{InterfaceName, Member, MemberRecord, NodeName, SegmentId, Speakers, View};
+use crate::nodes;
+use crate::nodes::availability::{ApiServerChange, AvailabilityTracker};
+use crate::nodes::catch_up::{self, Rejoin};
+use crate::view::{InterfaceName, MemberRecord, NodeName, SegmentId, Speakers, View};
 
 mod links;
 mod plan;
@@ -50,7 +50,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members` and `answering`.
+    /// The cluster. The announcer fills in `members`, `own_fault` and `answering`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -102,10 +102,6 @@ pub struct Report {
     pub foreign_hosts: BTreeMap<IpAddr, Mac>,
     /// How many addresses this node has gained since the last report, by cause.
     pub takeovers: BTreeMap<TakeoverCause, u64>,
-    /// See [`api_server::not_ready`].
-    pub api_servers_not_ready: BTreeSet<NodeName>,
-    /// How far this node has returned after being cut off.
-    pub rejoin: Rejoin,
     /// This node's record.
     pub record: MemberRecord,
     /// The nodes whose speakers are ready but unreachable by gossip; `None` until that is known.
@@ -113,7 +109,7 @@ pub struct Report {
     /// Whether membership forbids answering on all of this node's segments.
     pub is_silent_everywhere: bool,
     /// The members that the election used.
-    pub members: BTreeMap<NodeName, Member>,
+    pub members: nodes::Members,
     /// An address for which this node had an interface and has none now. A node that never had one is not meant to answer.
     pub lost_interface_for: Option<IpAddr>,
 }
@@ -175,6 +171,7 @@ impl Announcer {
         let members = member_table::Observation { speakers, membership, interfaces, is_ready };
         self.complete_view(&mut observation.view, &members, now);
         let view = &mut observation.view;
+        view.own_fault = observation.fitness.cause.filter(|cause| *cause != Cause::Draining);
         self.link_ups.handle_links(links::usable(links, &view.configuration), now);
         // The endpoints in a view that was restored from disk may predate this node's reboot.
         let owners_unverified = speakers.restored
@@ -184,7 +181,7 @@ impl Announcer {
         view.answering = self.ownership.current_owners(view);
 
         let view = &observation.view;
-        let elected = Arc::new(elect(view).with_cause(observation.fitness.cause));
+        let elected = Arc::new(elect(view));
         let (record, segments) = self.update_record(&observation, now);
         let silent_on = membership.silent_on(&segments);
 
@@ -203,13 +200,15 @@ impl Announcer {
             foreign_hosts: self.ownership.foreign_hosts(),
             takeovers: takeover_cause::count(previous.as_deref(), &announcements, view),
             unreachable: self.members.unreachable(&members, &view.configuration, &segments, now),
-            api_servers_not_ready: api_server::not_ready(view, record.api_server_not_ready),
-            rejoin: membership.snapshot().map(Rejoin::of).unwrap_or_default(),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
             elected,
             announcements,
             record,
-            members: observation.view.members,
+            members: nodes::Members {
+                by_node: observation.view.members,
+                rejoin: membership.snapshot().map(Rejoin::of).unwrap_or_default(),
+                is_own_api_server_failing: observation.api_server_not_ready,
+            },
         })));
     }
 

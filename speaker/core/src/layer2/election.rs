@@ -1,34 +1,31 @@
 //! The layer-2 election: picks the node that answers for each address, and this node's interfaces for it.
 //!
-//! [`elect`] is a pure function. It applies the conditions that layer 2 shares with BGP ([`crate::eligibility`]), keeps
-//! the nodes that are alive and selected (`candidates`) and have a suitable interface (`interfaces`), and picks one by
-//! rendezvous hashing (`rendezvous`). Nodes with the same facts pick the same owner, whatever the order of the input.
+//! [`elect`] is a pure function. It takes the live nodes that have a path ([`Cluster`]) and the necessary endpoints
+//! ([`crate::eligibility`]), ranks them (`address`), and breaks ties by rendezvous hashing (`rendezvous`). Nodes with the
+//! same facts pick the same owner, whatever the order of the input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::eligibility::{Holding, Pools, Withheld, covers, holdings};
-use crate::fitness;
+use resolved::paths::Paths;
+
+use crate::cluster::Cluster;
+use crate::eligibility::{Holding, Needs, Withheld, holdings};
 use crate::layer2::{Take, Wanted};
-use crate::view::{Configuration, Few, InterfaceName, NodeName, Pool, ServiceName, View};
+use crate::view::{Few, InterfaceName, NodeName, Pool, ServiceName, View};
 
 mod address;
-mod candidates;
 mod explain;
-mod interfaces;
 mod node_address;
-mod node_set;
 mod rendezvous;
 mod unserved;
 
 pub use explain::explain;
 pub use unserved::{Cause, Unserved, unserved};
 
-use address::Ballot;
-use candidates::{Cluster, Rules};
-pub(crate) use interfaces::may_answer_off_subnet;
-use interfaces::{Placements, Subnets};
+use address::Candidates;
 
 /// The version of the election rule, which each member's record carries. There has only been one, so nothing reads it
 /// yet. A release that changes the election must take the next number, and keep using this rule for as long as any
@@ -89,18 +86,6 @@ impl Outcome {
 }
 
 impl Announcements {
-    /// Names this node's fault, also during a hold-down. The election reads only its record, which carries no cause.
-    pub(super) fn with_cause(mut self, cause: Option<fitness::Cause>) -> Self {
-        if let Some(fault) = cause.filter(|cause| *cause != fitness::Cause::Draining) {
-            let unfit = self
-                .addresses
-                .values_mut()
-                .filter(|it| matches!(it.outcome.withheld(), Some(Withheld::KubeProxyUnhealthy | Withheld::Draining)));
-            unfit.for_each(|decision| decision.outcome = Outcome::Withheld(fault.reason()));
-        }
-        self
-    }
-
     /// Whether this node answers for the address.
     #[must_use]
     pub fn announces(&self, address: IpAddr) -> bool {
@@ -148,41 +133,60 @@ impl Announcements {
 /// Elects an owner for every address.
 #[must_use]
 pub fn elect(view: &View) -> Announcements {
-    let cluster = Cluster::new(view);
-    let rules = Rules::new(view, &cluster);
-    let subnets = Subnets::new(&cluster);
-    let mut placements = Placements::default();
-    let pools = Pools::new(&view.configuration);
+    let mut election = Election { cluster: Cluster::new(view), by_class: BTreeMap::new() };
     let mut own = Vec::new();
     // Collected in bulk: inserting sorted keys one by one would leave the tree's nodes half empty.
     let addresses = holdings(&view.services).filter_map(|holding| {
-        if let Some(bound) = pools.node_with(holding.address, &view.node_addresses) {
+        if let Some(bound) = election.cluster.pools.node_with(holding.address, &view.node_addresses) {
             own.extend((bound.node == view.node).then_some(holding.address));
             return Some((holding.address, node_address::decide(view, &holding, bound)));
         }
-        let pool = pools.announcing(holding.address);
-        if pool.is_ok_and(|pool| is_bgp_only(&view.configuration, pool, &holding)) {
+        let pool = election.cluster.pools.announcing(holding.address);
+        if pool.is_ok_and(|pool| election.is_bgp_only(&holding, pool)) {
             return None;
         }
-        let decided = pool.and_then(|pool| {
-            let node_addresses = &view.node_addresses;
-            let is_api_server = holding.is_api_server(&view.configuration.settings);
-            let ballot =
-                Ballot { holding: &holding, pool, is_api_server, node_addresses, cluster: &cluster, rules: &rules };
-            ballot.evaluate(&subnets, &mut placements)
-        });
+        let decided = pool.and_then(|pool| election.decide(&holding, pool));
         let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));
         Some((holding.address, AddressDecision { services: holding.names(), owner, outcome }))
     });
     Announcements { addresses: addresses.collect(), own }
 }
 
-/// Whether a BGP advertisement covers the address and no layer-2 advertisement does.
-fn is_bgp_only(configuration: &Configuration, pool: &Pool, holding: &Holding<'_>) -> bool {
-    let mut bgp = configuration.bgp_advertisements.iter();
-    let mut layer2 = configuration.l2_advertisements.iter();
-    bgp.any(|it| covers((&it.pools, &it.service_selectors), pool, holding.services()))
-        && !layer2.any(|it| covers((&it.pools, &it.service_selectors), pool, holding.services()))
+struct Election<'a> {
+    cluster: Cluster<'a>,
+    by_class: BTreeMap<usize, Candidates<'a>>,
+}
+
+impl<'a> Election<'a> {
+    /// Whether a BGP advertisement covers the address and no layer-2 advertisement does.
+    fn is_bgp_only(&self, holding: &Holding<'_>, pool: &Pool) -> bool {
+        let paths = self.cluster.paths(holding, pool, holding.services());
+        paths.layer2.advertisements.is_empty() && !paths.bgp.advertisements.is_empty()
+    }
+
+    /// Returns the owner and this node's outcome, or else the reason that applies to every node.
+    fn decide(&mut self, holding: &Holding<'_>, pool: &Pool) -> Result<(Option<NodeName>, Outcome), Withheld> {
+        let (cluster, address, served) = (&self.cluster, holding.address, holding.served(Needs::AnyEndpoint));
+        let paths = cluster.paths(holding, pool, served.clone());
+        if cluster.view.node_addresses.contains_key(&address) {
+            return Err(Withheld::AddressInUse);
+        } else if served.clone().next().is_none() {
+            return Err(Withheld::NoEndpoints);
+        } else if paths.layer2.advertisements.is_empty() {
+            return Err(Withheld::NoAdvertisement);
+        } else if cluster.missing_endpoints(holding) == Some(Withheld::NoCommonNode) {
+            return Err(Withheld::NoCommonNode);
+        }
+        let mut elect = |paths: Rc<Paths<'a>>| {
+            let candidates = self.by_class.entry(paths.class);
+            candidates.or_insert_with(|| Candidates::new(cluster, paths, address)).elect(cluster, holding)
+        };
+        let (owner, outcome) = elect(paths);
+        if owner.is_none() && elect(cluster.paths_without_exclusion(address, pool, served)).0.is_some() {
+            return Err(Withheld::AllNodesExcluded);
+        }
+        Ok((owner, outcome))
+    }
 }
 
 #[cfg(test)]

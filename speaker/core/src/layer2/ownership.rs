@@ -122,9 +122,9 @@ impl Ownership {
             self.states.entry(*address).or_default().owner = Owner::Local(Take::AtOnce);
         }
         let incarnation = |node: &NodeName| Some(membership?.members.get(node)?.incarnation);
-        let live = view.members.iter().filter(|(_, member)| member.liveness.counts());
+        let live = view.live_nodes().map(|(node, record)| (node.name, record));
         let restarted = live.clone().filter(|(node, _)| self.incarnations.get(*node) != Some(&incarnation(node)));
-        let restarted: BTreeSet<Mac> = restarted.flat_map(|(_, member)| member.macs()).collect();
+        let restarted: BTreeSet<Mac> = restarted.flat_map(|(_, record)| record.macs()).collect();
         self.incarnations = live.map(|(node, _)| (node.clone(), incarnation(node))).collect();
         self.update(|_, state| state.owner.expire(&restarted, now));
         self.owner_expiry = self.states.values().filter_map(|state| state.owner.expires_at()).min();

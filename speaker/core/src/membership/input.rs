@@ -15,7 +15,7 @@ pub struct MembershipInput {
     pub is_needed: bool,
     /// Whether `fastFailover.routes` is on.
     pub outbids: bool,
-    /// See [`crate::catch_up::end`].
+    /// See [`crate::nodes::catch_up::end`].
     pub catch_up_end: Option<Instant>,
     /// The segments that carry heartbeats.
     pub segments: BTreeSet<SegmentId>,

@@ -59,7 +59,7 @@ impl MemberTable {
     }
 
     /// Updates the table and returns all members, including this node. Each is `Ready` or `Draining`;
-    /// [`crate::layer2::availability::AvailabilityTracker::apply_hold_downs`] adds the other causes.
+    /// [`crate::nodes::availability::AvailabilityTracker::apply_hold_downs`] adds the other causes.
     pub fn handle_observation(&mut self, observation: &Observation<'_>, now: Instant) -> BTreeMap<NodeName, Member> {
         let Observation { speakers, membership, interfaces: links, is_ready } = *observation;
         self.pods.update(&self.node, speakers, is_ready, now);
@@ -144,6 +144,16 @@ impl MemberTable {
                 .insert(name.clone(), Member { liveness, availability: draining_if(draining), record: Some(record) });
         }
     }
+}
+
+/// The members for a speaker that has not joined yet: the other nodes' speakers that the API server shows as running.
+#[must_use]
+pub fn before_joining(node: &NodeName, speakers: &Speakers, now: Instant) -> BTreeMap<NodeName, Member> {
+    let observation =
+        Observation { speakers, membership: &MembershipState::Starting, interfaces: &[], is_ready: false };
+    let mut members = MemberTable::new(node.clone()).handle_observation(&observation, now);
+    members.retain(|name, member| name != node && member.liveness.counts());
+    members
 }
 
 /// This node as the other members see it.

@@ -25,7 +25,7 @@ pub(super) struct Own {
     /// See [`super::MembershipSnapshot::death_notices`].
     pub(super) death_notices: BTreeMap<SegmentId, u64>,
     hold_down: HoldDown,
-    /// See [`crate::catch_up::end`].
+    /// See [`crate::nodes::catch_up::end`].
     pub(super) catch_up_end: Option<Instant>,
     /// The segments on which this node was declared dead, possibly before this process started, and has not returned
     /// yet.

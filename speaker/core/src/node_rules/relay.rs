@@ -14,9 +14,8 @@ use std::ops::RangeInclusive;
 
 use super::{Action, Chain, Content, Link, Match, Rule, Set, Table};
 use crate::bgp::Family;
-use crate::candidates::{Cluster, live};
 use crate::eligibility::holdings;
-use crate::view::{Availability, Liveness, Member, NodeName, NodeRole, Speakers, View};
+use crate::view::{NodeName, NodeRole, View};
 
 mod lists;
 
@@ -36,22 +35,12 @@ const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_INVALID_HOP + MAX_HOPS
 /// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
 const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 
-/// Completes the view of a speaker that has not joined yet. The other nodes that have a ready speaker own all addresses.
-pub fn add_running_members(view: &mut View, speakers: &Speakers) {
-    let running = speakers.endpoints.iter().filter(|pod| pod.ready || pod.leaving);
-    view.members.extend(running.filter(|pod| pod.node != view.node).filter_map(|pod| {
-        let record = speakers.published.get(&pod.node)?.clone()?;
-        let availability = if record.draining { Availability::Draining } else { Availability::Ready };
-        Some((pod.node.clone(), Member { liveness: Liveness::ALIVE, availability, record: Some(record) }))
-    }));
-}
-
 /// This node's table for one family; empty if it has nothing to relay. nftables offers `dup` only in a table of one
 /// family, and a kernel without it then refuses no other rule.
 #[must_use]
-pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Family) -> Table {
+pub fn table(view: &View, lists: &Lists, links: &[Link], family: Family) -> Table {
     let mut table = Table::default();
-    links.iter().for_each(|link| relay_on(&mut table, cluster, lists, link, family));
+    links.iter().for_each(|link| relay_on(&mut table, view, lists, link, family));
     if table.chains.is_empty() {
         return table;
     }
@@ -63,7 +52,6 @@ pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Famil
     ];
     unknown.into_iter().for_each(|matches| table.append(Chain::Prerouting, Rule::new(matches, Action::Relay)));
     // After the last hop, a pod resets the connection. Where the service proxy has none, the client would hang instead.
-    let view = cluster.view;
     for holding in holdings(&view.services).filter(|it| Family::of(it.address) == family) {
         if !holding.is_served_on(&view.node) {
             table.insert(Content::Unserved, holding.address);
@@ -76,14 +64,14 @@ pub fn table(cluster: &Cluster<'_>, lists: &Lists, links: &[Link], family: Famil
 }
 
 /// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.
-fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link, family: Family) {
-    let neighbors = neighbors(cluster, link, family);
+fn relay_on(table: &mut Table, view: &View, lists: &Lists, link: &Link, family: Family) {
+    let neighbors = neighbors(view, link, family);
     if neighbors.is_empty() {
         return;
     }
     let mut next_hops = BTreeSet::new();
     for (address, list) in lists.iter().filter(|(address, _)| Family::of(*address) == family) {
-        if let Some(next) = list.after(&cluster.view.node).find_map(|node| neighbors.get(node)) {
+        if let Some(next) = list.after(&view.node).find_map(|node| neighbors.get(node)) {
             table.insert(Content::RelayedTo(link.index, *next), address);
             next_hops.insert(*next);
         }
@@ -113,9 +101,9 @@ fn relay_on(table: &mut Table, cluster: &Cluster<'_>, lists: &Lists, link: &Link
 
 /// The other nodes that are alive on a link, each with its address there. A node that does not forward is left out,
 /// because its connections would hang.
-fn neighbors<'a>(cluster: &Cluster<'a>, link: &Link, family: Family) -> BTreeMap<&'a NodeName, IpAddr> {
-    let view = cluster.view;
-    let others = live(view).filter(|(node, _)| **node != view.node && !cluster.taken_out.contains(*node));
+fn neighbors<'a>(view: &'a View, link: &Link, family: Family) -> BTreeMap<&'a NodeName, IpAddr> {
+    let others = view.live_nodes().filter(|(node, _)| *node.name != view.node && !node.is_taken_out());
+    let others = others.map(|(node, record)| (node.name, record));
     let (others, mut neighbors) = (BTreeMap::from_iter(others), BTreeMap::new());
     for (&address, bound) in &view.node_addresses {
         let Some(record) = others.get(&bound.node) else { continue };

@@ -10,10 +10,13 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use resolved::Family;
 
+use super::candidates::{Candidate, candidates};
 use super::target::{Key, Outcome, Path, Pods, Role, Target};
-use crate::candidates::{Candidate, Cluster, Coverage, live};
-use crate::eligibility::{Holding, Pools, holdings};
-use crate::view::{Endpoints, Interface, KubeProxy, Liveness, NodeName, Port, Probing, Service, SpeakerEndpoint};
+use crate::cluster::Cluster;
+use crate::eligibility::{Holding, holdings};
+use crate::layer2::election::Announcements;
+use crate::nodes::{Deferral, NodeState, Rank};
+use crate::view::{Endpoints, Interface, KubeProxy, NodeName, Port, Probing, Service, SpeakerEndpoint, View};
 use crate::{Mac, hash};
 
 /// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node. Beyond
@@ -25,7 +28,9 @@ const KUBELET: Port = Port::Tcp(10_250);
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
     /// The cluster. Unlike other unfit nodes, those that are taken out get probes, which bring them back.
-    pub cluster: &'a Cluster<'a>,
+    pub view: &'a View,
+    /// The result of the layer-2 election.
+    pub layer2: &'a Announcements,
     /// Whether this node translates the destination of every frame that it sends, as Calico's eBPF mode does.
     pub reroutes: bool,
     /// Whether this node runs Cilium, which can serve kube-proxy's health port in its place.
@@ -46,25 +51,24 @@ pub struct Plan {
 /// Computes the targets.
 #[must_use]
 pub fn plan(input: &Input<'_>) -> Plan {
-    let view = input.cluster.view;
+    let view = input.view;
     if view.configuration.settings.skips_probes {
         return Plan::default();
     }
     let mut planner = Planner::new(input);
-    let (pools, mut cache) = (Pools::new(&view.configuration), BTreeMap::new());
+    let (cluster, mut by_class) = (Cluster::new(view), BTreeMap::new());
     for holding in holdings(&view.services) {
-        if let Some(bound) = pools.node_with(holding.address, &view.node_addresses) {
-            planner.add(&holding, Role::Primary, &Candidate::new(&bound.node, vec![&bound.interface]), &[]);
-        } else if let Ok(pool) = pools.announcing(holding.address) {
-            let coverage = Coverage::of(view, pool, &holding);
-            planner.add_address(
-                &holding,
-                cache.entry(coverage).or_insert_with_key(|it| it.candidates(input.cluster)).as_slice(),
-            );
+        if let Some(bound) = cluster.pools.node_with(holding.address, &view.node_addresses) {
+            let (node, interfaces) = (view.node_state(&bound.node), Some(vec![bound.interface.as_str()]));
+            planner.add(&holding, Role::Primary, &Candidate { node, interfaces, has_session: false }, &[]);
+        } else if let Ok(pool) = cluster.pools.announcing(holding.address) {
+            let paths = cluster.paths(&holding, pool, holding.services());
+            let of_class = by_class.entry(paths.class).or_insert_with(|| candidates(&cluster, &paths, holding.address));
+            planner.add_address(&holding, of_class);
         }
     }
     // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
-    if input.cluster.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
+    if view.configuration.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
         input.pods.iter().for_each(|pod| _ = planner.add_kubelet(pod));
     }
     let nodes_by_mac = view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect();
@@ -91,45 +95,53 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn new(input: &'a Input<'a>) -> Self {
         let mut rings = BTreeMap::<_, Vec<_>>::new();
-        for (node, record) in live(input.cluster.view) {
+        for (node, record) in input.view.live_nodes() {
             let subnets = record.interfaces.iter().filter(|it| it.carrier).flat_map(|it| &it.subnets);
-            subnets.for_each(|subnet| rings.entry(subnet.trunc()).or_default().push(node));
+            subnets.for_each(|subnet| rings.entry(subnet.trunc()).or_default().push(node.name));
         }
         let probers = BTreeMap::from_iter(rings.iter().flat_map(|(subnet, ring)| {
             ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
         }));
-        let ours = probers.iter().filter(|(_, prober)| ***prober == input.cluster.view.node);
+        let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
         let predecessors = ours.map(|((node, _), _)| (*node, Default::default())).collect();
         let uses_kube_proxy =
-            !input.has_cilium && live(input.cluster.view).any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
+            !input.has_cilium && input.view.live_nodes().any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
         Self { input, uses_kube_proxy, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
     }
 
     fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
-        let decision = self.input.cluster.layer2.addresses.get(&holding.address);
+        let decision = self.input.layer2.addresses.get(&holding.address);
         let owner = decision.filter(|it| it.unanswered().is_none()).and_then(|it| it.owner.as_ref());
-        let serving = candidates.iter().filter(|it| holding.is_served_on(it.node));
-        let is_steady = |it: &&Candidate<'_>| it.is_fit && !holding.is_terminating_on(it.node);
-        let score = |it: &Candidate<'_>| Probing::ticket(holding.address, it.node.as_str());
+        let serving = candidates.iter().filter(|it| holding.is_served_on(it.node.name));
+        let is_api_server = holding.is_api_server(&self.input.view.configuration.settings);
+        // Other checks already report a node that drains or is unhealthy.
+        let is_fit = |node: &NodeState<'_>| node.is_fit() && !(is_api_server && node.is_api_server_failing());
+        // Routers may prefer other nodes meanwhile; see [`crate::nodes::catch_up`].
+        let is_in_hold_down = |it: &Candidate<'_>| it.node.rank == Rank::Deferring(Deferral::HoldDown);
+        let is_steady = |it: &&Candidate<'_>| is_fit(&it.node) && !holding.is_terminating_on(it.node.name);
+        let score = |it: &Candidate<'_>| Probing::ticket(holding.address, it.node.name.as_str());
         // Without preemption, the election names the real owner only if this speaker has heard its announcement.
         let is_reported = |node: &&Candidate<'_>| holding.services().any(|it| it.probing.owners.contains(&score(node)));
-        let stays = self.input.cluster.view.configuration.settings.addresses_stay;
+        let stays = self.input.view.configuration.settings.addresses_stay;
         let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
-        let owner = owner.map(|elected| reported().map_or(elected, |it| it.node));
-        let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node == owner));
-        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), !it.is_in_hold_down, score(it))) else { return };
+        let owner = owner.map(|elected| reported().map_or(elected, |it| it.node.name));
+        let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node.name == owner));
+        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), !is_in_hold_down(it), score(it))) else {
+            return;
+        };
         let steady: Vec<_> = serving.clone().filter(is_steady).collect();
         self.add(holding, Role::Primary, primary, &steady);
-        let taken_out = self.input.cluster.taken_out;
-        for standby in serving.filter(|it| it.node != primary.node && (is_steady(it) || taken_out.contains(it.node))) {
-            let Some((count, tenants)) = self.predecessors.get(standby.node) else { continue };
+        for standby in
+            serving.filter(|it| it.node.name != primary.node.name && (is_steady(it) || it.node.is_taken_out()))
+        {
+            let Some((count, tenants)) = self.predecessors.get(standby.node.name) else { continue };
             if *count >= MAX_STANDBY_ADDRESSES && holding.services().all(|it| tenants.contains(&tenant(it))) {
                 continue;
             }
             let before = self.targets.len();
             self.add(holding, Role::Standby, standby, &steady);
             let ((count, tenants), added) =
-                (self.predecessors.entry(standby.node).or_default(), &self.targets[before..]);
+                (self.predecessors.entry(standby.node.name).or_default(), &self.targets[before..]);
             *count += usize::from(!added.is_empty());
             tenants.extend(added.iter().map(|(_, target)| target.tenant));
         }
@@ -137,7 +149,7 @@ impl<'a> Planner<'a> {
 
     /// Adds the targets of an address through one node, if this speaker is the one to report them.
     fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, others: &[&Candidate<'a>]) {
-        let (view, address) = (self.input.cluster.view, holding.address);
+        let (view, address) = (self.input.view, holding.address);
         let services = Vec::from_iter(holding.services().filter(|it| *self.prober(through, it, address) == view.node));
         if services.is_empty() {
             return;
@@ -147,12 +159,12 @@ impl<'a> Planner<'a> {
         } else {
             self.path(through, address).ok_or(Outcome::NoProber)
         };
-        let control = others.iter().filter(|it| it.node != through.node).find_map(|it| self.path(it, address));
-        let is_dead =
-            |node| view.members.get(node).is_some_and(|it| matches!(it.liveness, Liveness::Dead | Liveness::Lost));
+        let control =
+            others.iter().filter(|it| it.node.name != through.node.name).find_map(|it| self.path(it, address));
+        let is_dead = |node| view.node_state(node).is_down();
         for service in services {
             let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
-            let pods = match endpoints.on(through.node) {
+            let pods = match endpoints.on(through.node.name) {
                 true if is_local || endpoints.nodes().len() == 1 => Pods::OnNode,
                 true => Pods::Spread,
                 false => Pods::Elsewhere,
@@ -169,20 +181,21 @@ impl<'a> Planner<'a> {
                         && (endpoints.on(&view.node) || pods != Pods::Elsewhere),
                     pods,
                     is_pinned: service.probing.is_pinned,
-                    is_node_out: self.input.cluster.taken_out.contains(through.node),
+                    is_node_out: through.node.is_taken_out(),
                     tenant: tenant(service),
                     is_service_failing: service.probing.is_failing,
                 };
-                self.targets.push((Key { address, port, node: through.node.clone() }, target));
+                self.targets.push((Key { address, port, node: through.node.name.clone() }, target));
             }
         }
     }
 
     fn add_kubelet(&mut self, pod: &'a SpeakerEndpoint) -> Option<()> {
         let address = pod.address.filter(|_| self.predecessors.contains_key(&pod.node))?;
+        let node = self.input.view.node_state(&pod.node);
         let target = Target {
             role: Role::Kubelet,
-            path: Ok(self.path(&Candidate::new(&pod.node, Vec::new()), address)?),
+            path: Ok(self.path(&Candidate { node, interfaces: None, has_session: false }, address)?),
             control: None,
             endpoints: Endpoints::default(),
             has_dead_endpoint: false,
@@ -199,9 +212,9 @@ impl<'a> Planner<'a> {
 
     /// The next speaker in the ring, or the one after it if the next could get no answer at all.
     fn prober(&self, through: &Candidate<'a>, service: &Service, address: IpAddr) -> &'a NodeName {
-        let Some((_, subnet)) = self.ingress(through, address) else { return through.node };
+        let Some((_, subnet)) = self.ingress(through, address) else { return through.node.name };
         let after = |node| self.probers.get(&(node, subnet)).copied().unwrap_or(node);
-        let next = after(through.node);
+        let next = after(through.node.name);
         let has_all_pods = service.endpoints_for(address).nodes() == std::slice::from_ref(next);
         if has_all_pods && self.may_return_directly(through, service, address) { after(next) } else { next }
     }
@@ -209,18 +222,18 @@ impl<'a> Planner<'a> {
     /// With direct server return, a probe keeps its source address on the way to a pod. A pod on the prober's own node
     /// then cannot answer from the Service's address. Only kube-proxy is known to have no such mode.
     fn may_return_directly(&self, through: &Candidate<'_>, service: &Service, address: IpAddr) -> bool {
-        !service.is_local(address) && !self.has_kube_proxy(through.node)
+        !service.is_local(address) && !self.has_kube_proxy(&through.node)
     }
 
-    fn has_kube_proxy(&self, node: &NodeName) -> bool {
-        let record = self.input.cluster.view.members.get(node).and_then(|member| member.record.as_ref());
-        self.uses_kube_proxy && record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
+    fn has_kube_proxy(&self, node: &NodeState<'_>) -> bool {
+        self.uses_kube_proxy && node.record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.
     fn ingress(&self, through: &Candidate<'_>, address: IpAddr) -> Option<(Mac, IpNet)> {
-        let record = self.input.cluster.view.members.get(through.node)?.record.as_deref()?;
-        let is_named = |it: &&Interface| through.interfaces.as_ref().is_none_or(|names| names.contains(&&it.name));
+        let record = through.node.record?;
+        let is_named =
+            |it: &&Interface| through.interfaces.as_ref().is_none_or(|names| names.contains(&it.name.as_str()));
         let is_on_link = |it: &Interface| it.subnets.iter().any(|subnet| subnet.contains(&address));
         let usable = record.interfaces.iter().filter(|it| it.carrier).filter(is_named);
         let interface = usable.min_by_key(|it| (!is_on_link(it), !it.default_route, &it.name))?;
@@ -230,15 +243,15 @@ impl<'a> Planner<'a> {
 
     /// `None` for this node itself, and for a node on another segment.
     fn path(&mut self, through: &Candidate<'_>, address: IpAddr) -> Option<Arc<Path>> {
-        let Input { cluster: Cluster { view, .. }, interfaces, .. } = self.input;
-        let (mac, subnet) = self.ingress(through, address).filter(|_| *through.node != view.node)?;
+        let Input { view, interfaces, .. } = self.input;
+        let (mac, subnet) = self.ingress(through, address).filter(|_| *through.node.name != view.node)?;
         let mut own = interfaces.iter().filter(|it| it.carrier);
         let (interface, source) =
             own.find_map(|it| Some((it, it.subnets.iter().find(|own| own.trunc() == subnet)?.addr())))?;
-        let has_kube_proxy = self.has_kube_proxy(through.node);
+        let has_kube_proxy = self.has_kube_proxy(&through.node);
         let new = || {
             Arc::new(Path {
-                node: through.node.clone(),
+                node: through.node.name.clone(),
                 mac,
                 interface: interface.name.clone(),
                 source,

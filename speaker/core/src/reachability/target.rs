@@ -29,7 +29,7 @@ pub(super) struct Target {
     /// See [`crate::view::Probing::is_pinned`].
     pub(super) is_pinned: bool,
     pub(super) is_service_failing: bool,
-    /// See [`super::Input::taken_out`].
+    /// Whether `fastFailover.paths` has taken the node out.
     pub(super) is_node_out: bool,
     /// The hash of the Service's namespace.
     pub(super) tenant: u64,

@@ -5,16 +5,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use resolved::{BfdProfile, ConfiguredPeer, Family, PeerAsn, PeerConfig};
+use resolved::{BfdProfile, ConfiguredPeer, PeerAsn, PeerConfig};
 
 use super::*;
-use crate::candidates::Cluster;
 use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
     AddressRange, Availability, BgpAdvertisement, Configuration, EndpointConditions, Endpoints, Interface, KubeProxy,
     L2Advertisement, Labels, Liveness, Member, MemberRecord, Node, NodeName, Pool, Port, Probing, Service, ServiceName,
-    SpeakerEndpoint, TrafficPolicy, View,
+    Sessions, SpeakerEndpoint, TrafficPolicy, View,
 };
 use crate::{Mac, hash};
 
@@ -30,7 +29,6 @@ struct World {
     reports: usize,
     /// Every node that was ever blamed.
     blamed: BTreeSet<u8>,
-    taken_out: BTreeSet<NodeName>,
     reroutes: bool,
 }
 
@@ -89,6 +87,7 @@ impl World {
         let configuration = Configuration {
             pools: vec![Pool { name: "lan".into(), ranges, node_ranges: Vec::new(), advertise: true }],
             l2_advertisements: vec![L2Advertisement { pools: vec!["lan".into()], ..L2Advertisement::default() }],
+            peers: vec![router()],
             ..Configuration::default()
         };
         let record = |node| MemberRecord {
@@ -101,11 +100,9 @@ impl World {
             configuration: Arc::new(configuration),
             services: (0..services).map(service).collect(),
             nodes: (1..=nodes).map(|node| (name(node), Node::default())).collect(),
+            sessions: (1..=nodes).map(|node| (name(node), Sessions::with(&["router"]))).collect(),
             members: (1..=nodes).map(|node| (name(node), Member::alive(record(node)))).collect(),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
-            node_addresses: BTreeMap::new(),
+            ..View::default()
         };
         let probers = (1..=nodes).map(|node| (name(node), (Prober::new(epoch()), Arc::default()))).collect();
         let mut world = Self {
@@ -116,7 +113,6 @@ impl World {
             resets: 0,
             reports: 0,
             blamed: BTreeSet::new(),
-            taken_out: BTreeSet::new(),
             reroutes: false,
         };
         world.run(15, healthy);
@@ -150,7 +146,7 @@ impl World {
     fn replan(&mut self) {
         self.service().probing.is_failing =
             self.outcomes(0).iter().any(|(_, it)| matches!(it, Outcome::NoAnswer | Outcome::NeverAnswered));
-        let (layer2, established) = (elect(&self.view), [("router".to_owned(), vec![Family::V4])].into());
+        let layer2 = elect(&self.view);
         let pod = |node: &NodeName| {
             let address = format!("192.0.2.{node}").parse().ok();
             SpeakerEndpoint { node: node.clone(), address, pod: None, ready: true, leaving: false }
@@ -161,13 +157,8 @@ impl World {
             let interfaces = &self.view.members[node].record.as_ref().unwrap().interfaces;
             prober.handle_plan(
                 plan(&Input {
-                    cluster: &Cluster {
-                        view: &self.view,
-                        layer2: &layer2,
-                        sessions: pods.iter().map(|pod| (&pod.node, &established)).collect(),
-                        peers: &[router()],
-                        taken_out: &self.taken_out,
-                    },
+                    view: &self.view,
+                    layer2: &layer2,
                     reroutes: self.reroutes,
                     has_cilium: false,
                     pods,
@@ -340,7 +331,7 @@ fn node_that_is_out_stays_blamed_until_it_answers() {
         let owner = world.owner();
         let broken = |node, _: &Segment| open_if(node != owner, node);
         world.run(25, broken);
-        world.taken_out.insert(name(owner));
+        Arc::make_mut(&mut world.view.taken_out).insert(name(owner));
         let record = world.view.members.get_mut(&name(owner)).unwrap().record.as_mut().unwrap();
         Arc::make_mut(record).kube_proxy = KubeProxy::Unhealthy;
         for _ in 0..60 {

@@ -1,4 +1,4 @@
-//! The reasons for which the layer-2 election prefers other nodes. [`crate::layer2::availability`] computes them.
+//! The reasons for which the layer-2 election prefers other nodes. [`crate::nodes::availability`] computes them.
 
 use std::net::IpAddr;
 

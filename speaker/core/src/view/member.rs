@@ -112,6 +112,35 @@ pub struct Interface {
     pub default_route: bool,
 }
 
+impl Interface {
+    pub(crate) fn for_paths(&self) -> resolved::paths::Interface<'_> {
+        let Self { ref name, ref subnets, carrier, default_route, .. } = *self;
+        resolved::paths::Interface { name: name.as_str(), subnets, carrier, default_route }
+    }
+}
+
+/// Why a node is unfit. If several apply, the first one counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Cause {
+    /// The Node asks to be drained.
+    #[error("it is drained")]
+    Draining,
+    /// Its service proxy has failed, or has not started.
+    #[error("its service proxy is unhealthy or has not started")]
+    ServiceProxy,
+    /// Its network plugin has failed, or has not started.
+    #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
+    Network,
+    /// The operator has taken it out, on the evidence of other nodes' probes.
+    #[error(
+        "no Service answered through it, so it is taken out by fastFailover.paths until it has forwarded for a while"
+    )]
+    NotForwarding,
+    /// Its service proxy has stopped answering, so its rules no longer follow the pods.
+    #[error("its service proxy hangs, and answers no health check")]
+    ServiceProxyHangs,
+}
+
 /// The health of a node's kube-proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum KubeProxy {

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use resolved::Family;
+
 use super::member::MemberRecord;
 use super::names::NodeName;
 
@@ -24,6 +26,18 @@ pub struct Speakers {
     pub failures: Option<Failures>,
     /// Whether this was read from the cache on disk, because the API server has never answered this process.
     pub restored: bool,
+}
+
+/// The established sessions of a node: the families that each can send, by peer.
+pub type Established = BTreeMap<String, Vec<Family>>;
+
+/// The BGP sessions that a speaker has reported.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Sessions {
+    /// The established ones.
+    pub established: Established,
+    /// Whether the node has a ready speaker pod.
+    pub is_pod_ready: bool,
 }
 
 /// A speaker pod in an EndpointSlice.

@@ -29,7 +29,7 @@ struct World {
     sessions: watch::Sender<Vec<SessionReport>>,
     leaving: watch::Sender<bool>,
     med: watch::Sender<MedState>,
-    rejoin: watch::Sender<Rejoin>,
+    members: watch::Sender<Option<Arc<Members>>>,
     desired: watch::Receiver<Option<Arc<[Peer]>>>,
     reports: Reports,
     watches: Watches,
@@ -54,7 +54,7 @@ impl World {
         });
         let links = watch::channel::<Links>([link(1)].into()).1;
         let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
-        let rejoin = watch::Sender::default();
+        let members = watch::Sender::default();
         let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Check::Refused), watch::channel(None));
         let inputs = Inputs {
             assessments: assess("a", seen.clone(), answers),
@@ -62,8 +62,7 @@ impl World {
             sessions: sessions_out,
             ending,
             med: med.subscribe(),
-            api_servers_not_ready: watch::Sender::default().subscribe(),
-            rejoin: rejoin.subscribe(),
+            members: members.subscribe(),
         };
         let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
         let pod = "a-1".to_owned();
@@ -83,7 +82,7 @@ impl World {
             sessions,
             leaving,
             med,
-            rejoin,
+            members,
             desired,
             reports,
             watches,
@@ -193,7 +192,7 @@ async fn a_drained_node_signals_then_withdraws_and_keeps_its_peers() {
 async fn routes_of_a_node_that_was_cut_off_return_as_the_last_resort() {
     let world = World::start(cluster(false)).await;
     world.session(Some(SessionState::Established)).await;
-    world.rejoin.send_replace(Rejoin::HoldDown);
+    world.members.send_replace(Some(Arc::new(Members { rejoin: catch_up::Rejoin::HoldDown, ..Members::default() })));
     settle().await;
     assert_eq!(world.signals(), [false], "only heartbeats were lost");
     let now = Instant::now().into_std();

@@ -58,12 +58,12 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
         },
         l2_advertisements,
         bgp_advertisements: resolve::advertisements(&content)?,
+        peers: resolve::peers(&content)?,
     };
     Ok(Accepted {
         document: document.into(),
         label_keys: label_keys(&facts),
         facts: Arc::new(facts),
-        peers: resolve::peers(&content)?,
         rollout: content.rollout,
         takes_nodes_out: content.fast_failover.paths,
         password_revision: content.password_revision,

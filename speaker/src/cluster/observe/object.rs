@@ -12,7 +12,7 @@ use crds::speaker::{AddressFamily, BGPStatus, SessionState, SessionStatus};
 use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
-use speaker_core::bgp::routes::Established;
+use speaker_core::view::Established;
 use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, Port, Probing, TrafficPolicy};
 
 use super::record;

@@ -111,7 +111,7 @@ mod tests {
             let stored = fixture(release, "configuration.json");
             let accepted = observe::configuration(stored["data"]["configuration.json"].as_str().unwrap()).unwrap();
             let continues = |password: Password| {
-                let config = PeerConfig { password: Some(password), ..accepted.peers[0].config.clone() };
+                let config = PeerConfig { password: Some(password), ..accepted.facts.peers[0].config.clone() };
                 let snapshot = fixture(release, "handover-bgp.json")["bgpSessions"][0]["connection"].take();
                 let (peer, snapshot) = (
                     Peer { stage: Default::default(), config, routes: RouteTable::default() },

@@ -8,7 +8,8 @@ use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::{Announcements, Unserved};
-use speaker_core::view::{InterfaceName, Member, NodeName, View};
+use speaker_core::nodes::Members;
+use speaker_core::view::{InterfaceName, NodeName, View};
 
 use crate::cluster::observe;
 use crate::cluster::rank::Rank;
@@ -59,7 +60,7 @@ pub(crate) struct Decision {
     /// This node's `Speaker` as the API server shows it.
     pub(crate) own: Option<Arc<PublishedSpeaker>>,
     pub(crate) rank: Rank,
-    pub(crate) members: BTreeMap<NodeName, Member>,
+    pub(crate) members: Arc<Members>,
     /// An address for which this node has lost its interface.
     pub(crate) lost_interface_for: Option<IpAddr>,
     /// The sysctls that could explain a failed probe; `None` until they have been read.
@@ -74,6 +75,6 @@ impl Decision {
 
     /// The view of a snapshot, with the members that this decision used.
     pub(crate) fn view(&self, snapshot: &Snapshot, links: &[Link]) -> View {
-        View { members: self.members.clone(), ..observe::view(snapshot, &self.node, links) }
+        View { members: self.members.by_node.clone(), ..observe::view(snapshot, &self.node, links) }
     }
 }

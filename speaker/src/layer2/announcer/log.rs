@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use speaker_core::layer2::Output;
-use speaker_core::layer2::availability::ApiServerChange;
+use speaker_core::nodes::availability::ApiServerChange;
 use speaker_core::view::InterfaceName;
 use tokio::time::Instant;
 

@@ -362,8 +362,7 @@ impl World {
         let takeovers = Takeovers::new(&mut Registry::default());
         let outputs = Outputs {
             answered: watch::channel([].into()).0,
-            api_servers_not_ready: watch::Sender::default(),
-            rejoin: watch::Sender::default(),
+            members: watch::Sender::default(),
             decisions: decisions_in,
             gone: gone_in,
             watches,

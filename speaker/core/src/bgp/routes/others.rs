@@ -1,76 +1,85 @@
 //! Decides whether this node can leave an address to other nodes. The last working route is never withdrawn.
 
-use std::collections::BTreeMap;
+use resolved::ConfiguredPeer;
+use resolved::paths::{Paths, Routers};
 
-use super::Input;
-use crate::bgp::Family;
-use crate::eligibility::{EndpointState, Holding};
-use crate::view::NodeName;
-
-/// The established sessions of a node: the families that each can send, by peer.
-pub type Established = BTreeMap<String, Vec<Family>>;
+use super::StaleSessions;
+use crate::cluster::{Cluster, connected};
+use crate::eligibility::{EndpointState, Holding, Withheld};
+use crate::nodes::{NodeState, Rank};
 
 /// How many of the nodes that announce an address report it at once. The reports of the others may lag.
 pub const LEADING_NODES: usize = 6;
 
-/// Another node that announces a set of advertisements, if its endpoints allow it.
-pub(super) struct Other<'a> {
-    pub(super) name: &'a NodeName,
-    /// Its peers that get the advertisements.
-    pub(super) peers: Vec<String>,
+/// Another node with its path.
+type Other<'a, 'c> = (&'c NodeState<'a>, &'c Routers<'a>);
+
+/// The other nodes that may announce an address.
+pub(super) struct Others<'a, 'c> {
+    pub(super) cluster: &'c Cluster<'a>,
+    pub(super) holding: &'c Holding<'c>,
+    pub(super) paths: &'c Paths<'a>,
 }
 
-/// Whether another node that is in service has a ready endpoint for the address, whatever its sessions.
-pub(super) fn any_is_eligible(input: &Input<'_>, holding: &Holding<'_>, others: &[Other<'_>]) -> bool {
-    let mut serving = others.iter().map(|other| other.name).filter(|name| input.serving.contains(*name));
-    serving.any(|name| holding.is_served_on(name) && !holding.is_terminating_on(name))
-}
-
-/// See [`super::Decision::is_leading`]. `others` are sorted by name.
-pub(super) fn is_leading(input: &Input<'_>, holding: &Holding<'_>, others: &[Other<'_>]) -> bool {
-    let announces = |other: &&Other<'_>| {
-        input.serving.contains(other.name)
-            && holding.is_served_on(other.name)
-            && other.peers.iter().any(|peer| sends(input, other.name, peer, holding))
-    };
-    others.iter().take_while(|other| other.name < input.node).filter(announces).nth(LEADING_NODES - 1).is_none()
-}
-
-/// Whether a node's session with a peer is established and can send the address.
-fn sends(input: &Input<'_>, node: &NodeName, peer: &str, holding: &Holding<'_>) -> bool {
-    let families = input.sessions.get(node).and_then(|sessions| sessions.get(peer));
-    families.is_some_and(|families| families.contains(&Family::of(holding.address)))
-}
-
-/// Whether the routers keep a better route to the address if this node withdraws it from `peers`. As in the layer-2
-/// election, the state of the endpoints ranks first, and whether a node `steps_back` ranks second.
-pub(super) fn can_replace(
-    input: &Input<'_>,
-    holding: &Holding<'_>,
-    others: &[Other<'_>],
-    peers: &[String],
-    steps_back: bool,
-) -> bool {
-    let ours = holding.endpoint_state(input.node, input.arriving);
-    if ours == EndpointState::Steady && !steps_back {
-        return false;
+impl<'a, 'c> Others<'a, 'c> {
+    /// Whether another node that is in service has a ready endpoint for the address, whatever its sessions.
+    pub(super) fn any_is_eligible(&self) -> bool {
+        self.iter().any(|(node, _)| node.is_fit() && !self.holding.is_terminating_on(node.name))
     }
-    let is_better = |other: &&Other<'_>| {
-        let theirs = holding.endpoint_state(other.name, input.arriving);
-        if input.serving.contains(other.name) {
-            (theirs, false) < (ours, steps_back)
-        } else {
-            // A draining node may close its sessions at any moment, so it covers only the wait for kube-proxy.
-            ours == EndpointState::Arriving && theirs < ours
+
+    /// See [`super::Decision::is_leading`].
+    pub(super) fn is_leading(&self) -> bool {
+        let earlier = self.iter().take_while(|(node, _)| *node.name < self.cluster.view.node);
+        earlier.filter(|other| other.0.is_fit() && self.has_session(*other)).nth(LEADING_NODES - 1).is_none()
+    }
+
+    /// Whether the routers keep a better route to the address if this node withdraws its own. As in the
+    /// layer-2 election, the state of the endpoints ranks first, and the node's rank second.
+    ///
+    /// `cause` comes from this node's own checks, and membership only makes other nodes `stale`. So a death can restore
+    /// a route, but a lost heartbeat withdraws none.
+    pub(super) fn can_replace(&self, cause: Option<Withheld>, stale: &StaleSessions) -> bool {
+        let own = self.cluster.me.map(|me| (&self.cluster.nodes[me], &self.paths.bgp.nodes[me]));
+        let Some((me, Ok(routers))) = own else { return false };
+        let endpoints = |node: &NodeState<'_>| self.holding.endpoint_state(node.name, &self.cluster.view.arriving);
+        let (ours, steps_back) = (endpoints(me), cause.is_some());
+        if ours == EndpointState::Steady && !steps_back {
+            return false;
         }
-    };
-    let better = others.iter().filter(|other| holding.is_served_on(other.name)).filter(is_better);
-    let is_up = |node: &NodeName, peer: &String| sends(input, node, peer, holding);
-    let reaches = |other: &Other<'_>, peer: &String| other.peers.contains(peer) && is_up(other.name, peer);
-    // A peer that selects none of these nodes, such as the router of another rack, learns the route from other routers.
-    let is_covered = |peer: &String| {
-        better.clone().any(|other| reaches(other, peer)) || !better.clone().any(|other| other.peers.contains(peer))
-    };
-    better.clone().any(|other| other.peers.iter().any(|peer| is_up(other.name, peer)))
-        && peers.iter().filter(|peer| is_up(input.node, peer)).all(is_covered)
+        let is_broken = cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_)));
+        // Without membership, this node would miss the shutdown of a drained node, and its own rules may still work.
+        let prefers_drained = is_broken
+            && (cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership());
+        let better = self.iter().filter(|(node, _)| match node.rank {
+            // Its endpoints still count, so that a closed gossip port does not disturb a rolling update.
+            _ if stale.contains(node.name) => endpoints(node) < ours,
+            _ if node.is_fit() => (endpoints(node), false) < (ours, steps_back),
+            Rank::Deferring(_) if prefers_drained => endpoints(node) <= ours,
+            // A draining node may close its sessions at any moment, so it otherwise covers only the wait for kube-proxy.
+            Rank::Serving | Rank::Deferring(_) | Rank::Broken(_) | Rank::Dead(_) => {
+                ours == EndpointState::Arriving && endpoints(node) < ours
+            }
+        });
+        // A peer that selects none of these nodes, such as the router of another rack, learns the route from other routers.
+        let is_covered = |peer: &ConfiguredPeer| {
+            let is_same = |other: &ConfiguredPeer| other.config.name == peer.config.name;
+            better.clone().any(|(node, routers)| connected(node, routers, self.holding.address).any(is_same))
+                || !better.clone().any(|(_, routers)| routers.peers.iter().copied().any(is_same))
+        };
+        better.clone().any(|other| self.has_session(other))
+            && connected(me, routers, self.holding.address).all(is_covered)
+    }
+
+    /// Sorted by name.
+    fn iter(&self) -> impl Iterator<Item = Other<'a, 'c>> + Clone {
+        let is_api_server = self.cluster.is_api_server(self.holding);
+        self.cluster.routed(self.holding, self.paths).filter(move |(node, _)| {
+            let is_cut_off = node.is_network_unavailable() || (is_api_server && node.is_api_server_failing());
+            *node.name != self.cluster.view.node && node.has_ready_pod() && !is_cut_off
+        })
+    }
+
+    fn has_session(&self, (node, routers): Other<'_, '_>) -> bool {
+        connected(node, routers, self.holding.address).next().is_some()
+    }
 }

@@ -1,9 +1,15 @@
+use std::collections::BTreeSet;
+
 use ipnet::IpNet;
 
 use super::*;
-use crate::bgp::{Attributes, PeerAsn, PeerConfig, Target};
+use crate::bgp::{Attributes, Family, PeerAsn, PeerConfig, Target};
+use crate::eligibility::Arriving;
 use crate::testing::epoch;
-use crate::view::{BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, Selector, TrafficPolicy};
+use crate::view::{
+    Availability, BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, KubeProxy, Liveness, Member,
+    MemberRecord, Node, NodeAddresses, NodeName, Pool, Selector, Service, Sessions, TrafficPolicy,
+};
 
 mod api_server;
 mod med;
@@ -16,11 +22,14 @@ struct World {
     peers: Vec<ConfiguredPeer>,
     services: Vec<Service>,
     nodes: BTreeMap<NodeName, Node>,
-    serving: BTreeSet<NodeName>,
-    sessions: BTreeMap<NodeName, Established>,
+    members: BTreeMap<NodeName, Member>,
+    taken_out: BTreeSet<NodeName>,
+    sessions: BTreeMap<NodeName, Sessions>,
     arriving: Arriving,
     node_addresses: NodeAddresses,
     api_servers_not_ready: BTreeSet<NodeName>,
+    stale: std::cell::RefCell<StaleSessions>,
+    now: std::time::Instant,
     phase: Phase,
     med_counter: MedCounter,
 }
@@ -48,11 +57,14 @@ impl World {
             peers: vec![peer("left"), peer("right")],
             services: vec![service("web", "192.0.2.1", TrafficPolicy::Cluster, &["b"])],
             nodes: ["a", "b"].map(|name| (name.into(), node(name))).into(),
-            serving: ["a".into(), "b".into()].into(),
-            sessions: ["a", "b"].map(|name| (name.into(), established(&["left", "right"]))).into(),
+            members: ["a", "b"].map(|name| (name.into(), Member::alive(MemberRecord::default()))).into(),
+            taken_out: BTreeSet::new(),
+            sessions: ["a", "b"].map(|name| (name.into(), Sessions::with(&["left", "right"]))).into(),
             arriving: Arriving::new(),
             node_addresses: NodeAddresses::new(),
             api_servers_not_ready: BTreeSet::new(),
+            stale: Default::default(),
+            now: epoch(),
             phase: Phase::Serving,
             med_counter: MedCounter(0),
         }
@@ -62,28 +74,40 @@ impl World {
         &mut self.configuration.bgp_advertisements[0]
     }
 
+    fn member(&mut self, node: &str) -> &mut Member {
+        self.members.get_mut(node).unwrap()
+    }
+
     fn establish(&mut self, node: &str, peers: &[&str]) {
-        self.sessions.insert(node.into(), established(peers));
+        self.sessions.insert(node.into(), Sessions::with(peers));
     }
 
     fn compute(&self) -> (BTreeMap<String, RouteTable>, Vec<Decision>) {
-        let services: Vec<_> = self.services.iter().cloned().map(Arc::new).collect();
-        let Self { configuration, peers, nodes, serving, arriving, node_addresses, phase, .. } = self;
-        let sessions = &self.sessions.iter().collect();
-        let (node, phase, med_counter) = (&"a".into(), *phase, self.med_counter);
+        let mut view = View {
+            node: "a".into(),
+            configuration: Arc::new(Configuration { peers: self.peers.clone(), ..self.configuration.clone() }),
+            services: self.services.iter().cloned().map(Arc::new).collect(),
+            nodes: self.nodes.clone(),
+            members: self.members.clone(),
+            taken_out: Arc::new(self.taken_out.clone()),
+            sessions: self.sessions.clone(),
+            arriving: self.arriving.clone(),
+            node_addresses: self.node_addresses.clone(),
+            ..View::default()
+        };
+        for (node, member) in &mut view.members {
+            Arc::make_mut(member.record.as_mut().unwrap()).api_server_not_ready =
+                self.api_servers_not_ready.contains(node);
+        }
+        self.stale.borrow_mut().handle_view(&view, self.now);
+        let stale = &self.stale.borrow();
+        let is_api_server_failing = self.api_servers_not_ready.contains("a");
         let routes = routes(&Input {
-            node,
-            configuration,
-            peers,
-            services: &services,
-            nodes,
-            serving,
-            sessions,
-            arriving,
-            node_addresses,
-            api_servers_not_ready: &self.api_servers_not_ready,
-            phase,
-            med_counter,
+            view: &view,
+            stale,
+            is_api_server_failing,
+            phase: self.phase,
+            med_counter: self.med_counter,
         });
         (routes.peers.into_iter().map(|(peer, table)| (peer.config.name.clone(), table)).collect(), routes.addresses)
     }
@@ -104,10 +128,6 @@ impl World {
         assert!(matches!(reason, None | Some(Reason::NoPeer)) || tables.values().all(RouteTable::is_empty));
         reason
     }
-}
-
-fn established(peers: &[&str]) -> Established {
-    peers.iter().map(|peer| ((*peer).to_owned(), Family::ALL.into())).collect()
 }
 
 fn advertisement() -> BgpAdvertisement {
@@ -315,7 +335,7 @@ fn a_drain_signals_first_and_then_withdraws_what_another_node_can_announce() {
     assert_eq!(drain.poll_timeout(), Some(now + DRAIN_WAIT));
     world.phase = drain.handle_cause(cause, now + DRAIN_WAIT);
     assert_eq!((world.reason(), drain.poll_timeout()), (Some(Reason::Shared(Withheld::Draining)), None));
-    world.serving.remove("b");
+    world.member("b").availability = Availability::Draining;
     assert!(world.attributes(HOST).graceful_shutdown, "the last node keeps its route");
     world.phase = drain.handle_cause(None, now + DRAIN_WAIT);
     assert!(!world.attributes(HOST).graceful_shutdown);
@@ -348,7 +368,7 @@ fn drained_node_keeps_a_route_whose_family_the_other_nodes_sessions_do_not_send(
     let mut world = World::new();
     world.phase = Phase::Withdrawn(Withheld::Draining);
     world.services.push(service("six", "2001:db8::1", TrafficPolicy::Cluster, &["b"]));
-    world.sessions.get_mut("b").unwrap().values_mut().for_each(|families| *families = vec![Family::V4]);
+    world.sessions.get_mut("b").unwrap().established.values_mut().for_each(|families| *families = vec![Family::V4]);
     assert_eq!(world.prefixes("left"), ["2001:db8::1/128"]);
 }
 
@@ -378,7 +398,7 @@ fn rolling_update(old: &str, new: &str) -> World {
 fn new_local_endpoint_waits_while_another_node_has_a_working_route() {
     let mut world = rolling_update("b", "a");
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
-    world.serving.remove("b");
+    world.member("b").availability = Availability::Draining;
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)), "a draining node still forwards");
     assert!(world.compute().1[0].has_other_node);
     world.establish("b", &[]);
@@ -401,7 +421,7 @@ fn node_leads_unless_six_earlier_nodes_announce_the_address() {
     for name in ["0", "1", "2", "3", "4", "5"] {
         assert!(world.compute().1[0].is_leading, "before {name}");
         world.nodes.insert(name.into(), Node::default());
-        world.serving.insert(name.into());
+        world.members.insert(name.into(), Member::alive(MemberRecord::default()));
         world.establish(name, &["left"]);
     }
     world.services.push(service("local", "192.0.2.2", TrafficPolicy::Local, &["0", "a"]));
@@ -414,4 +434,52 @@ fn node_leads_unless_six_earlier_nodes_announce_the_address() {
 fn node_that_does_not_forward_withdraws_without_signalling() {
     let cause = Withheld::NodeNotForwarding;
     assert_eq!(Drain::Serving.handle_cause(Some(cause), epoch()), Phase::Withdrawn(cause));
+}
+
+#[test]
+fn death_restores_the_route_of_a_drained_node_and_withdraws_none() {
+    for liveness in [Liveness::Dead, Liveness::Lost] {
+        let mut world = World::new();
+        world.member("a").liveness = liveness.clone();
+        assert_eq!(world.reason(), None, "a node that was declared dead keeps its route");
+        world.phase = Phase::Withdrawn(Withheld::Draining);
+        assert_eq!(world.reason(), Some(Reason::Shared(Withheld::Draining)));
+        world.member("b").liveness = liveness;
+        assert!(world.attributes(HOST).graceful_shutdown);
+        world.member("b").liveness = Liveness::ALIVE;
+        assert_eq!(world.reason(), None, "the returned node may not have connected yet");
+        world.now += stale::RECONNECT_TIME;
+        assert_eq!(world.reason(), Some(Reason::Shared(Withheld::Draining)));
+    }
+}
+
+#[test]
+fn drained_node_announces_in_place_of_a_broken_one() {
+    let mut drained = World::new();
+    (drained.phase, drained.taken_out) = (Phase::Withdrawn(Withheld::Draining), ["b".into()].into());
+    assert_eq!(drained.reason(), None);
+
+    let mut broken = World::new();
+    (broken.phase, broken.taken_out) = (Phase::Withdrawn(Withheld::NodeNotForwarding), ["a".into()].into());
+    broken.member("b").availability = Availability::Draining;
+    assert_eq!(broken.reason(), Some(Reason::Shared(Withheld::NodeNotForwarding)));
+    Arc::make_mut(broken.member("b").record.as_mut().unwrap()).kube_proxy = KubeProxy::Unhealthy;
+    assert_eq!(broken.reason(), None, "two broken nodes both announce");
+}
+
+#[test]
+fn node_with_an_unhealthy_proxy_withdraws_for_a_drained_node_only_with_membership() {
+    let mut world = World::new();
+    world.phase = Phase::Withdrawn(Withheld::KubeProxyUnhealthy);
+    world.member("b").availability = Availability::Draining;
+    assert_eq!(world.reason(), None);
+    world.configuration.settings.node_rules = true;
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::KubeProxyUnhealthy)));
+}
+
+#[test]
+fn closed_gossip_port_does_not_disturb_a_rolling_update() {
+    let mut world = rolling_update("b", "a");
+    world.member("b").liveness = Liveness::Lost;
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
 }

@@ -90,7 +90,7 @@ impl LostInterface {
         let had =
             |it: &IpAddr| matches!(reason(before, it), Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)));
         let lacks = |it: &IpAddr| reason(now, it) == Some(Some(Withheld::NoInterface));
-        let own = view.members.get(&view.node)?.record.as_ref()?.interfaces.iter();
+        let own = view.node_state(&view.node).record?.interfaces.iter();
         let own = own.map(|it| (it.name.clone(), it.subnets.clone(), it.default_route));
         let setup = (view.configuration.number, own.collect());
         if setup != self.setup {

@@ -28,8 +28,10 @@ labelled_enum! {
 impl TakeoverCause {
     fn of(previous: Option<&AddressDecision>, view: &View) -> Self {
         let Some(AddressDecision { owner: Some(owner), outcome, .. }) = previous else { return Self::New };
-        let Some(owner) = view.members.get(owner).filter(|owner| owner.liveness.counts()) else { return Self::Death };
-        if owner.availability.defers_all() {
+        let owner = view.node_state(owner);
+        if !owner.is_alive() {
+            Self::Death
+        } else if owner.defers_all() {
             Self::Leave
         } else if matches!(outcome.withheld(), Some(Withheld::Draining | Withheld::SpeakerNotAlive)) {
             Self::Return

@@ -1,164 +1,191 @@
-//! The election for one address: endpoints, advertisements, nodes, interfaces, then the hash.
+//! The election for one address: among the live nodes with a path, the one with the best [`Precedence`] wins.
 //!
 //! The owner depends only on facts that all nodes share. Only the reason and the interfaces are specific to this node.
 
+use std::cmp::Reverse;
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use resolved::paths::{Obstacle, Paths, Subnets};
+
 use super::Outcome;
-use super::candidates::{Cluster, Rules};
-use super::interfaces::{Answering, Coverage, Placement, Placements, Subnets};
-use super::node_set::NodeSet;
-use super::rendezvous::winner;
-use crate::eligibility::{EndpointState, Holding, Needs, Withheld};
-use crate::view::{NodeAddresses, NodeName, Pool};
+use super::rendezvous::{Bid, Ticket};
+use crate::cluster::Cluster;
+use crate::eligibility::{EndpointState, Holding, Withheld};
+use crate::nodes::NodeState;
+use crate::view::NodeName;
+
+/// The nodes that could answer for the addresses of one class, if their endpoints allow it.
+pub(super) struct Candidates<'a> {
+    paths: Rc<Paths<'a>>,
+    nodes: Vec<Candidate<'a>>,
+    /// The outcome if this node wins.
+    announcement: Option<Outcome>,
+}
+
+struct Candidate<'a> {
+    node: NodeState<'a>,
+    is_fallback: bool,
+    /// The sum of the weights of all preferences that match the node.
+    weight: u32,
+    ticket: Ticket,
+}
+
+/// The order of the candidates for one address. An earlier field counts more, and the lowest value wins. No field
+/// excludes a node, because a poor path is better than none. All releases must agree on this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Precedence {
+    path: PathQuality,
+    /// A draining node still forwards traffic, so it comes before a broken one.
+    is_broken: bool,
+    defers: bool,
+    /// Without preemption, the current owner comes first. Fallbacks may be on different segments and not hear each
+    /// other, so their addresses never stay.
+    is_current_owner: Reverse<bool>,
+    bid: Reverse<Bid>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct PathQuality {
+    /// Counts only for the API server's address.
+    is_api_server_failing: bool,
+    is_network_unavailable: bool,
+    is_fallback: bool,
+    endpoints: EndpointState,
+}
+
+impl<'a> Candidates<'a> {
+    /// `address` is any address of the class.
+    pub(super) fn new(cluster: &Cluster<'a>, paths: Rc<Paths<'a>>, address: IpAddr) -> Self {
+        let candidate = |(position, subnets): (usize, &Subnets<'_>)| {
+            let node = cluster.nodes[position];
+            let labels = &node.node.filter(|_| node.is_alive() && !subnets.interfaces.is_empty())?.labels;
+            let advertisements = &cluster.view.configuration.l2_advertisements;
+            let preferences = subnets.advertisements.iter().flat_map(|at| &advertisements[*at].preferred_nodes);
+            let weights = preferences.filter(|it| it.preference.matches(labels)).map(|it| it.weight);
+            let weight = weights.fold(0, u32::saturating_add);
+            Some(Candidate { node, is_fallback: subnets.is_fallback, weight, ticket: Ticket::of_node(node.name) })
+        };
+        let announcement = cluster.me.and_then(|me| paths.layer2.nodes[me].as_ref().ok()).map(|own| {
+            let mut names = Vec::from_iter(own.interfaces.iter().map(|it| it.name.into()));
+            names.sort();
+            let off_subnet = !own.interfaces.iter().any(|it| it.is_on_link(address));
+            Outcome::Announce { interfaces: names.into(), off_subnet }
+        });
+        Self { nodes: paths.layer2.iter().filter_map(candidate).collect(), announcement, paths }
+    }
+
+    /// Returns the owner and this node's outcome.
+    pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>) -> (Option<NodeName>, Outcome) {
+        let ballot = Ballot::new(cluster, holding, self);
+        let winner = ballot.winner();
+        let owner = winner.map(|(_, it)| it.node.name.clone());
+        let outcome = self.announcement.clone().filter(|_| owner.as_ref() == Some(&cluster.view.node));
+        (owner, outcome.unwrap_or_else(|| Outcome::Withheld(ballot.reason(winner.map(|(best, _)| best)))))
+    }
+}
 
 /// The inputs of the election for one address.
-pub(super) struct Ballot<'a, 'c> {
-    pub(super) holding: &'c Holding<'c>,
-    pub(super) pool: &'c Pool,
-    /// The address is that of `spec.apiServer`.
-    pub(super) is_api_server: bool,
-    pub(super) node_addresses: &'c NodeAddresses,
-    pub(super) cluster: &'c Cluster<'a>,
-    pub(super) rules: &'c Rules<'a>,
+#[derive(Clone, Copy)]
+struct Ballot<'a, 'c> {
+    cluster: &'c Cluster<'a>,
+    holding: &'c Holding<'c>,
+    candidates: &'c Candidates<'a>,
+    ticket: Ticket,
+    is_api_server: bool,
+    is_local: bool,
+    current_owner: Option<&'a NodeName>,
+    /// Endpoints in the first state count as if they were in the second.
+    promotion: Option<(EndpointState, EndpointState)>,
 }
 
-impl<'a> Ballot<'a, '_> {
-    /// Returns the owner and this node's outcome.
-    ///
-    /// # Errors
-    /// With the reason, if it applies to every node.
-    pub(super) fn evaluate(
-        &self,
-        subnets: &Subnets,
-        placements: &mut Placements<'a>,
-    ) -> Result<(Option<NodeName>, Outcome), Withheld> {
-        let covering = self.covering()?;
-        let local = self.local()?;
-        let (coverage, placement) =
-            placements.get(covering, subnets.of(self.holding.address), self.rules, self.cluster);
-        let mut base = self.cluster.live.and(&coverage.nodes);
-        if let Some(local) = &local {
-            base = base.and(local);
-        }
-        let admitted = self.admitted(&base, placement);
-        let available = placement.candidates(&admitted.without(&self.cluster.unavailable));
-        let (candidates, answering) = if available.0.is_empty() { placement.candidates(&admitted) } else { available };
-        if candidates.is_empty() && !placement.candidates(&base).0.is_empty() {
-            return Err(Withheld::AllNodesExcluded);
-        }
-        let steady = if local.is_some() { self.steady(&candidates, coverage) } else { candidates };
-        let first = self.cluster.preferred(self.holding.address, &steady);
-        // Off-subnet owners may be on different segments and not hear each other, so their addresses never stay.
-        let current_owner = self.current_owner(&first).filter(|_| std::ptr::eq(answering, &raw const placement.near));
-        let owner =
-            current_owner.or_else(|| winner(&first, self.holding.address, &self.cluster.tickets, &coverage.weights));
-        let outcome = match &answering.mine {
-            Some(mine @ Outcome::Announce { .. }) if owner == Some(self.cluster.me) => mine.clone(),
-            mine => {
-                let lacking = mine.as_ref().and_then(Outcome::withheld);
-                let reason = self.before_interfaces(coverage, local.as_ref()).or(lacking);
-                Outcome::Withheld(reason.unwrap_or_else(|| self.behind(&steady, &first)))
-            }
+impl<'a, 'c> Ballot<'a, 'c> {
+    fn new(cluster: &'c Cluster<'a>, holding: &'c Holding<'c>, candidates: &'c Candidates<'a>) -> Self {
+        let ballot = Self {
+            cluster,
+            holding,
+            candidates,
+            ticket: Ticket::of_address(holding.address),
+            is_api_server: cluster.is_api_server(holding),
+            is_local: holding.local().next().is_some(),
+            current_owner: cluster.view.answering.get(&holding.address),
+            promotion: None,
         };
-        Ok((owner.and_then(|owner| self.cluster.names.get(owner)).map(|name| (*name).clone()), outcome))
+        Self { promotion: ballot.wait_for_arrival().map(|best| (EndpointState::Terminating, best)), ..ballot }
     }
 
-    /// The nodes that the exclude label leaves. Control-plane nodes have that label, so it does not apply to the API
-    /// server's address. That goes to the nodes whose server is ready, or to any if none is.
-    fn admitted(&self, nodes: &NodeSet, placement: &Placement) -> NodeSet {
-        if !self.is_api_server {
-            return nodes.without(&self.cluster.excluded);
+    /// While the node that will win is still arriving, the departing nodes count like those in the best state, which this
+    /// returns. The address would otherwise stop at a third node, and each move resets connections. The wait is shorter
+    /// than a handover, so a member of an earlier release, which does not wait, leaves no gap.
+    fn wait_for_arrival(&self) -> Option<EndpointState> {
+        if !self.is_local || self.cluster.view.departing.is_empty() {
+            return None;
         }
-        let ready = nodes.without(&self.cluster.api_server_not_ready);
-        if placement.candidates(&ready).0.is_empty() { nodes.clone() } else { ready }
+        let best = self.winner()?.0.path.endpoints;
+        let soon = Self { promotion: Some((EndpointState::Arriving, best)), current_owner: None, ..*self };
+        (self.endpoints(soon.winner()?.1.node.name) != best).then_some(best)
     }
 
-    /// The current owner, if preemption is off and that node is among the preferred candidates.
-    fn current_owner(&self, first: &NodeSet) -> Option<usize> {
-        let node = self.cluster.answering.get(&self.holding.address)?;
-        self.cluster.names.binary_search(&node).ok().filter(|node| first.contains(*node))
+    /// Of equal candidates, the first by name wins.
+    fn winner(&self) -> Option<(Precedence, &'c Candidate<'a>)> {
+        let serving =
+            self.candidates.nodes.iter().filter(|it| !self.is_local || self.holding.is_served_on(it.node.name));
+        serving.map(|it| (self.precedence(it), it)).min_by_key(|(precedence, _)| *precedence)
     }
 
-    /// The advertisements that cover the address, or the reason why no node announces it.
-    fn covering(&self) -> Result<Vec<usize>, Withheld> {
-        if self.node_addresses.contains_key(&self.holding.address) {
-            return Err(Withheld::AddressInUse);
+    fn precedence(&self, candidate: &Candidate<'_>) -> Precedence {
+        let Candidate { ref node, is_fallback, weight, ticket } = *candidate;
+        Precedence {
+            path: PathQuality {
+                is_api_server_failing: self.is_api_server && node.is_api_server_failing(),
+                is_network_unavailable: node.is_network_unavailable(),
+                is_fallback,
+                endpoints: if self.is_local { self.endpoints(node.name) } else { EndpointState::Steady },
+            },
+            is_broken: node.reports_fault(),
+            defers: node.defers(self.holding.address),
+            is_current_owner: Reverse(!is_fallback && self.current_owner == Some(node.name)),
+            bid: Reverse(Bid::new(weight, ticket, self.ticket)),
         }
-        let mut served = self.holding.served(Needs::AnyEndpoint).peekable();
-        if served.peek().is_none() {
-            return Err(Withheld::NoEndpoints);
-        }
-        let covering = self.rules.covering(self.pool, served);
-        if covering.is_empty() {
-            return Err(Withheld::NoAdvertisement);
-        }
-        Ok(covering)
     }
 
-    /// The nodes that have an endpoint of every `Local` Service; `None` if no Service is `Local`.
-    fn local(&self) -> Result<Option<NodeSet>, Withheld> {
-        let mut per_service = self
-            .holding
-            .local()
-            .map(|service| self.cluster.numbers(service.endpoints_for(self.holding.address).nodes()));
-        let Some(mut common) = per_service.next() else { return Ok(None) };
-        for nodes in per_service {
-            common = common.and(&nodes);
-            if common.is_empty() {
-                return Err(Withheld::NoCommonNode);
+    fn endpoints(&self, node: &NodeName) -> EndpointState {
+        let view = self.cluster.view;
+        let state = self.holding.endpoint_state(node, &view.arriving);
+        let may_wait = || state != EndpointState::Terminating || self.holding.is_listed(node, &view.departing);
+        self.promotion.filter(|(from, _)| *from == state && may_wait()).map_or(state, |(_, to)| to)
+    }
+
+    /// Why this node did not win. `best` belongs to the winner.
+    fn reason(&self, best: Option<Precedence>) -> Withheld {
+        // Checked first: the garbage collector deletes a Node's Speaker with it, so the missing Node is the cause.
+        let Some(me) = self.cluster.me else { return Withheld::NodeUnknown };
+        let node = &self.cluster.nodes[me];
+        match &self.candidates.paths.layer2.nodes[me] {
+            _ if !node.is_alive() => Withheld::SpeakerNotAlive,
+            _ if node.is_network_unavailable() => Withheld::NodeNetworkUnavailable,
+            Err(Obstacle::NotSelected) => Withheld::NodeNotSelected,
+            Err(Obstacle::Excluded) => Withheld::NodeExcluded,
+            _ if !self.holding.is_served_on(node.name) => Withheld::NoLocalEndpoints,
+            Err(Obstacle::NoInterface | Obstacle::NoPeer) => Withheld::NoInterface,
+            Ok(own) if own.is_fallback && best.is_some_and(|it| !it.path.is_fallback) => Withheld::NoInterface,
+            Ok(_) => match (self.candidates.nodes.binary_search_by_key(&node.name, |it| it.node.name), best) {
+                (Ok(own), Some(best)) => self.why_behind(self.precedence(&self.candidates.nodes[own]), best),
+                _ => Withheld::NoCarrier,
+            },
+        }
+    }
+
+    /// Why this node lost although it is a candidate. It names its fault also during a hold-down.
+    fn why_behind(&self, own: Precedence, best: Precedence) -> Withheld {
+        match self.cluster.view.own_fault {
+            _ if own.path.is_api_server_failing => Withheld::ApiServerNotReady,
+            _ if own.path != best.path || (own.is_broken, own.defers) == (best.is_broken, best.defers) => {
+                Withheld::NotOwner
             }
+            Some(fault) => fault.reason(),
+            None if own.defers => Withheld::Draining,
+            None => Withheld::KubeProxyUnhealthy,
         }
-        Ok(Some(common))
-    }
-
-    /// The candidates whose `Local` endpoints are in the best state.
-    ///
-    /// While the node that will win is still arriving, the departing nodes count too. The address would otherwise stop at
-    /// a third node, and each move resets connections. The wait is shorter than a handover, so a member of an earlier
-    /// release, which does not wait, leaves no gap.
-    fn steady(&self, candidates: &NodeSet, coverage: &Coverage<'_>) -> NodeSet {
-        let Self { holding, cluster, .. } = self;
-        let state = |node: usize| holding.endpoint_state(cluster.names[node], cluster.arriving);
-        let with = |wanted| candidates.iter().filter(|node| state(*node) == wanted).collect::<NodeSet>();
-        let best = candidates.iter().map(state).min().map(with).unwrap_or_default();
-        if cluster.departing.is_empty() {
-            return best;
-        }
-        let soon = cluster.preferred(holding.address, &best.or(&with(EndpointState::Arriving)));
-        let is_awaited =
-            winner(&soon, holding.address, &cluster.tickets, &coverage.weights).is_some_and(|it| !best.contains(it));
-        let waits = |node: &usize| is_awaited && holding.is_listed(cluster.names[*node], cluster.departing);
-        best.or(&with(EndpointState::Terminating).iter().filter(waits).collect())
-    }
-
-    /// The reason, other than its interfaces, why this node is not a candidate.
-    fn before_interfaces(&self, coverage: &Coverage<'_>, local: Option<&NodeSet>) -> Option<Withheld> {
-        let me = self.cluster.me;
-        let exclusions = [
-            (!coverage.nodes.contains(me), Withheld::NodeNotSelected),
-            (self.cluster.excluded.contains(me) && !self.is_api_server, Withheld::NodeExcluded),
-            (local.is_some_and(|local| !local.contains(me)), Withheld::NoLocalEndpoints),
-        ];
-        let exclusion = exclusions.into_iter().find(|(holds, _)| *holds).map(|(_, reason)| reason);
-        self.cluster.my_exclusion.or(exclusion)
-    }
-
-    /// The reason why this node lost although it is a candidate.
-    fn behind(&self, steady: &NodeSet, first: &NodeSet) -> Withheld {
-        let me = self.cluster.me;
-        if self.is_api_server && self.cluster.api_server_not_ready.contains(me) {
-            Withheld::ApiServerNotReady
-        } else if first.contains(me) || !steady.contains(me) {
-            Withheld::NotOwner
-        } else {
-            self.cluster.my_deferral(self.holding.address)
-        }
-    }
-}
-
-impl Placement {
-    /// The subset of `nodes` that could answer, and this node's interfaces.
-    fn candidates(&self, nodes: &NodeSet) -> (NodeSet, &Answering) {
-        let near = nodes.and(&self.near.nodes);
-        if near.is_empty() { (nodes.and(&self.far.nodes), &self.far) } else { (near, &self.near) }
     }
 }

@@ -39,7 +39,7 @@ fn no_interface(view: &View, pool: &Pool) -> String {
     let applies = |it: &&L2Advertisement| it.pools.contains(&pool.name) && any_matches(&it.node_selectors, &labels);
     let advertisements = view.configuration.l2_advertisements.iter().filter(applies);
     let wanted: Vec<_> = advertisements.map(wanted_interfaces).collect();
-    let record = view.members.get(node).and_then(|member| member.record.as_deref());
+    let record = view.node_state(node).record;
     let present: Vec<_> = record.iter().flat_map(|record| &record.interfaces).map(present_interface).collect();
     let present = if present.is_empty() { "no usable interface".to_owned() } else { present.join(", ") };
     format!(

@@ -4,10 +4,9 @@
 
 use super::{AddressDecision, Outcome};
 use crate::eligibility::{Holding, Needs, Withheld};
-use crate::view::{KubeProxy, NodeAddress, NodeRole, Service, View};
+use crate::view::{Cause, NodeAddress, NodeRole, Service, View};
 
 pub(super) fn decide(view: &View, holding: &Holding<'_>, bound: &NodeAddress) -> AddressDecision {
-    let record = view.members.get(&view.node).and_then(|member| member.record.as_deref());
     // Each Service has its own ports, so one without a local endpoint does not affect the others.
     let is_served_here = |service: &Service| service.is_served_on(&view.node, holding.address);
     let reason = if holding.served(Needs::AnyEndpoint).next().is_none() {
@@ -16,8 +15,8 @@ pub(super) fn decide(view: &View, holding: &Holding<'_>, bound: &NodeAddress) ->
         Withheld::AddressOfOtherNode
     } else if bound.role == (NodeRole::Own { carrier: false }) {
         Withheld::NoCarrier
-    } else if record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy) {
-        Withheld::KubeProxyUnhealthy
+    } else if view.node_state(&view.node).reports_fault() {
+        view.own_fault.map_or(Withheld::KubeProxyUnhealthy, Cause::reason)
     } else if !holding.served(Needs::AnyEndpoint).any(is_served_here) {
         Withheld::NoLocalEndpoints
     } else {

@@ -14,7 +14,6 @@
 
 use std::net::IpAddr;
 
-use super::node_set::NodeSet;
 use crate::hash;
 use crate::view::NodeName;
 
@@ -36,14 +35,17 @@ impl Ticket {
     }
 }
 
-/// The owner among the candidates; `None` if there are none. `tickets` and `weights` are indexed by node number.
-pub(super) fn winner(candidates: &NodeSet, address: IpAddr, tickets: &[Ticket], weights: &[u32]) -> Option<usize> {
-    let address = Ticket::of_address(address);
-    candidates
-        .iter()
-        .filter_map(|node| Some((*weights.get(node)?, tickets.get(node)?.score(address), std::cmp::Reverse(node))))
-        .max()
-        .map(|(_, _, std::cmp::Reverse(node))| node)
+/// A node's claim to an address. The highest one wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Bid {
+    weight: u32,
+    score: u64,
+}
+
+impl Bid {
+    pub(super) fn new(weight: u32, node: Ticket, address: Ticket) -> Self {
+        Self { weight, score: node.score(address) }
+    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use super::Announcements;
 use crate::eligibility::{Needs, Pools, holdings};
-use crate::view::{Liveness, NodeName, Service, ServiceName, View};
+use crate::view::{NodeName, Service, ServiceName, View};
 
 /// A Service that gets no traffic on one of its addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,9 +38,7 @@ pub enum Cause {
 #[must_use]
 pub fn unserved(view: &View, elected: &Announcements) -> Vec<Unserved> {
     let pools = Pools::new(&view.configuration);
-    let is_down = |node: &NodeName| {
-        view.members.get(node).is_some_and(|member| matches!(member.liveness, Liveness::Dead | Liveness::Lost))
-    };
+    let is_down = |node: &NodeName| view.node_state(node).is_down();
     let (mut found, mut unready) = (Vec::new(), Vec::new());
     for holding in holdings(&view.services) {
         let address = holding.address;

@@ -5,9 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::fitness::is_fit;
 use crate::membership::MembershipSnapshot;
-use crate::view::{KubeProxy, View};
+use crate::view::View;
 
 /// The most seconds by which another speaker may be older. A rolling reboot takes longer from one node to the next.
 const SAME_START: u64 = 30;
@@ -44,12 +43,11 @@ impl ColdStart {
             // This is final, because a rollout makes all speakers young again.
             (_, Some(it)) if it.holding.is_some() || lead > Some(SAME_START) => *self = Self::Over,
             (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
-            (Self::Possible { until, fit_since }, Some(it)) if is_verified => {
-                let is_due = now < *until
-                    && lead.is_some()
-                    && view.nodes.get(&view.node).is_some_and(|node| is_fit(node, &it.own));
+            (Self::Possible { until, fit_since }, Some(_)) if is_verified => {
+                let own = view.node_state(&view.node);
+                let is_due = now < *until && lead.is_some() && own.is_fit();
                 // A node without a service proxy counts as fit until that of another node has started.
-                *fit_since = fit_since.filter(|_| it.own.kube_proxy != KubeProxy::Unhealthy).or(is_due.then_some(now));
+                *fit_since = fit_since.filter(|_| !own.reports_fault()).or(is_due.then_some(now));
                 return fit_since.is_some_and(|since| now < since + PREEMPTION);
             }
             (Self::Possible { .. } | Self::Over, _) => {}

@@ -12,17 +12,7 @@ mod probes;
 fn empty_view(addresses_stay: bool) -> View {
     let mut configuration = Configuration::default();
     configuration.settings.addresses_stay = addresses_stay;
-    View {
-        node: "a".into(),
-        configuration: Arc::new(configuration),
-        services: Vec::new(),
-        nodes: BTreeMap::new(),
-        members: BTreeMap::new(),
-        answering: BTreeMap::new(),
-        arriving: BTreeMap::new(),
-        departing: BTreeMap::new(),
-        node_addresses: BTreeMap::new(),
-    }
+    View { node: "a".into(), configuration: Arc::new(configuration), ..View::default() }
 }
 
 impl Ownership {

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use resolved::paths::may_answer_off_subnet;
 use resolved::{SelectedBy, select_interfaces};
 
-use crate::layer2::election::may_answer_off_subnet;
 use crate::membership::segments::segment;
 use crate::view::{AddressRange, Configuration, Interface, InterfaceName, MemberRecord, SegmentId};
 
@@ -21,15 +21,16 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
     let ranges = || configuration.pools.iter().flat_map(|pool| &pool.ranges);
     let on_link = |interface: &Interface, address| interface.subnets.iter().any(|subnet| subnet.contains(&address));
     let has_off_subnet = ranges().any(|range| !record.interfaces.iter().any(|it| on_link(it, range.first())));
+    let interfaces = Vec::from_iter(record.interfaces.iter().map(Interface::for_paths));
     let mut advertised = BTreeSet::new();
     for advertisement in &configuration.l2_advertisements {
-        let (by, selected) = select_interfaces(&[&advertisement.interfaces], &record.interfaces, |it| it.name.as_str());
+        let (by, selected) = select_interfaces(&[&advertisement.interfaces], &interfaces, |it| it.name);
         let pools = configuration.pools.iter().filter(|pool| advertisement.pools.contains(&pool.name));
-        let is_off_subnet = |range: &AddressRange| !selected.iter().any(|it| on_link(it, range.first()));
+        let is_off_subnet = |range: &AddressRange| !selected.iter().any(|it| it.is_on_link(range.first()));
         if by == SelectedBy::Name
             || (by == SelectedBy::Pattern && pools.flat_map(|pool| &pool.ranges).any(is_off_subnet))
         {
-            advertised.extend(selected.iter().filter(|it| may_answer_off_subnet(it, by, &selected)).map(|it| &it.name));
+            advertised.extend(selected.iter().filter(|it| may_answer_off_subnet(it, by, &selected)).map(|it| it.name));
         }
     }
     let overlaps = |interface: &Interface, range: &AddressRange| {
@@ -39,7 +40,7 @@ pub fn heartbeat_segments(record: &MemberRecord, configuration: &Configuration) 
     };
     let may_announce = |interface: &&Interface| {
         ranges().any(|range| overlaps(interface, range))
-            || advertised.contains(&interface.name)
+            || advertised.contains(interface.name.as_str())
             || (has_off_subnet && interface.default_route)
     };
     record.interfaces.iter().filter(may_announce).filter_map(segment).collect()

@@ -3,9 +3,9 @@
 use super::*;
 use crate::Mac;
 use crate::layer2::Members;
-use crate::layer2::availability::AvailabilityTracker;
 use crate::membership::RemoteMember;
 use crate::membership::message::Incarnation;
+use crate::nodes::availability::AvailabilityTracker;
 use crate::testing::epoch;
 use crate::view::{InterfaceName, L2Advertisement, SpeakerEndpoint, View};
 
@@ -206,14 +206,8 @@ impl World {
     fn view(&self) -> View {
         let mut view = View {
             node: "a".into(),
-            configuration: Arc::default(),
-            services: Vec::new(),
-            nodes: BTreeMap::new(),
             members: MemberTable::new("a".into()).handle_observation(&self.observation(), epoch()),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
-            node_addresses: BTreeMap::new(),
+            ..View::default()
         };
         AvailabilityTracker::default().apply_hold_downs(&mut view, self.membership.snapshot(), epoch());
         view

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use super::MAX_HOPS;
-use crate::candidates::{Cluster, Coverage};
-use crate::eligibility::{Holding, Pools, holdings};
-use crate::view::{Availability, NodeName, View};
+use crate::cluster::{Cluster, connected};
+use crate::eligibility::{Holding, holdings};
+use crate::layer2::election::Announcements;
+use crate::view::{NodeName, View};
 
 /// How long a node stays in a list after its last announcement.
 pub(super) const RETENTION: Duration = Duration::from_hours(1);
@@ -63,30 +64,30 @@ pub struct SavedList {
 
 impl Lists {
     /// Adds the nodes that announce now, and removes those whose hour is over.
-    pub fn handle_cluster(&mut self, cluster: &Cluster<'_>, now: Instant) {
-        let view = cluster.view;
-        let pools = Pools::new(&view.configuration);
+    pub fn handle_cluster(&mut self, view: &View, layer2: &Announcements, now: Instant) {
+        let cluster = Cluster::new(view);
         let first = Arc::new(if self.entries.is_none() { List::assumed(view) } else { List::default() });
         if self.entries.is_none() && first.0.is_empty() {
             self.uninformed_until = Some(now + RETENTION);
         }
-        let draining = view.members.iter().filter(|(_, it)| it.availability == Availability::Draining);
-        let draining = draining.filter(|_| self.uninformed_until > Some(now)).map(|(node, _)| node);
-        let (mut candidates, mut updated, mut distinct) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        let draining = cluster.nodes.iter().filter(|it| it.is_draining());
+        let draining = draining.filter(|_| self.uninformed_until > Some(now)).map(|node| node.name);
+        let (mut updated, mut distinct) = (BTreeMap::new(), BTreeSet::new());
         let entries = holdings(&view.services).filter(|holding| is_relayed(view, holding)).filter_map(|holding| {
             let address = holding.address;
-            let coverage = Coverage::of(view, pools.announcing(address).ok()?, &holding);
+            let paths = cluster.paths(&holding, cluster.pools.announcing(address).ok()?, holding.services());
             let before = self.get(address).unwrap_or(&first);
-            let owner = cluster.layer2.addresses.get(&address).and_then(|it| it.owner.as_ref());
+            let owner = layer2.addresses.get(&address).and_then(|it| it.owner.as_ref());
             let local = Vec::from_iter(holding.local().map(|service| service.endpoints_for(address)));
             // Most addresses have the same nodes, so the cost does not grow with the product of both.
-            let list = updated.entry((Arc::as_ptr(before), coverage, owner, local)).or_insert_with_key(|key| {
-                let candidates: &Vec<_> = candidates.entry(key.1.clone()).or_insert_with(|| key.1.candidates(cluster));
-                let routed = candidates.iter().filter(|it| it.has_session && holding.is_served_on(it.node));
-                // Only a node that takes the address needs them. A rolling reboot would otherwise fill every list.
+            let list = updated.entry((Arc::as_ptr(before), paths.class, owner, local)).or_insert_with(|| {
+                let candidates = cluster.routed(&holding, &paths).filter(|(node, _)| node.is_alive());
+                let routed = candidates.filter(|(node, routers)| connected(node, routers, address).next().is_some());
+                // Add the draining nodes only when this node takes the address. Otherwise a rolling reboot would put
+                // every node into every list.
                 let unseen =
                     draining.clone().filter(|_| owner == Some(&view.node) && before.0.get(&view.node) != Some(&None));
-                let list = before.update(routed.map(|it| it.node).chain(owner).chain(unseen), now);
+                let list = before.update(routed.map(|(node, _)| node.name).chain(owner).chain(unseen), now);
                 let list = distinct.get(&list).map_or_else(|| Arc::new(list), Arc::clone);
                 distinct.insert(Arc::clone(&list));
                 list

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
+use resolved::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
 
 use super::lists::RETENTION;
 use super::*;
@@ -11,8 +12,8 @@ use crate::Mac;
 use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
-    AddressRange, BgpAdvertisement, Configuration, Interface, L2Advertisement, MemberRecord, Node, NodeAddress, Pool,
-    Service, ServiceName, TrafficPolicy,
+    AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Liveness, Member,
+    MemberRecord, Node, NodeAddress, Pool, Service, ServiceName, Sessions, TrafficPolicy,
 };
 
 const ADDRESS: u8 = 200;
@@ -34,7 +35,6 @@ fn link(node: u8) -> Link {
 /// Running speakers, and one `Local` Service whose pods decide which nodes announce it.
 struct World {
     view: View,
-    taken_out: BTreeSet<NodeName>,
     speakers: BTreeMap<u8, (Lists, Table)>,
     now: Instant,
 }
@@ -51,22 +51,22 @@ impl World {
         let view = View {
             node: name(1),
             configuration: Arc::new(Configuration { pools, l2_advertisements, ..Default::default() }),
-            services: Vec::new(),
             nodes: (1..=nodes).map(|node| (name(node), Node::default())).collect(),
             members: (1..=nodes).map(|node| (name(node), member(node))).collect(),
             node_addresses: (1..=nodes).map(|node| (ip(node), own(node))).collect(),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
+            ..View::default()
         };
         let speakers = (1..=nodes).map(|node| (node, Default::default())).collect();
-        let mut world = Self { view, taken_out: BTreeSet::new(), speakers, now: epoch() };
+        let mut world = Self { view, speakers, now: epoch() };
         world.observe();
         world
     }
 
     fn with_bgp(mut self) -> Self {
         let configuration = Arc::make_mut(&mut self.view.configuration);
+        let config = PeerConfig::new("router", 1, PeerAsn::External, Target::Address(ip(254)));
+        configuration.peers.push(ConfiguredPeer { config, node_selectors: Vec::new(), needs_password: false });
+        self.view.sessions = self.view.nodes.keys().map(|node| (node.clone(), Sessions::with(&["router"]))).collect();
         configuration.l2_advertisements.clear();
         configuration.bgp_advertisements.push(BgpAdvertisement { pools: vec!["lan".into()], ..Default::default() });
         self
@@ -92,13 +92,10 @@ impl World {
     }
 
     fn observe(&mut self) -> &mut Self {
-        let established = [("router".to_owned(), vec![Family::V4])].into();
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
-            let sessions = view.nodes.keys().map(|node| (node, &established)).collect();
-            let cluster = Cluster { view, layer2: &elect(view), sessions, peers: &[], taken_out: &self.taken_out };
-            lists.handle_cluster(&cluster, self.now);
-            *rules = table(&cluster, lists, &[link(*node)], Family::V4);
+            lists.handle_cluster(view, &elect(view), self.now);
+            *rules = table(view, lists, &[link(*node)], Family::V4);
         }
         self
     }
@@ -181,7 +178,7 @@ fn nodes_that_are_dead_or_do_not_forward_are_skipped() {
     let mut world = World::new(5).with_bgp();
     assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), (vec![3, 4, 5, 1, 2], false));
     world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
-    world.taken_out.insert(name(5));
+    Arc::make_mut(&mut world.view.taken_out).insert(name(5));
     assert_eq!(world.observe().path(2, 64), (vec![4, 1, 2], false));
 }
 

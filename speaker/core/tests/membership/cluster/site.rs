@@ -92,11 +92,7 @@ impl Site {
             configuration: Arc::clone(&self.configuration),
             services: vec![Arc::clone(&self.service)],
             nodes: self.nodes.clone(),
-            members: BTreeMap::new(),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
-            node_addresses: BTreeMap::new(),
+            ..View::default()
         }
     }
 }

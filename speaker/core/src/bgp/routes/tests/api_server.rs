@@ -54,3 +54,14 @@ fn route_with_node_rules_waits_for_neither_kube_proxy_nor_the_network_plugin() {
         assert_eq!(world.reason(), (cause == Withheld::Draining).then_some(Reason::Shared(cause)));
     }
 }
+
+#[test]
+fn dead_members_count_as_not_ready_but_this_node_never_does() {
+    let mut world = control_plane();
+    world.member("a").liveness = Liveness::Dead;
+    assert_eq!(world.reason(), None);
+    world.api_servers_not_ready = ["a".into()].into();
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::ApiServerNotReady)));
+    world.member("b").liveness = Liveness::Dead;
+    assert_eq!(world.reason(), None);
+}

@@ -57,12 +57,7 @@ fn view(liveness: Liveness, draining: bool) -> View {
     View {
         node: "a".into(),
         configuration: Arc::new(Configuration::default()),
-        services: Vec::new(),
-        nodes: BTreeMap::new(),
         members: [("b".into(), Member { liveness, availability, record })].into(),
-        answering: BTreeMap::new(),
-        arriving: BTreeMap::new(),
-        departing: BTreeMap::new(),
-        node_addresses: BTreeMap::new(),
+        ..View::default()
     }
 }

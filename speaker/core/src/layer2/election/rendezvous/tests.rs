@@ -26,19 +26,13 @@ fn the_owners_of_rule_one_never_change() {
 }
 
 #[test]
-fn nobody_owns_an_address_without_candidates() {
-    assert_eq!(winner(&NodeSet::default(), address(1), &[], &[]), None);
-}
-
-#[test]
 fn a_higher_weight_wins_whatever_the_score() {
     let nodes = names(20);
     let tickets = tickets(&nodes);
-    let all = (0..20).collect();
     for preferred in 0..20 {
         let mut weights = vec![10; 20];
         weights[preferred] = 11;
-        assert_eq!(winner(&all, address(7), &tickets, &weights), Some(preferred));
+        assert_eq!(winner(address(7), &tickets, &weights), Some(preferred));
     }
 }
 
@@ -48,7 +42,7 @@ fn among_equal_weights_the_score_decides() {
     let weights: Vec<_> = (0..20).map(|node| u32::from(node % 2 == 0) * 5).collect();
     let even: Vec<_> = nodes.iter().step_by(2).cloned().collect();
     for last in 0..50 {
-        let elected = winner(&(0..20).collect(), address(last), &tickets(&nodes), &weights).unwrap();
+        let elected = winner(address(last), &tickets(&nodes), &weights).unwrap();
         assert_eq!(nodes[elected].as_str(), owner(&even, address(last)));
     }
 }
@@ -62,12 +56,12 @@ fn a_thousand_sets_of_addresses_are_spread_no_less_evenly_than_by_a_perfect_hash
     const SIZE: u32 = 256;
     for count in [2, 3, 5, 10, 50] {
         let nodes = names(count);
-        let (all, tickets, weights) = ((0..count).collect(), tickets(&nodes), vec![0; count]);
+        let (tickets, weights) = (tickets(&nodes), vec![0; count]);
         let fair = f64::from(SIZE) / f64::from(u32::try_from(count).unwrap());
         let uneven = |set: u32| -> f64 {
             let mut shares = vec![0_u32; count];
             let addresses = (0..SIZE).map(|index| address(set * SIZE + index));
-            addresses.for_each(|address| shares[winner(&all, address, &tickets, &weights).unwrap()] += 1);
+            addresses.for_each(|address| shares[winner(address, &tickets, &weights).unwrap()] += 1);
             shares.iter().map(|share| (f64::from(*share) - fair).powi(2) / fair).sum()
         };
         let mean = (0..SETS).map(uneven).sum::<f64>() / f64::from(SETS);
@@ -125,9 +119,12 @@ fn tickets(nodes: &[NodeName]) -> Vec<Ticket> {
     nodes.iter().map(Ticket::of_node).collect()
 }
 
+fn winner(address: IpAddr, tickets: &[Ticket], weights: &[u32]) -> Option<usize> {
+    (0..tickets.len()).max_by_key(|node| Bid::new(weights[*node], tickets[*node], Ticket::of_address(address)))
+}
+
 fn owner(nodes: &[NodeName], address: IpAddr) -> &str {
-    let all = (0..nodes.len()).collect();
-    nodes[winner(&all, address, &tickets(nodes), &vec![0; nodes.len()]).unwrap()].as_str()
+    nodes[winner(address, &tickets(nodes), &vec![0; nodes.len()]).unwrap()].as_str()
 }
 
 fn address(index: u32) -> IpAddr {

@@ -1,7 +1,6 @@
 //! The election for the address of `spec.apiServer`.
 
 use super::*;
-use crate::api_server::not_ready;
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 
@@ -46,17 +45,6 @@ fn address_stays_when_no_ready_api_server_can_take_it() {
     facts.record("a").api_server_not_ready = false;
     facts.interfaces("a", Vec::new());
     assert_eq!(facts.owner().as_deref(), Some(FIRST));
-}
-
-#[test]
-fn bgp_counts_dead_members_as_not_ready_but_never_this_node() {
-    let mut facts = control_plane();
-    facts.record("b").api_server_not_ready = true;
-    for node in ["a", "c"] {
-        facts.members.get_mut(node).unwrap().liveness = Liveness::Dead;
-    }
-    assert_eq!(not_ready(&facts.view("a"), false), ["b".into(), "c".into()].into());
-    assert_eq!(not_ready(&facts.view("a"), true), NODES.map(NodeName::from).into());
 }
 
 #[test]

@@ -34,8 +34,7 @@ impl Facts {
                     pools: vec!["lan".into(), "six".into(), "away".into()],
                     ..L2Advertisement::default()
                 }],
-                bgp_advertisements: Vec::new(),
-                settings: Settings::default(),
+                ..Configuration::default()
             },
             services: vec![service("web/shop", &[ADDRESS], TrafficPolicy::Cluster, nodes)],
             nodes: BTreeMap::new(),
@@ -91,7 +90,7 @@ impl Facts {
             answering: self.answering.clone(),
             arriving: self.arriving.clone(),
             departing: self.departing.clone(),
-            node_addresses: BTreeMap::new(),
+            ..View::default()
         }
     }
 

@@ -1,6 +1,6 @@
 //! The operator's prediction, [`operator_core::reach`], against what the speakers decide from the same document.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
@@ -159,7 +159,7 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
     let speakers = with_speaker(decision, nodes);
     let name = |node: &Node| NodeName::from(node.name.as_str());
     let facts = |node: &Node| view::Node { labels: Labels::from_iter(node.labels.clone()), ..view::Node::default() };
-    let (mut announced, no_nodes, no_sessions) = (Announced::new(), BTreeSet::new(), BTreeMap::new());
+    let (mut announced, stale) = (Announced::new(), Default::default());
     for node in &speakers {
         let view = View {
             node: name(node),
@@ -167,23 +167,13 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
             services: SERVICES.map(service).into(),
             nodes: nodes.iter().map(|node| (name(node), facts(node))).collect(),
             members: speakers.iter().map(|node| (name(node), member(node))).collect(),
-            answering: BTreeMap::new(),
-            arriving: BTreeMap::new(),
-            departing: BTreeMap::new(),
-            node_addresses: BTreeMap::new(),
+            ..View::default()
         };
         announced.extend(elect(&view).announced().map(|address| (address, Way::Layer2.to_string())));
         let routes = routes(&Input {
-            node: &view.node,
-            configuration: &view.configuration,
-            peers: &accepted.peers,
-            services: &view.services,
-            nodes: &view.nodes,
-            serving: &no_nodes,
-            sessions: &no_sessions,
-            arriving: &view.arriving,
-            node_addresses: &view.node_addresses,
-            api_servers_not_ready: &no_nodes,
+            view: &view,
+            is_api_server_failing: false,
+            stale: &stale,
             phase: Phase::Serving,
             med_counter: view::MedCounter::default(),
         });

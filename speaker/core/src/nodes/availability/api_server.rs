@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use crate::eligibility::is_excluded;
 use crate::membership::hold_down::HoldDown;
-use crate::view::{Member, NodeName, View};
+use crate::view::{NodeName, View};
 
 /// Nodes notice the start and the end of one outage minutes apart, because a connection can die without an error.
 pub(super) const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(180);
@@ -78,16 +78,14 @@ impl StepDown {
 
     fn track_outage(&mut self, view: &View, now: Instant) {
         self.unreachable_since.get_or_insert(now);
-        let is_successor = |(name, member): &(&NodeName, &Member)| {
-            **name != view.node
-                && member.liveness.counts()
-                && !member.availability.defers_all()
-                && member.record.as_ref().is_some_and(|record| record.reaches_api_server)
-                && view.nodes.get(*name).is_some_and(|node| !is_excluded(node, &view.configuration.settings))
-        };
+        let successors = view.live_nodes().filter(|(it, record)| {
+            *it.name != view.node
+                && !it.defers_all()
+                && record.reaches_api_server
+                && it.node.is_some_and(|node| !is_excluded(node, &view.configuration.settings))
+        });
         let since = |name: &NodeName| self.successors.get(name).copied().unwrap_or(now);
-        self.successors =
-            view.members.iter().filter(is_successor).map(|(name, _)| (name.clone(), since(name))).collect();
+        self.successors = successors.map(|(it, _)| (it.name.clone(), since(it.name))).collect();
     }
 
     /// The time at which this node steps down if nothing changes.

@@ -56,7 +56,8 @@ impl CatchUp {
     /// Takes this node's state, and the [`end`] of the wait.
     pub fn handle_state(&mut self, rejoin: Rejoin, has_session: bool, end: Option<Instant>, now: Instant) {
         let was_cut_off = match rejoin {
-            // A session can return before the death notice arrives. A node that keeps one may be the only survivor.
+            // Start to wait only if all BGP sessions are down too, because a node with a session may be the only
+            // survivor. Keep waiting when a session returns, because the death notice can come later.
             Rejoin::Pending => !has_session || self.is_waiting(),
             Rejoin::HoldDown => true,
             Rejoin::Complete => false,

@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::testing::epoch;
-use crate::view::{EXCLUDE_LABEL, Liveness, MemberRecord, Node};
+use crate::view::{EXCLUDE_LABEL, Liveness, Member, MemberRecord, Node};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -14,14 +14,9 @@ fn view(connected: &[&str]) -> View {
     };
     View {
         node: "a".into(),
-        configuration: Arc::default(),
-        services: Vec::new(),
         nodes: ["a", "b", "c"].map(|node| (node.into(), Node::default())).into(),
         members: ["a", "b", "c"].map(member).into(),
-        answering: BTreeMap::new(),
-        arriving: BTreeMap::new(),
-        departing: BTreeMap::new(),
-        node_addresses: BTreeMap::new(),
+        ..View::default()
     }
 }
 

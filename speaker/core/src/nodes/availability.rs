@@ -8,7 +8,7 @@
 //! | `Returning` | `returns` | each node times it from the end of the hold-down |
 //! | `Withdrawn` | membership | the heartbeats stop |
 //!
-//! Only the layer-2 election reads an `Availability`, so a cause that comes from membership never withdraws a route.
+//! BGP ignores this node's own `Availability`, so a cause that comes from membership never withdraws a route.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

@@ -1,0 +1,107 @@
+//! Joins the [table of nodes](crate::nodes) with the [paths](resolved::paths) of each address.
+//!
+//! The election, the routes, the probes and the relay all start from a [`Cluster`]. The cost of building one does not
+//! depend on the number of Services.
+
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use resolved::paths::{self, Advertisement, PathFinder, Paths, Routers};
+use resolved::{ConfiguredPeer, Family};
+
+use crate::eligibility::{Holding, Pools, Withheld, is_excluded};
+use crate::nodes::NodeState;
+use crate::view::{Configuration, Interface, Pool, Service, View};
+
+/// A view, prepared for questions about single addresses.
+#[derive(Debug)]
+pub struct Cluster<'a> {
+    pub(crate) view: &'a View,
+    pub(crate) pools: Pools<'a>,
+    /// The rows of all Nodes, by name. [`Paths`] refer to them by position.
+    pub(crate) nodes: Vec<NodeState<'a>>,
+    /// The position of this node; `None` if the API server shows no such Node.
+    pub(crate) me: Option<usize>,
+    finder: PathFinder<'a>,
+}
+
+impl<'a> Cluster<'a> {
+    /// Prepares a view.
+    #[must_use]
+    pub fn new(view: &'a View) -> Self {
+        let Configuration { l2_advertisements, bgp_advertisements, peers, settings, .. } = &*view.configuration;
+        let layer2 = l2_advertisements.iter().map(|it| Advertisement {
+            pools: &it.pools,
+            services: &it.service_selectors,
+            nodes: &it.node_selectors,
+            via: &it.interfaces,
+        });
+        let bgp = bgp_advertisements.iter().map(|it| Advertisement {
+            pools: &it.pools,
+            services: &it.service_selectors,
+            nodes: &it.node_selectors,
+            via: &*it.peers,
+        });
+        let nodes = Vec::from_iter(view.nodes.keys().map(|name| view.node_state(name)));
+        let speakers = view.nodes.values().zip(&nodes).map(|(node, state)| {
+            let interfaces = state.record.into_iter().flat_map(|record| &record.interfaces).map(Interface::for_paths);
+            let interfaces = interfaces.filter(|it| settings.interface_filter.admits(it.name)).collect();
+            paths::Node { labels: &node.labels, is_excluded: is_excluded(node, settings), interfaces }
+        });
+        let finder = PathFinder::new(layer2.collect(), bgp.collect(), peers, speakers.collect());
+        let me = nodes.iter().position(|node| *node.name == view.node);
+        Self { view, pools: Pools::new(&view.configuration), nodes, me, finder }
+    }
+
+    pub(crate) fn is_api_server(&self, holding: &Holding<'_>) -> bool {
+        holding.is_api_server(&self.view.configuration.settings)
+    }
+
+    /// The paths that an address has for the sake of some of its Services.
+    pub(crate) fn paths<'s>(
+        &self,
+        holding: &Holding<'_>,
+        pool: &Pool,
+        services: impl Iterator<Item = &'s Service> + Clone,
+    ) -> Rc<Paths<'a>> {
+        self.finder.paths(holding.address, pool, services.map(|it| &it.labels), self.is_api_server(holding))
+    }
+
+    /// The paths that an address would have if no node had the exclude label.
+    pub(crate) fn paths_without_exclusion<'s>(
+        &self,
+        address: IpAddr,
+        pool: &Pool,
+        services: impl Iterator<Item = &'s Service> + Clone,
+    ) -> Rc<Paths<'a>> {
+        self.finder.paths(address, pool, services.map(|it| &it.labels), true)
+    }
+
+    /// The nodes that have a path to a router, and an endpoint of every `Local` Service; by name.
+    pub(crate) fn routed<'p>(
+        &'p self,
+        holding: &'p Holding<'p>,
+        paths: &'p Paths<'a>,
+    ) -> impl Iterator<Item = (&'p NodeState<'a>, &'p Routers<'a>)> + Clone {
+        let nodes = paths.bgp.iter().map(|(node, routers)| (&self.nodes[node], routers));
+        nodes.filter(|(node, _)| holding.is_served_on(node.name))
+    }
+
+    /// Why this node cannot serve the `Local` Services of the address.
+    pub(crate) fn missing_endpoints(&self, holding: &Holding<'_>) -> Option<Withheld> {
+        if holding.is_served_on(&self.view.node) {
+            return None;
+        }
+        let has_no_node = holding.local().count() > 1 && !self.view.members.keys().any(|it| holding.is_served_on(it));
+        Some(if has_no_node { Withheld::NoCommonNode } else { Withheld::NoLocalEndpoints })
+    }
+}
+
+/// The peers of a node's path with which it has a session that can send the address.
+pub(crate) fn connected<'a>(
+    node: &NodeState<'_>,
+    routers: &Routers<'a>,
+    address: IpAddr,
+) -> impl Iterator<Item = &'a ConfiguredPeer> + Clone {
+    routers.peers.iter().copied().filter(move |peer| node.sends(&peer.config.name, Family::of(address)))
+}

@@ -1,0 +1,171 @@
+//! The table of nodes: ranks each node as serving, deferring, broken or dead, with the cause.
+//!
+//! Layer 2, BGP, the probes and the node rules learn about a node only from its [`NodeState`], so they agree on which
+//! nodes work. A row joins the Node, the [member](crate::membership::member_table) and the operator's list of taken-out
+//! nodes. The timers behind a deferral are in [`availability`] and [`catch_up`].
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use resolved::Family;
+
+use crate::fitness::Cause;
+use crate::view::{Availability, KubeProxy, Liveness, Member, MemberRecord, Node, NodeName, Sessions, View};
+
+pub mod availability;
+pub mod catch_up;
+
+/// How well a node can carry traffic, from best to worst. A node that is not dead remains a last resort.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rank {
+    /// The node forwards, and takes addresses.
+    Serving,
+    /// The node forwards, but leaves its addresses to serving nodes.
+    Deferring(Deferral),
+    /// The node's speaker runs, but the node may not forward.
+    Broken(Cause),
+    /// The node has no live speaker.
+    Dead(Death),
+}
+
+/// Why a node that forwards leaves its addresses to others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Deferral {
+    /// See [`Availability::HoldDown`]. The node keeps its routes, because membership never withdraws one.
+    HoldDown,
+    /// See [`Availability::Draining`].
+    Draining,
+}
+
+/// Why a node has no live speaker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Death {
+    /// No speaker has been seen there. The node and its pods may work.
+    NoSpeaker,
+    /// Its speaker was declared dead, has left, or has fallen silent.
+    Down,
+}
+
+/// One row of the table.
+#[derive(Debug, Clone, Copy)]
+pub struct NodeState<'a> {
+    /// The node's name.
+    pub name: &'a NodeName,
+    /// Its rank.
+    pub rank: Rank,
+    /// Its speaker's record, which every node has that is not dead.
+    pub record: Option<&'a MemberRecord>,
+    pub(crate) node: Option<&'a Node>,
+    availability: &'a Availability,
+    sessions: Option<&'a Sessions>,
+}
+
+impl View {
+    /// The row of one node.
+    #[must_use]
+    pub fn node_state<'a>(&'a self, name: &'a NodeName) -> NodeState<'a> {
+        let member = self.members.get(name);
+        let mut state = NodeState {
+            name,
+            rank: Rank::Serving,
+            record: member.and_then(|it| it.record.as_deref()),
+            node: self.nodes.get(name),
+            availability: member.map_or(&Availability::Ready, |it| &it.availability),
+            sessions: self.sessions.get(name),
+        };
+        // A record has one value for every fault, which all releases obey. Only the node itself knows which one it has.
+        let own_fault = self.own_fault.filter(|_| *name == self.node);
+        state.rank = match member.map(|it| &it.liveness) {
+            Some(Liveness::Dead | Liveness::Lost) => Rank::Dead(Death::Down),
+            None | Some(Liveness::Unreachable) => Rank::Dead(Death::NoSpeaker),
+            _ if state.record.is_none() => Rank::Dead(Death::NoSpeaker),
+            _ if self.taken_out.contains(name) => Rank::Broken(Cause::NotForwarding),
+            _ if state.reports_fault() => Rank::Broken(own_fault.unwrap_or(Cause::ServiceProxy)),
+            _ if state.is_network_unavailable() => Rank::Broken(Cause::Network),
+            _ if state.is_draining() => Rank::Deferring(Deferral::Draining),
+            _ if state.availability.defers_all() => Rank::Deferring(Deferral::HoldDown),
+            Some(Liveness::Alive { .. }) => Rank::Serving,
+        };
+        state
+    }
+
+    /// The rows of the nodes that are not dead, by name, each with its record.
+    pub fn live_nodes(&self) -> impl Iterator<Item = (NodeState<'_>, &MemberRecord)> + Clone {
+        let live = self.members.keys().map(|name| self.node_state(name)).filter(NodeState::is_alive);
+        live.filter_map(|state| Some((state, state.record?)))
+    }
+}
+
+impl NodeState<'_> {
+    pub(crate) fn is_alive(&self) -> bool {
+        !matches!(self.rank, Rank::Dead(_))
+    }
+
+    /// Whether the node's pods have probably died with its speaker.
+    pub(crate) fn is_down(&self) -> bool {
+        self.rank == Rank::Dead(Death::Down)
+    }
+
+    /// Whether the node forwards, and means to keep its routes.
+    pub(crate) fn is_fit(&self) -> bool {
+        matches!(self.rank, Rank::Serving | Rank::Deferring(Deferral::HoldDown))
+    }
+
+    pub(crate) fn is_taken_out(&self) -> bool {
+        self.rank == Rank::Broken(Cause::NotForwarding)
+    }
+
+    /// Whether the node's record shows that it is broken. The election waits for that, because it must not depend on
+    /// when each speaker hears from the API server.
+    pub(crate) fn reports_fault(&self) -> bool {
+        self.record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
+    }
+
+    pub(crate) fn is_network_unavailable(&self) -> bool {
+        self.node.is_some_and(|node| node.network_unavailable)
+    }
+
+    pub(crate) fn is_api_server_failing(&self) -> bool {
+        self.record.is_some_and(|record| record.api_server_not_ready)
+    }
+
+    /// Whether the node leaves this address to others. A serving node does so while its addresses return in batches.
+    pub(crate) fn defers(&self, address: IpAddr) -> bool {
+        self.availability.defers(address)
+    }
+
+    /// Whether the node drains, also if it is broken.
+    pub(crate) fn is_draining(&self) -> bool {
+        *self.availability == Availability::Draining
+    }
+
+    /// Whether the node leaves all addresses to others, also if it is broken.
+    pub(crate) fn defers_all(&self) -> bool {
+        self.availability.defers_all()
+    }
+
+    /// Whether the node's session with a peer is established and can send this family.
+    pub(crate) fn sends(&self, peer: &str, family: Family) -> bool {
+        self.sessions.and_then(|it| it.established.get(peer)).is_some_and(|families| families.contains(&family))
+    }
+
+    /// Whether Kubernetes shows a ready speaker on the node. A speaker whose pod ends is about to close its sessions.
+    pub(crate) fn has_ready_pod(&self) -> bool {
+        self.sessions.is_some_and(|it| it.is_pod_ready)
+    }
+}
+
+/// The inputs of the table that do not come from the API server. The layer-2 announcer computes them, because it feeds
+/// membership, and passes them on to BGP, the probes and the node rules.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Members {
+    /// The value for [`View::members`].
+    pub by_node: BTreeMap<NodeName, Member>,
+    /// How far this node has returned after being cut off.
+    pub rejoin: catch_up::Rejoin,
+    /// The latest check of this node's API server. Without gossip, the node's row shows it only after a write.
+    pub is_own_api_server_failing: bool,
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,31 @@
+use std::sync::Arc;
+
+use super::*;
+
+#[test]
+fn worst_fact_about_a_node_decides_its_rank() {
+    fn member(view: &mut View) -> &mut Member {
+        view.members.entry("b".into()).or_insert_with(|| Member::alive(MemberRecord::default()))
+    }
+    type Change = fn(&mut View);
+    let steps: [(Change, Rank); 10] = [
+        (|_| {}, Rank::Dead(Death::NoSpeaker)),
+        (|view| _ = member(view), Rank::Serving),
+        (|view| member(view).availability = Availability::HoldDown, Rank::Deferring(Deferral::HoldDown)),
+        (|view| member(view).availability = Availability::Draining, Rank::Deferring(Deferral::Draining)),
+        (|view| view.nodes.entry("b".into()).or_default().network_unavailable = true, Rank::Broken(Cause::Network)),
+        (
+            |view| Arc::make_mut(member(view).record.as_mut().unwrap()).kube_proxy = KubeProxy::Unhealthy,
+            Rank::Broken(Cause::ServiceProxy),
+        ),
+        (|view| view.own_fault = Some(Cause::ServiceProxyHangs), Rank::Broken(Cause::ServiceProxy)),
+        (|view| view.node = "b".into(), Rank::Broken(Cause::ServiceProxyHangs)),
+        (|view| view.taken_out = Arc::new(["b".into()].into()), Rank::Broken(Cause::NotForwarding)),
+        (|view| member(view).liveness = Liveness::Lost, Rank::Dead(Death::Down)),
+    ];
+    let mut view = View::default();
+    for (change, rank) in steps {
+        change(&mut view);
+        assert_eq!(view.node_state(&"b".into()).rank, rank);
+    }
+}
