@@ -20,6 +20,7 @@ use fixture::{Fixture, NODE};
 const TESTS: &[(&str, Test)] = &[
     ("long::each_cause_moves_address_and_route_is_named_and_clears", each_cause),
     ("long::clean_reboot_with_a_late_service_proxy_fails_no_new_connection", late_proxy),
+    ("long::hung_kube_proxy_moves_address_and_route_is_named_and_clears", hung_proxy),
 ];
 
 pub(crate) const SUITE: Suite = Suite {
@@ -63,6 +64,12 @@ fn each_cause(lab: &Lab) -> Result<()> {
     let cluster = Cluster { lab, platform: crate::installed(lab)? };
     let fixture = Fixture::start(&cluster)?;
     CAUSES.iter().try_for_each(|cause| check(&cluster, &fixture, cause).with_context(|| format!("with {}", cause.name)))
+}
+
+fn hung_proxy(lab: &Lab) -> Result<()> {
+    let cluster = Cluster { lab, platform: crate::installed(lab)? };
+    let cause = Cause { name: "a hung kube-proxy", inject: freeze_proxy, reason: "KubeProxySick", warns: true };
+    check(&cluster, &Fixture::start(&cluster)?, &cause)
 }
 
 /// A fault may cost connections until it is detected, so the clients start once the node has given up.
@@ -119,6 +126,13 @@ fn stop_proxy(cluster: &Cluster<'_>) -> Result<Repair> {
     let delay = node.delay_kube_proxy()?;
     cluster.lab.signal_on(&node, "kube-proxy", Signal::SIGKILL)?;
     Ok(dropping(delay))
+}
+
+fn freeze_proxy(cluster: &Cluster<'_>) -> Result<Repair> {
+    let signal = |lab: &Lab, signal| lab.signal_on(&*lab.node(NODE)?, "kube-proxy", signal);
+    signal(cluster.lab, Signal::SIGSTOP)?;
+    until("the status to name the cause", DEFAULT_TIMEOUT, || cluster.platform.shows(&["status"], &["proxy hangs"]))?;
+    Ok(Box::new(move |lab| signal(lab, Signal::SIGCONT)))
 }
 
 /// kube-proxy answers 503 on a Node that is about to be deleted (KEP-3836).
