@@ -29,8 +29,16 @@ pub(super) struct Speakers<'a> {
 }
 
 impl<'a> Speakers<'a> {
-    pub(super) fn new(decision: &Decision, nodes: &'a [Node], are_running: bool) -> Self {
-        Self { are_running, nodes: (!nodes.is_empty()).then(|| Node::with_speaker(nodes, &speaker_settings(decision))) }
+    pub(super) fn before_and_after(decisions: [&Decision; 2], nodes: &'a [Node]) -> [Self; 2] {
+        let selected = decisions.map(|decision| Node::with_speaker(nodes, &speaker_settings(decision)));
+        // A selected node that has no report beside the others runs no speaker, usually because of a taint.
+        let has_reports = nodes.iter().any(|node| node.interfaces.is_some());
+        let idle = selected[0].iter().copied().filter(|node| has_reports && node.interfaces.is_none());
+        let idle = Vec::from_iter(idle.map(|node| &node.name));
+        selected.map(|mut selected| {
+            selected.retain(|node| !idle.contains(&&node.name));
+            Self { are_running: true, nodes: (!nodes.is_empty()).then_some(selected) }
+        })
     }
 }
 

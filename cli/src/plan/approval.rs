@@ -61,14 +61,9 @@ fn hold(simulation: &Simulation, [before, after]: [&Decision; 2], nodes: &[Node]
             holdings.by_address.entry(*address).or_default().push(key.clone());
         }
     }
-    let [mut old, mut new] = [before, after].map(|decision| Speakers::new(decision, nodes, true).nodes);
-    if nodes.iter().any(|node| node.interfaces.is_some()) {
-        // A selected node that has no report beside the others runs no speaker, usually because of a taint.
-        let idle = Vec::from_iter(old.iter().flatten().filter(|it| it.interfaces.is_none()).map(|it| it.name.clone()));
-        old.iter_mut().chain(&mut new).for_each(|nodes| nodes.retain(|node| !idle.contains(&node.name)));
-    }
+    let [old, new] = Speakers::before_and_after([before, after], nodes).map(|it| it.nodes);
     let nodes = old.as_deref().zip(new.as_deref()).map(Into::into);
-    let cluster = Surroundings { holdings: &holdings, nodes };
+    let cluster = Surroundings { holdings: &holdings, nodes, is_held: false };
     guard::check(&after.evaluation, content_of(before), cluster)
 }
 

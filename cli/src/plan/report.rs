@@ -125,8 +125,9 @@ impl Plan {
         // Speakers run only while there is a stack. If neither version has one, it is assumed to be elsewhere.
         let (had_stack, has_stack) = (old.stack().is_some(), new.stack().is_some());
         let is_suspended = new.commit().stack.is_some_and(|stack| stack.is_suspended);
-        let speakers_before = Speakers::new(before, nodes, true);
-        let speakers_after = Speakers::new(if is_suspended { before } else { after }, nodes, has_stack || !had_stack);
+        let decisions = [before, if is_suspended { before } else { after }];
+        let [speakers_before, mut speakers_after] = Speakers::before_and_after(decisions, nodes);
+        speakers_after.are_running = has_stack || !had_stack;
         self.configuration = configuration::compare(before, after);
         self.services = services::compare(before, after);
         self.withdrawn = announcements::compare((before, &speakers_before), (after, &speakers_after));

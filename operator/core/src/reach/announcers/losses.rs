@@ -12,7 +12,7 @@ use resolved::{Family, Target, any_matches};
 
 use super::{Announcement, Announcers, Holders, NodeState, Outlet, Speaker, SpeakerNodes, Via};
 use crate::reach::{Path, Peer, Way};
-use crate::text::listed;
+use crate::text::{listed, named};
 
 /// The speakers before and after a change.
 #[derive(Debug)]
@@ -37,6 +37,8 @@ pub struct Loss<'r> {
     pub remaining: Rc<[String]>,
     /// The address gets a router that it did not have.
     pub(crate) gains_router: bool,
+    /// The address was answered only outside its own subnet, and the change repairs that.
+    pub(crate) gains_own_subnet: bool,
     /// Only nodes that are down or leaving led there, and the change no longer selects them.
     pub(crate) retires_nodes: bool,
     /// The selector or interface that the change has broken, if there is one.
@@ -66,16 +68,26 @@ impl<'r> Comparison<'r> {
         has: &Announcement<'r>,
     ) -> Vec<Loss<'r>> {
         let [before, after] = [had, has].map(|it| it.places(address, protocol));
-        let lost = Vec::from_iter(before.iter().filter(|(_, outlets)| !has.reaches(outlets)));
+        let lost = Vec::from_iter(before.into_iter().filter_map(|(place, mut outlets)| {
+            if !has.reaches(&outlets) {
+                return Some((place, outlets));
+            }
+            // Only the elected node answers, so the other nodes on the subnet do not make up for this one.
+            outlets.retain(|it| it.via.is_on_link(address) && has.answers_only_elsewhere(it.speaker, address));
+            let nodes = Vec::from_iter(outlets.iter().map(|it| it.speaker.name.to_owned()));
+            (!nodes.is_empty()).then(|| (format!("{place} on {}", named("node", &nodes)), outlets))
+        }));
         if lost.is_empty() {
             return Vec::new();
         }
         let remaining: Rc<[String]> = after.keys().cloned().collect();
         let gains_router = protocol == Protocol::Bgp && after.values().any(|outlets| !had.reaches(outlets));
+        let is_on_link = |it: &Announcement<'_>| it.outlets.iter().any(|outlet| outlet.via.is_on_link(address));
+        let gains_own_subnet = protocol == Protocol::Layer2 && !is_on_link(had) && is_on_link(has);
         let known = self.old.obstacles(address, protocol, had);
         let mut obstacles = self.new.obstacles(address, protocol, has);
         obstacles.retain(|(_, text)| known.iter().all(|(_, old)| old != text));
-        let loss = |(place, outlets): (&String, &Vec<&Outlet<'r>>)| {
+        let loss = |(place, outlets): (String, Vec<&Outlet<'r>>)| {
             let paths = outlets.iter().flat_map(|outlet| &outlet.paths);
             let paths =
                 BTreeMap::from_iter(paths.map(|it| ((it.advertisement.name, it.advertisement.origin, it.way()), *it)));
@@ -86,11 +98,12 @@ impl<'r> Comparison<'r> {
             let any = obstacles.first().filter(|_| remaining.is_empty());
             let obstacle = obstacles.iter().find(|(path, _)| leads_there(path)).or(any).map(|(_, text)| text.clone());
             Loss {
-                place: place.clone(),
+                place,
                 protocol,
                 paths: paths.into_values().collect(),
                 remaining: Rc::clone(&remaining),
                 gains_router,
+                gains_own_subnet,
                 retires_nodes: outlets.iter().all(|outlet| self.retires(outlet)),
                 obstacle,
             }
@@ -102,7 +115,7 @@ impl<'r> Comparison<'r> {
     fn retires(&self, Outlet { speaker, paths, .. }: &Outlet<'r>) -> bool {
         let SpeakerNodes { reach, speakers, .. } = self.new.nodes;
         let drops_node = |path: &Path<'_, '_>| {
-            reach.namesake(path.advertisement).is_some_and(|now| !any_matches(&now.nodes, &speaker.labels))
+            reach.namesake(path.advertisement).is_none_or(|now| !any_matches(&now.nodes, &speaker.labels))
                 || path.peer.is_some_and(|was| !reach.successors(was).any(|now| now.selects(&speaker.labels)))
         };
         speaker.state != NodeState::Serving
@@ -149,6 +162,13 @@ impl<'r> Announcement<'r> {
         places
     }
 
+    /// Whether a node can win the layer-2 election, but answers only outside the address's subnet.
+    fn answers_only_elsewhere(&self, speaker: &Speaker<'_>, address: IpAddr) -> bool {
+        let of_node = self.outlets.iter().filter(|it| it.speaker.name == speaker.name).map(|it| it.via);
+        let mut interfaces = of_node.filter(|via| matches!(via, Via::Interface(_))).peekable();
+        interfaces.peek().is_some() && !interfaces.any(|via| via.is_on_link(address))
+    }
+
     /// Whether some node announces the address to the place of these outlets of another configuration.
     fn reaches(&self, place: &[&Outlet<'_>]) -> bool {
         let mut pairs = place.iter().flat_map(|theirs| self.outlets.iter().map(move |ours| (ours, theirs)));
@@ -163,7 +183,8 @@ impl<'r> Announcement<'r> {
 
 /// A peer that keeps its name renumbers its router. The staged rollout tries the new address on one node first.
 fn is_same_router(a: &Peer<'_>, b: &Peer<'_>) -> bool {
-    a.name() == b.name() || a.resolved.config.has_same_router(&b.resolved.config)
+    let (a, b) = (&a.resolved.config, &b.resolved.config);
+    a.name == b.name || (a.vrf == b.vrf && a.has_same_router(b))
 }
 
 /// Subnets identify a segment. An interface without an address has only its name, which may differ between nodes during a
@@ -171,7 +192,7 @@ fn is_same_router(a: &Peer<'_>, b: &Peer<'_>) -> bool {
 fn is_same_segment((of_a, a): (&Speaker<'_>, Interface<'_>), (of_b, b): (&Speaker<'_>, Interface<'_>)) -> bool {
     // Nodes may disagree about the prefix length.
     let agree = |x: IpNet, y: IpNet| x == y || (a.name == b.name && (x.contains(&y) || y.contains(&x)));
-    match (a.subnets.is_empty(), b.subnets.is_empty()) {
+    match (a.networks().next().is_none(), b.networks().next().is_none()) {
         (false, false) => a.networks().any(|x| b.networks().any(|y| agree(x, y))),
         (true, true) => a.name == b.name || !(of_a.has_interface(b.name) || of_b.has_interface(a.name)),
         (true, false) | (false, true) => a.name == b.name,
@@ -179,6 +200,10 @@ fn is_same_segment((of_a, a): (&Speaker<'_>, Interface<'_>), (of_b, b): (&Speake
 }
 
 impl Via<'_> {
+    fn is_on_link(self, address: IpAddr) -> bool {
+        matches!(self, Self::Interface(interface) if interface.is_on_link(address))
+    }
+
     /// The subnet or router, in the words of a message.
     fn place(self, address: IpAddr) -> String {
         match self {
@@ -188,12 +213,15 @@ impl Via<'_> {
                 let subnet = interface.networks().min_by_key(rank);
                 subnet.map_or_else(|| format!("interface {}", interface.name), |subnet| format!("subnet {subnet}"))
             }
-            Self::Peer(peer) => match &peer.resolved.config.target {
-                Target::Address(address) => format!("router {address}"),
-                Target::LinkLocal { address, interface } => format!("router {address}%{interface}"),
-                Target::Unnumbered { interface } => format!("the router on {interface}"),
-                Target::DefaultGateway(family) => format!("the {family} default gateway"),
-            },
+            Self::Peer(peer) => {
+                let router = match &peer.resolved.config.target {
+                    Target::Address(address) => format!("router {address}"),
+                    Target::LinkLocal { address, interface } => format!("router {address}%{interface}"),
+                    Target::Unnumbered { interface } => format!("the router on {interface}"),
+                    Target::DefaultGateway(family) => format!("the {family} default gateway"),
+                };
+                router + &peer.resolved.config.vrf.as_ref().map(|vrf| format!(" in VRF {vrf}")).unwrap_or_default()
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::stack::children::daemonset;
 use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::Stack;
 use crate::text::{listed, listed_with};
-use crds::condition::Reason;
+use crds::condition::{self, ConditionType, Reason};
 use crds::configuration::Content;
 use crds::stack::Rollout;
 use resolved::Labels;
@@ -40,6 +40,8 @@ pub struct Surroundings<'a> {
     pub holdings: &'a Holdings,
     /// The nodes with a speaker, before and after the change; `None` if the nodes are unknown.
     pub nodes: Option<[&'a [&'a Node]; 2]>,
+    /// The guard already holds a change back. A drain or a reboot must not make it look like the replacement of a node.
+    pub is_held: bool,
 }
 
 /// Keeps the `active` configuration if the evaluated one would withdraw an address by mistake.
@@ -55,7 +57,9 @@ pub fn apply(evaluation: &mut Evaluation, stack: &Stack, active: &Content, holdi
     if keeps_speakers && evaluation.content.as_ref() == Some(active) {
         return;
     }
-    let hold = check(evaluation, active, Surroundings { holdings, nodes: Some([&before, &after]) });
+    let validity = condition::get(&stack.status.conditions, ConditionType::ConfigurationValid);
+    let is_held = validity.is_some_and(|it| it.reason == Reason::WouldWithdraw.as_str());
+    let hold = check(evaluation, active, Surroundings { holdings, nodes: Some([&before, &after]), is_held });
     if let Some(Hold { id, is_approved: false, reasons }) = hold {
         let reasons = listed_with(&reasons, ". It ");
         let why = format!("holds back a change that {reasons}. Correct that, or set spec.approved to {id}");
@@ -107,7 +111,7 @@ struct Change<'a> {
 impl Change<'_> {
     /// One phrase for each cause, with the addresses that it withdraws from the nodes for which `counts` holds.
     fn withdrawals(&self, counts: impl Fn(&Node) -> bool, when: &str) -> Vec<String> {
-        let Surroundings { holdings, nodes } = self.cluster;
+        let Surroundings { holdings, nodes, is_held } = self.cluster;
         let [before, after] =
             [0, 1].map(|side| nodes.map(|it| Vec::from_iter(it[side].iter().copied().filter(|node| counts(node)))));
         let old = SpeakerNodes::new(&self.old, before.as_deref());
@@ -119,8 +123,9 @@ impl Change<'_> {
             for loss in &*comparison.losses(address, [&former, &holders]) {
                 // A node that is being replaced may take its own subnet or router with it, but not the last one. The kernel
                 // answers for a node's own address, whichever interfaces the advertisements select.
-                let needs_only_one = loss.retires_nodes || holdings.node_addresses.contains(&address);
+                let needs_only_one = (loss.retires_nodes && !is_held) || holdings.node_addresses.contains(&address);
                 if (loss.remaining.is_empty() || !needs_only_one)
+                    && !loss.gains_own_subnet
                     && !outright::is_stated(&self.old, &self.new, address, loss)
                 {
                     let cause = comparison.cause(address, [&former, &holders], loss);

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 struct Cluster {
     nodes: Vec<Node>,
     holdings: Holdings,
+    status: Value,
 }
 
 impl Cluster {
@@ -19,7 +20,11 @@ impl Cluster {
         let mut holdings = Holdings::default();
         holdings.by_address.insert([192, 0, 2, 1].into(), vec![ServiceKey::new("shop", "web")]);
         holdings.labels.insert(ServiceKey::new("shop", "web"), [("tier", "public")].into_iter().collect());
-        Self { nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }], holdings }
+        Self {
+            nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }],
+            holdings,
+            status: json!({}),
+        }
     }
 
     /// Adds a second node, with the label `rack=right`.
@@ -49,7 +54,7 @@ impl Cluster {
         let [old, new] = [old, new].map(|fields| {
             let mut spec = json!({"rollout": "Guarded", "pools": [{"name": "main", "addresses": ["192.0.2.0/28"]}]});
             spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
-            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec}))
+            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec, "status": self.status}))
         });
         let objects: &[Value] = &[];
         let evaluate = |stack, active| {
@@ -398,4 +403,36 @@ fn subnet_of_a_node_that_is_down_counts_until_the_node_is_replaced() {
     assert_eq!(cluster.holds(&old, &without), None);
     cluster.nodes[1].state = NodeState::Serving;
     cluster.assert_holds(&old, &without, &["from subnet 198.51.100.0/24:"]);
+    let mut held = json!(condition::condition(ConditionType::ConfigurationValid, false, "WouldWithdraw", ""));
+    held["lastTransitionTime"] = json!("2026-01-01T00:00:00Z");
+    (cluster.nodes[1].state, cluster.status) = (NodeState::Down, json!({"conditions": [held]}));
+    assert!(cluster.holds(&old, &without).is_some(), "a reboot ends no hold");
+}
+
+#[test]
+fn mistyped_interface_of_one_node_is_held_back_if_that_node_can_still_be_elected() {
+    let mut cluster = segments();
+    cluster.nodes[1].interfaces.as_mut().unwrap()[0].name = "ens4".into();
+    let [old, new] = ["ens4", "esn4"].map(|it| layer2("interfaces", json!(["eth0", "eth1", it])));
+    cluster.assert_holds(&old, &new, &["from subnet 192.0.2.0/24 on node b:", "esn4"]);
+}
+
+#[test]
+fn move_into_the_addresss_own_subnet_is_a_repair() {
+    let [old, new] = ["eth1", "eth0"].map(|it| layer2("interfaces", json!([it])));
+    assert_eq!(segments().holds(&old, &new), None);
+}
+
+#[test]
+fn routers_with_one_address_in_two_vrfs_count_separately() {
+    let old = edited(&advertisement_per_router(), "bgpPeers", &json!({"peerAddress": "192.0.2.254", "vrf": "red"}));
+    let new = edited(&old, "bgpAdvertisements", &json!({"serviceSelectors": mistyped_tier()}));
+    Cluster::new().assert_holds(&old, &new, &["from router 192.0.2.254 in VRF red:"]);
+}
+
+#[test]
+fn node_with_its_own_advertisement_is_replaced_before_the_next_one_joins() {
+    let old = edited(&advertisement_per_router(), "bgpPeers", &json!({"nodeSelectors": rack("right")}));
+    let new = edited(&old, "bgpAdvertisements", &json!({"name": "next", "nodeSelectors": rack("next")}));
+    assert_eq!(Cluster::new().with_right(NodeState::Down).holds(&old, &new), None);
 }
