@@ -18,10 +18,13 @@ use ipnet::IpNet;
 use rtnetlink::packet_core::NetlinkPayload;
 use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage};
-use rtnetlink::packet_route::link::{InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage};
+use rtnetlink::packet_route::link::{
+    InfoKind, InfoPortKind, LinkAttribute, LinkFlags, LinkInfo, LinkLayerType, LinkMessage,
+};
 use rtnetlink::packet_route::route::{RouteAttribute, RouteHeader, RouteMessage};
 use rtnetlink::{Handle, MulticastGroup, RouteMessageBuilder, new_connection, new_multicast_connection};
 use speaker_core::Mac;
+use speaker_core::view::InterfaceFilter;
 use tokio::sync::watch;
 use tokio::time;
 use tokio_util::task::AbortOnDropHandle;
@@ -73,10 +76,10 @@ pub(crate) struct Link {
     pub(crate) routes: BTreeSet<IpNet>,
 }
 
-/// All Ethernet interfaces of this host, in the order of their names.
+/// The Ethernet interfaces of this host, without those of pods, in the order of their names.
 pub(crate) type Links = Arc<[Link]>;
 
-/// The addresses of all interfaces, including non-Ethernet ones, with the names of the interfaces that have them.
+/// The addresses of all interfaces but those of pods, also non-Ethernet ones, with the names of their interfaces.
 pub(crate) type Addresses = Arc<BTreeMap<IpAddr, BTreeSet<String>>>;
 
 /// Why interfaces cannot be read.
@@ -155,7 +158,7 @@ fn is_relevant(payload: &NetlinkPayload<RouteNetlinkMessage>) -> bool {
 }
 
 async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses), LinksError> {
-    let links = collect("interfaces", handle.link().get().execute()).await?;
+    let mut links = collect("interfaces", handle.link().get().execute()).await?;
     let addresses = collect("addresses", handle.address().get().execute()).await?;
     let v4 = RouteMessageBuilder::<std::net::Ipv4Addr>::new().build();
     let v6 = RouteMessageBuilder::<std::net::Ipv6Addr>::new().build();
@@ -167,6 +170,9 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
     v6.retain(routes::is_default);
     let through = &preferred(&v4, &answering) | &preferred(&v6, &answering);
     let mut in_subnets = one_per_subnet(&addresses, host);
+    // Pods come and go all the time, and each change of the result starts an election.
+    let is_used = |index: &u32| in_subnets.contains_key(index) || through.contains(index);
+    links.retain(|link| is_used(&link.header.index) || !leads_to_container(link));
     let bound = addresses.iter().filter_map(|message| Some((message.header.index, own_address(message)?)));
     let (bound, gateways): (Vec<_>, Vec<_>) = (bound.collect(), v4.iter().chain(&v6).flat_map(gateways).collect());
     let mut found = Vec::new();
@@ -193,6 +199,13 @@ async fn read(handle: &Handle, host: Option<IpAddr>) -> Result<(Links, Addresses
     }
     found.sort_by(|left, right| left.name.cmp(&right.name));
     Ok((found.into(), all_addresses(&links, &addresses)))
+}
+
+/// Whether this is the host's end of a container's cable. The kind alone does not show that, because a node that runs in
+/// a container has such an `eth0`.
+fn leads_to_container(message: &LinkMessage) -> bool {
+    vrf::details(message).any(|it| matches!(it, LinkInfo::Kind(InfoKind::Veth | InfoKind::Netkit)))
+        && name_of(message).is_some_and(|name| !InterfaceFilter::default().admits(name))
 }
 
 /// The destinations of the routes through each interface index.

@@ -102,6 +102,23 @@ fn the_subnet_of_the_host_s_own_address_comes_first() {
 }
 
 #[test]
+fn interface_of_a_pod_changes_nothing() {
+    in_own_network(|| async {
+        let (handle, before) = (netlink(), read_once(None).await.unwrap());
+        let (pod, _) = cable(&handle, "veth1a2b", "cali3c4d").await;
+        handle.address().add(pod, "10.244.0.1".parse().unwrap(), 32).execute().await.unwrap();
+        assert_eq!(read_once(None).await.unwrap(), before);
+
+        handle.address().add(pod, "192.0.2.7".parse().unwrap(), 24).execute().await.unwrap();
+        assert_eq!(
+            read_once(None).await.unwrap().0.len(),
+            1,
+            "an interface with a subnet may carry the node's address"
+        );
+    });
+}
+
+#[test]
 fn changes_are_followed() {
     in_own_network(|| async {
         let handle = netlink();
