@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 
 use crate::args::Args;
 use metrics::WatchMetrics;
-use snapshot::Snapshots;
+use snapshot::{OwnSpeakers, Snapshots};
 
 /// Starts the watches and the task that saves their snapshots to disk.
 pub(crate) fn start(
@@ -29,13 +29,14 @@ pub(crate) fn start(
     client: Client,
     metrics: WatchMetrics,
     ready: Part,
-) -> Snapshots {
+) -> (Snapshots, OwnSpeakers) {
+    let (for_writer, own) = tokio::sync::watch::channel(None);
     let (publisher, snapshots) = tokio::sync::watch::channel(None);
     let (directory, node) = (args.state_dir.clone(), args.node());
     let restore = Box::new(move || cache::read(&directory, &node, SystemTime::now()));
     let source =
         watch::Source { client, node: args.node(), namespace: args.namespace.clone(), restore, metrics, ready };
-    tasks.spawn(watch::run(source, publisher));
+    tasks.spawn(watch::run(source, publisher, for_writer));
     tasks.spawn(cache::run(args.state_dir.clone(), args.node(), snapshots.clone()));
-    snapshots
+    (snapshots, own)
 }

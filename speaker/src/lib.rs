@@ -99,7 +99,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     tasks.spawn(probe::serve(probe::listen(&args.probe_socket)?, health.clone(), CancellationToken::new()));
 
     // Inputs.
-    let snapshots = cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
+    let (snapshots, own) =
+        cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
     tasks.spawn(cluster::watch::api_server::follow_endpoints(client.clone(), snapshots.clone(), api_endpoints));
     let host = host::start(&mut tasks, args.host_ip).await?;
     let (relay_ready, may_announce) = oneshot::channel();
@@ -148,7 +149,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
-    tasks.spawn(writer.run(decisions.clone(), bgp.reports.clone()));
+    tasks.spawn(writer.run(own, decisions.clone(), bgp.reports.clone()));
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {

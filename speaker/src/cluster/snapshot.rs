@@ -18,6 +18,9 @@ use tokio::time::Instant;
 /// The latest snapshot; `None` before the first.
 pub(crate) type Snapshots = watch::Receiver<Option<Arc<Snapshot>>>;
 
+/// This node's `Speaker` with its version; `None` while it does not exist. Only the status writer needs the version.
+pub(crate) type OwnSpeakers = watch::Receiver<Option<Arc<PublishedSpeaker>>>;
+
 /// The cluster at one moment.
 #[derive(Debug, Clone)]
 pub(crate) struct Snapshot {
@@ -32,7 +35,7 @@ pub(crate) struct Snapshot {
     /// Services of type LoadBalancer that hold addresses, by name.
     pub(crate) services: Arc<[HeldService]>,
     pub(crate) nodes: Arc<BTreeMap<NodeName, Arc<NodeFacts>>>,
-    /// The `Speaker` object of each node.
+    /// The `Speaker` object of each node, without its version.
     pub(crate) speakers: Arc<BTreeMap<NodeName, Arc<PublishedSpeaker>>>,
     /// The speakers' pods, as their headless Service's EndpointSlices show them.
     pub(crate) endpoints: Arc<[SpeakerEndpoint]>,

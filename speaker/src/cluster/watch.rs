@@ -24,7 +24,7 @@ use tokio::time::{self, Instant};
 
 use crate::cluster::metrics::WatchMetrics;
 use crate::cluster::object::{ConfigMapObject, NodeObject, OwnSpeaker, ServiceObject, SliceObject, SpeakerPods};
-use crate::cluster::snapshot::Snapshot;
+use crate::cluster::snapshot::{PublishedSpeaker, Snapshot};
 use cluster::Cluster;
 use watched::Watched;
 
@@ -67,7 +67,11 @@ pub(crate) struct Source {
 pub(crate) type Restore = Box<dyn FnOnce() -> Option<Snapshot> + Send>;
 
 /// Watches for as long as the process runs.
-pub(crate) async fn run(source: Source, snapshots: Publisher) {
+pub(crate) async fn run(
+    source: Source,
+    snapshots: Publisher,
+    for_writer: watch::Sender<Option<Arc<PublishedSpeaker>>>,
+) {
     let Source { client, node, namespace, restore, metrics, ready } = source;
     let mut restore = Some(restore);
     let named = |name: &str| config().fields(&format!("metadata.name={name}"));
@@ -83,6 +87,7 @@ pub(crate) async fn run(source: Source, snapshots: Publisher) {
     let mut configurations: Events<ConfigMapObject> =
         events(Api::namespaced(client.clone(), &namespace), named(object::CONFIGURATION));
     let mut intake = Intake { cluster: Cluster::new(node), metrics, publish_at: None, trim_at: None };
+    intake.cluster.for_writer = for_writer;
     let restore_timer = time::sleep(RESTORE_AFTER);
     tokio::pin!(restore_timer);
     loop {

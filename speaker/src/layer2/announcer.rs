@@ -239,7 +239,6 @@ impl Announcer {
             unserved: report.unserved,
             without_carrier: report.without_carrier,
             gossip_disabled: membership.disabled_reason().cloned(),
-            own: snapshot.speakers.get(&self.node).cloned(),
             rank: Rank::new(&self.node, &snapshot.endpoints, &membership.dead_nodes()),
         }));
         // In a rollout, readiness ends the previous speaker. That one still has the last good configuration, so this

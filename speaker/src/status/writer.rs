@@ -27,7 +27,7 @@ use super::urgency::{self, OwnAddresses};
 use super::{bgp, set_preflight, status, undeclared, warnings};
 use crate::bgp::advertiser::{Report, Reports};
 use crate::cluster::rank::Rank;
-use crate::cluster::snapshot::{Identity, PublishedSpeaker};
+use crate::cluster::snapshot::{Identity, OwnSpeakers, PublishedSpeaker};
 use crate::host::preflight::Finding;
 use crate::layer2::announcer::Decision;
 use crate::{node_rules, reachability};
@@ -114,19 +114,26 @@ impl Writer {
     }
 
     /// Writes for as long as the process runs.
-    pub(crate) async fn run(mut self, mut decisions: watch::Receiver<Arc<Decision>>, mut reports: Reports) {
+    pub(crate) async fn run(
+        mut self,
+        mut own: OwnSpeakers,
+        mut decisions: watch::Receiver<Arc<Decision>>,
+        mut reports: Reports,
+    ) {
         let mut wait = RETRY.first;
         let mut failing = false;
         loop {
             let decision = Arc::clone(&decisions.borrow_and_update());
             let report = reports.borrow_and_update().clone();
-            match self.write_if_due(&decision, report.as_deref()).await {
+            let object = own.borrow_and_update().clone();
+            match self.write_if_due(object.as_deref(), &decision, report.as_deref()).await {
                 Ok(due) => {
                     if failing && due.is_none() {
                         tracing::info!("status writes succeed again");
                         (wait, failing) = (RETRY.first, false);
                     }
                     tokio::select! {
+                        Ok(()) = own.changed() => {}
                         Ok(()) = decisions.changed() => {}
                         Ok(()) = reports.changed() => {}
                         Ok(()) = self.node_rules.warnings.changed() => {}
@@ -167,10 +174,11 @@ impl Writer {
     /// Returns the time at which a change that has to wait is due.
     async fn write_if_due(
         &mut self,
+        own: Option<&PublishedSpeaker>,
         decision: &Decision,
         report: Option<&Report>,
     ) -> Result<Option<Instant>, WriteError> {
-        let Some(own) = decision.own.as_ref().filter(|_| decision.informed) else {
+        let Some(own) = own.filter(|_| decision.informed) else {
             return Ok(None);
         };
         if !self.known.as_ref().is_some_and(|known| known.is_up_to_date(own)) {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crds::configuration::{TakenOut, Turns};
 use crds::names::object;
 use speaker_core::view::NodeName;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::listed::Listed;
@@ -26,6 +27,8 @@ pub(super) struct Cluster {
     pub(super) speaker_slices: Listed<String, Vec<SpeakerEndpoint>>,
     pub(super) nodes: Listed<NodeName, Arc<NodeFacts>>,
     pub(super) own_speaker: Listed<NodeName, Arc<PublishedSpeaker>>,
+    /// See [`crate::cluster::snapshot::OwnSpeakers`].
+    pub(super) for_writer: watch::Sender<Option<Arc<PublishedSpeaker>>>,
     /// The other nodes' `Speaker`s. Their watch shows no deletions, so each counts for as long as its Node exists.
     pub(super) speakers: Listed<NodeName, Arc<PublishedSpeaker>>,
     /// Nodes whose `NetworkUnavailable` is still ignored, and until when.
@@ -61,6 +64,7 @@ impl Cluster {
             speaker_slices: Listed::default(),
             nodes: Listed::default(),
             own_speaker: Listed::default(),
+            for_writer: watch::Sender::default(),
             speakers: Listed::default(),
             network_graces: BTreeMap::new(),
             label_keys: Vec::new(),

@@ -172,12 +172,30 @@ async fn cached_snapshot_is_used_when_the_api_server_stays_unreachable() {
         metrics: WatchMetrics::default(),
     };
     let (snapshots_in, mut snapshots) = watch::channel(None);
-    tokio::spawn(run(source, snapshots_in));
+    tokio::spawn(run(source, snapshots_in, watch::Sender::default()));
     let started = Instant::now();
     let restored = snapshots.wait_for(Option::is_some).await.unwrap().clone().unwrap();
     assert!(restored.restored);
     assert!(readiness.awaited()[0].contains("list each ConfigMap and EndpointSlice and Node"));
     assert!(started.elapsed() >= RESTORE_AFTER, "the API server had its chance");
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_status_write_reaches_the_writer_and_causes_no_snapshot() {
+    let (mut world, mut own) = (World::new(), speaker("a"));
+    world.sync();
+    world.snapshot();
+    let writer = world.intake.cluster.for_writer.subscribe();
+    (own["metadata"]["resourceVersion"], own["status"]["announcingCount"]) = (json!("7"), json!(1));
+    world.send(Event::Apply(object::<OwnSpeaker>(&own)));
+    assert!(!world.intake.cluster.should_publish());
+    assert_eq!(writer.borrow().as_ref().unwrap().identity.version, Some(7));
+
+    own["status"]["member"]["draining"] = json!(true);
+    world.send(Event::Apply(object::<OwnSpeaker>(&own)));
+    assert!(world.intake.cluster.should_publish(), "without gossip, the election reads this record");
+    world.list::<OwnSpeaker>(&[]);
+    assert!(writer.borrow().is_none());
 }
 
 struct World {

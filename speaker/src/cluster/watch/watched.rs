@@ -148,18 +148,25 @@ impl Watched for OwnSpeaker {
     }
 
     fn apply(self, cluster: &mut Cluster, now: Instant) {
-        let speaker = observe::speaker(SpeakerObject { metadata: self.metadata, status: self.status });
+        let mut speaker = observe::speaker(SpeakerObject { metadata: self.metadata, status: self.status });
+        cluster.for_writer.send_replace(Some(speaker.clone().into()));
+        // With the version, each status write would cause a snapshot and an election.
+        speaker.identity.version = None;
         let changed = cluster.own_speaker.put(cluster.node.clone(), speaker.into());
         cluster.speakers_changed(changed, now);
     }
 
     fn delete(self, cluster: &mut Cluster, now: Instant) {
+        cluster.for_writer.send_replace(None);
         let changed = cluster.own_speaker.remove(&cluster.node);
         cluster.speakers_changed(changed, now);
     }
 
     fn finish(cluster: &mut Cluster, now: Instant) {
         let changed = !cluster.own_speaker.finish().is_empty();
+        if changed {
+            cluster.for_writer.send_replace(None);
+        }
         cluster.speakers_changed(changed, now);
     }
 }

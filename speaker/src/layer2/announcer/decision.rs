@@ -13,7 +13,7 @@ use speaker_core::view::{InterfaceName, NodeName, View};
 
 use crate::cluster::observe;
 use crate::cluster::rank::Rank;
-use crate::cluster::snapshot::{PublishedSpeaker, Snapshot};
+use crate::cluster::snapshot::Snapshot;
 use crate::host::links::Link;
 use crate::host::preflight::Finding;
 
@@ -57,8 +57,6 @@ pub(crate) struct Decision {
     pub(crate) without_carrier: Vec<InterfaceName>,
     /// Why gossip is disabled on this speaker.
     pub(crate) gossip_disabled: Option<Arc<str>>,
-    /// This node's `Speaker` as the API server shows it.
-    pub(crate) own: Option<Arc<PublishedSpeaker>>,
     pub(crate) rank: Rank,
     pub(crate) members: Arc<Members>,
     /// An address for which this node has lost its interface.

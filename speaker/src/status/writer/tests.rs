@@ -108,7 +108,8 @@ async fn an_interface_that_flaps_for_a_minute_is_some_sixty_writes_and_its_last_
 #[tokio::test(start_paused = true)]
 async fn without_the_object_nothing_is_written() {
     let mut world = World::start();
-    world.decide(|decision| decision.own = None);
+    world.own.send_replace(None);
+    world.decide(|decision| decision.configuration = Some(1));
     assert_eq!(world.requests_within(Duration::from_secs(60)).await, []);
 }
 
@@ -140,11 +141,9 @@ async fn record_changed_by_another_client_is_restored() {
         server.version += 1;
         server.version
     };
-    world.decide(|decision| {
-        let mut own = own(version);
-        own.written.as_mut().unwrap().draining = true;
-        decision.own = Some(Arc::new(own));
-    });
+    let mut own = own(version);
+    own.written.as_mut().unwrap().draining = true;
+    world.own.send_replace(Some(Arc::new(own)));
     world.requests_within(Duration::from_secs(5)).await;
     assert_eq!(world.server.lock().unwrap().status["member"]["draining"], false);
 }
@@ -171,7 +170,7 @@ async fn startup_failure_is_reported_once_and_cleared_by_a_running_speaker() {
     let failed = conditions.pop().unwrap();
     assert_eq!((&failed["type"], &failed["reason"]), (&json!("PreflightFailed"), &json!("MissingCapability")));
     assert_eq!(stored, well, "all else stays");
-    world.decide(|decision| decision.own = Some(Arc::new(own(version))));
+    world.own.send_replace(Some(Arc::new(own(version))));
     world.requests_within(Duration::from_secs(5)).await;
     assert_eq!(world.server.lock().unwrap().status, well);
 }
@@ -181,11 +180,9 @@ async fn stale_watch_event_does_not_trigger_a_read() {
     let mut world = World::start();
     world.decide(|decision| decision.configuration = Some(1));
     world.requests_within(Duration::from_secs(5)).await;
-    world.decide(|decision| {
-        let mut old = own(1);
-        old.written = None;
-        decision.own = Some(Arc::new(old));
-    });
+    let mut old = own(1);
+    old.written = None;
+    world.own.send_replace(Some(Arc::new(old)));
     assert_eq!(world.requests_within(Duration::from_secs(5)).await, []);
 }
 
@@ -305,6 +302,7 @@ fn failed_probe_is_urgent_and_an_answered_one_is_not() {
 
 struct World {
     server: Arc<Mutex<Server>>,
+    own: watch::Sender<Option<Arc<PublishedSpeaker>>>,
     decision: Decision,
     decisions: watch::Sender<Arc<Decision>>,
     metrics: StatusMetrics,
@@ -340,14 +338,10 @@ impl World {
         let metrics = StatusMetrics::default();
         let writer = Self::writer(&server, &metrics);
         let (decisions, decided) = watch::channel(Arc::new(Decision::nothing("a".into())));
-        tokio::spawn(writer.run(decided, watch::channel(None).1));
-        let decision = Decision {
-            informed: true,
-            record: record_of(&link(1)),
-            own: Some(Arc::new(own(1))),
-            ..Decision::nothing("a".into())
-        };
-        Self { server, decision, decisions, metrics }
+        let own = watch::Sender::new(Some(Arc::new(own(1))));
+        tokio::spawn(writer.run(own.subscribe(), decided, watch::channel(None).1));
+        let decision = Decision { informed: true, record: record_of(&link(1)), ..Decision::nothing("a".into()) };
+        Self { server, own, decision, decisions, metrics }
     }
 
     fn writer(server: &Arc<Mutex<Server>>, metrics: &StatusMetrics) -> Writer {
