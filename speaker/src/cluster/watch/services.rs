@@ -16,7 +16,7 @@ use super::listed::Listed;
 use crate::cluster::observe::ServiceFacts;
 use crate::cluster::snapshot::HeldService;
 
-/// The Service and a hash of the slice's name. In this order, the slices of one Service are adjacent.
+/// The Service and a hash of the slice's namespace and name. The slices of one Service are thus adjacent.
 type SliceKey = (ServiceName, u64);
 
 /// The join of Services and EndpointSlices.
@@ -26,6 +26,8 @@ pub(super) struct Services {
     slices: Listed<SliceKey, Endpoints>,
     /// Randomly keyed, so that nobody can choose two slice names that collide.
     slice_names: RandomState,
+    /// The hashes in `slices`. They show without a scan that a slice is new, and has not moved from another Service.
+    known_slices: BTreeSet<u64>,
     nodes: Interned<NodeName>,
     /// Endpoint sets repeat in a small cluster, and are large when pods run on every node.
     endpoints: Interned<Endpoints>,
@@ -132,20 +134,24 @@ impl Services {
     pub(super) fn put_slice(&mut self, service: &ServiceName, slice: &str, endpoints: Endpoints) -> bool {
         let service = self.shared(service);
         let endpoints = self.endpoints.share(endpoints);
-        let key = (service.clone(), self.slice_names.hash_one(slice));
+        let key = (service.clone(), self.slice_names.hash_one((service.namespace(), slice)));
+        let is_new = self.known_slices.insert(key.1);
         // A list contains each slice once, and stale entries are removed when it completes.
-        let may_have_moved = !self.slices.is_listing() && self.slices.get(&key).is_none();
-        let moved = may_have_moved && self.forget_slice_elsewhere(&key);
+        let may_have_moved = !is_new && !self.slices.is_listing() && self.slices.get(&key).is_none();
+        let moved = may_have_moved && self.forget_slice_elsewhere(key.1);
         let changed = self.slices.put(key, endpoints);
         (changed && self.rejoin(&service)) || moved
     }
 
     pub(super) fn remove_slice(&mut self, service: &ServiceName, slice: &str) -> bool {
-        self.forget_slice(&(service.clone(), self.slice_names.hash_one(slice)))
+        let hash = self.slice_names.hash_one((service.namespace(), slice));
+        self.known_slices.remove(&hash);
+        self.forget_slice(&(service.clone(), hash))
     }
 
     pub(super) fn finish_slices(&mut self) -> bool {
         let gone: BTreeSet<ServiceName> = self.slices.finish().into_iter().map(|(service, _)| service).collect();
+        self.known_slices = self.slices.iter().map(|((_, hash), _)| *hash).collect();
         gone.iter().filter(|service| self.rejoin(service)).count() > 0
     }
 
@@ -195,9 +201,9 @@ impl Services {
     }
 
     /// Removes a slice from its previous Service after its label has changed.
-    fn forget_slice_elsewhere(&mut self, (service, slice): &SliceKey) -> bool {
+    fn forget_slice_elsewhere(&mut self, slice: u64) -> bool {
         let former = self.slices.iter().map(|(key, _)| key);
-        let former = former.filter(|(other, name)| name == slice && other.namespace() == service.namespace());
+        let former = former.filter(|(_, hash)| *hash == slice);
         let former: Vec<SliceKey> = former.cloned().collect();
         former.iter().filter(|key| self.forget_slice(key)).count() > 0
     }
