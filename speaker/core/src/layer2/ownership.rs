@@ -60,6 +60,8 @@ pub struct Ownership {
     has_joined: bool,
     /// The number of states with a known owner. Cached, like `owner_expiry`, because each event needs it.
     known_owners: usize,
+    /// The timeout of each state that has one, so that an idle speaker scans no addresses.
+    timeouts: BTreeSet<(Instant, IpAddr)>,
     /// No owner expires before this time.
     owner_expiry: Option<Instant>,
 }
@@ -169,6 +171,7 @@ impl Ownership {
             };
             state.handle_elected(facts, now);
         });
+        self.timeouts = self.states.iter().filter_map(|(address, state)| Some((state.timeout()?, *address))).collect();
     }
 
     /// How this node takes an address that it was elected for. `is_moving` says whether the address comes from another
@@ -213,7 +216,11 @@ impl Ownership {
             self.new_addresses.remove(address);
         }
         let state = self.states.entry(address).or_default();
+        if let Some(at) = state.timeout() {
+            self.timeouts.remove(&(at, address));
+        }
         let (report_changed, before) = (state.handle_event(event, now), state.owner);
+        self.timeouts.extend(state.timeout().map(|at| (at, address)));
         let is_heard = matches!(event, Output::Heard { .. });
         if !(is_heard && before == Owner::Unknown && self.known_owners >= MAX_KNOWN_OWNERS) {
             state.owner.handle_event(event, now);
@@ -241,10 +248,10 @@ impl Ownership {
         self.owner_expiry
     }
 
-    /// When a probe or a claim times out. [`Ownership::handle_election`] must be called then. Scans all addresses.
+    /// When a probe or a claim times out. [`Ownership::handle_election`] must be called then.
     #[must_use]
     pub fn probe_timeout(&self) -> Option<Instant> {
-        self.states.values().filter_map(State::timeout).min()
+        self.timeouts.first().map(|(at, _)| *at)
     }
 
     /// Corrects the election's result by what the network has shown. It is copied only if something differs.
