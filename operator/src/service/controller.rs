@@ -184,13 +184,15 @@ impl Controller {
         }
         record.version = version;
         record.observed = view.observed_status();
-        self.problems.schedule();
         if std::mem::replace(&mut record.probed_ports, view.probed_ports()) != record.probed_ports
             && record.announced.is_some()
         {
             self.announcements.schedule(self.next_scan);
         }
         let facts = view.facts();
+        if facts.load_balancer || is_load_balancer(&self.allocator, &key) {
+            self.problems.schedule();
+        }
         let may_trace =
             is_from_watch && self.sync.is_done() && record.requested.is_none() && record.in_flight.is_none();
         if may_trace && facts.load_balancer && self.allocator.facts(&key) != Some(&facts) {
@@ -212,9 +214,12 @@ impl Controller {
     }
 
     fn forget(&mut self, key: &ServiceKey) {
+        // Any other Service matters only if it frees an address, and `reconcile` notices that.
+        if is_load_balancer(&self.allocator, key) {
+            self.schedule_holdings();
+        }
         self.records.remove(key);
         self.allocator.forget(key);
-        self.schedule_holdings();
     }
 
     pub(super) fn handle_write(&mut self, key: ServiceKey, outcome: Outcome) {
@@ -327,6 +332,11 @@ impl Controller {
             self.ledger.finish(&self.allocator).await;
         }
     }
+}
+
+/// Whether the last observed version of a Service has the type `LoadBalancer`.
+fn is_load_balancer(allocator: &Allocator, key: &ServiceKey) -> bool {
+    allocator.facts(key).is_some_and(|facts| facts.load_balancer)
 }
 
 impl Driver for Controller {

@@ -136,3 +136,33 @@ async fn a_new_unannounced_address_counts_only_after_the_grace_period() {
     world.run().await;
     assert_eq!(overdue(&world), ["192.0.2.0", "192.0.2.1"], "an address that was announced gets no grace period");
 }
+
+/// A controller that has no scan left to do.
+async fn idle() -> World {
+    let mut world = World::start(Fence::held_for_tests());
+    world.create("old", "192.0.2.3");
+    world.sync();
+    for _ in 0..20 {
+        world.run().await;
+    }
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_ip_service_causes_a_scan_only_if_it_blocks_an_address() {
+    for (external, blocked) in [(json!([]), 0), (json!(["192.0.2.5"]), 1)] {
+        let mut world = idle().await;
+        world.create("inside", "");
+        world.server().edit("inside", |it| it["spec"] = json!({"type": "ClusterIP", "externalIPs": external}));
+        let events = [(Event::Apply(world.view("inside")), blocked), (Event::Delete(world.view("inside")), 0)];
+        for (event, expected) in events {
+            world.controller.handle_event(WatchEvent::Service(Box::new(event)));
+            world.controller.reconcile();
+            let Controller { holdings, problems, announcements, .. } = &world.controller;
+            let scans = [holdings.wake_at(), problems.publish_at.0, announcements.scan_at.0];
+            assert_eq!(scans == [None; 3], blocked == 0, "{scans:?}");
+            world.run().await;
+            assert_eq!(counters(&world).blocked, expected);
+        }
+    }
+}
