@@ -129,7 +129,6 @@ impl Ownership {
         let restarted: BTreeSet<Mac> = restarted.flat_map(|(_, record)| record.macs()).collect();
         self.incarnations = live.map(|(node, _)| (node.clone(), incarnation(node))).collect();
         self.update(|_, state| state.owner.expire(&restarted, now));
-        self.owner_expiry = self.states.values().filter_map(|state| state.owner.expires_at()).min();
     }
 
     /// The current owner of each address, for [`View::answering`]. Empty with preemption on.
@@ -195,7 +194,7 @@ impl Ownership {
         self.has_joined |= !is_silenced;
         if !view.configuration.settings.addresses_stay {
             self.update(|_, state| state.owner = Owner::Unknown);
-            (self.incarnations, self.owner_expiry) = (BTreeMap::new(), None);
+            self.incarnations.clear();
         } else if self.has_joined {
             let wanted = BTreeMap::from_iter(wanted);
             for address in wanted.keys() {
@@ -291,6 +290,7 @@ impl Ownership {
             *state != State::default()
         });
         self.known_owners = self.states.values().filter(|state| state.owner != Owner::Unknown).count();
+        self.owner_expiry = self.states.values().filter_map(|state| state.owner.expires_at()).min();
     }
 }
 
