@@ -30,7 +30,7 @@ fn new_service(lab: &Lab) -> Result<()> {
         // The ledger follows 10 s later. One sample waits for it, and the others stay short to include few bookmarks.
         let (cost, ()) = cluster.cost_of(|cluster| {
             cluster.create_services(&group, 1)?;
-            if sample == 0 { cluster.wait_recorded(&group) } else { Ok(()) }
+            if sample == 0 { cluster.wait_recorded(&group) } else { cluster.wait_reachable(&group).map(drop) }
         })?;
         lab.log(format_args!("writes {:?}, events {:?}", cost.writes, cost.events));
         ensure!(cost.speaker_writes() == 2.0 && cost.all_writes() <= MAX_WRITES, "the writes are {:?}", cost.writes);
