@@ -59,9 +59,7 @@ impl AnnouncementTracker {
         }
         // Without any result so far, the speakers may be of a release that sends no probes.
         let has_probers = self.statuses.values().any(|status| !status.probes.is_empty());
-        let allocations = records.values().map(|record| record.allocated_at.filter(|_| has_probers));
-        let (last, second_last) =
-            allocations.fold((None, None), |(last, second), at| (at.max(last), at.min(last).max(second)));
+        let latest = records.values().filter_map(|record| record.allocated_at).max().filter(|_| has_probers);
         for (key, record) in records {
             // Without a configuration the allocator leaves a Service alone, but its condition must not outlive the speakers.
             let is_stale = !self.current.has_speakers()
@@ -75,8 +73,7 @@ impl AnnouncementTracker {
                 record.debounce = Debounce::default();
                 continue;
             };
-            let of_others = if record.allocated_at == last { second_last } else { last };
-            if let Some(until) = of_others.and_then(|latest| self.awaits_first_probe(record, &desired, latest, now)) {
+            if let Some(until) = latest.and_then(|latest| self.awaits_first_probe(record, &desired, latest, now)) {
                 self.scan_at.at(until);
                 continue;
             }

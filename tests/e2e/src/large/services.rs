@@ -48,33 +48,19 @@ impl Cluster<'_> {
     /// # Errors
     /// A Service of the group does not get them in time.
     pub fn wait_recorded(&self, group: &str) -> Result<()> {
-        let names = self.wait_reachable(group)?;
+        let api: Api<Service> = Api::namespaced(self.lab.kube(), NAMESPACE);
         let config_maps: Api<ConfigMap> = Api::namespaced(self.lab.kube(), crate::platform::NAMESPACE);
-        until(&format!("the Services of {group} to be recorded"), DEFAULT_TIMEOUT, || {
+        let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
+        until(&format!("the Services of {group} to be reachable and recorded"), DEFAULT_TIMEOUT, || {
             let ledger = self.lab.block_on(config_maps.get(crds::names::object::LEDGER))?.data.unwrap_or_default();
-            for name in &names {
-                ensure!(ledger.values().any(|pool| pool.contains(name)), "the ledger lacks {name}");
+            for service in self.lab.block_on(api.list(&of_group))? {
+                let name = service.name_any();
+                let conditions = service.status.and_then(|status| status.conditions).unwrap_or_default();
+                let reachable = crds::condition::get(&conditions, ConditionType::ServiceReachable);
+                ensure!(reachable.is_some_and(|it| it.status == "True"), "{name} has {reachable:?}");
+                ensure!(ledger.values().any(|pool| pool.contains(&name)), "the ledger lacks {name}");
             }
             Ok(())
-        })
-    }
-
-    /// Waits until each Service of a group has answered a probe, and returns their names.
-    ///
-    /// # Errors
-    /// A Service does not get its condition in time.
-    pub fn wait_reachable(&self, group: &str) -> Result<Vec<String>> {
-        let api: Api<Service> = Api::namespaced(self.lab.kube(), NAMESPACE);
-        let of_group = ListParams::default().labels(&format!("{GROUP}={group}"));
-        let check = |service: Service| {
-            let name = service.name_any();
-            let conditions = service.status.and_then(|status| status.conditions).unwrap_or_default();
-            let reachable = crds::condition::get(&conditions, ConditionType::ServiceReachable);
-            ensure!(reachable.is_some_and(|it| it.status == "True"), "{name} has {reachable:?}");
-            Ok(name)
-        };
-        until(&format!("the Services of {group} to be reachable"), DEFAULT_TIMEOUT, || {
-            self.lab.block_on(api.list(&of_group))?.into_iter().map(check).collect()
         })
     }
 
