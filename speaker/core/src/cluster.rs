@@ -1,4 +1,4 @@
-//! Joins the [table of nodes](crate::nodes) with the [paths](resolved::paths) of each address.
+//! Joins the [table of nodes](crate::nodes) with the [paths] of each address.
 //!
 //! The election, the routes, the probes and the relay all start from a [`Cluster`]. The cost of building one does not
 //! depend on the number of Services.
