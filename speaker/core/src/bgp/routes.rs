@@ -91,12 +91,15 @@ pub fn routes<'a>(input: &Input<'a>) -> Routes<'a> {
     for holding in holdings(&view.services) {
         let Ok(pool) = cluster.pools.announcing(holding.address) else { continue };
         // The layer-2 election reports a node's own address, whatever the advertisements.
-        if cluster.pools.node_with(holding.address, &view.node_addresses).is_some()
-            || cluster.paths(&holding, pool, holding.services()).bgp.advertisements.is_empty()
-        {
+        if cluster.pools.node_with(holding.address, &view.node_addresses).is_some() {
             continue;
         }
         let paths = cluster.paths(&holding, pool, holding.served(Needs::UsableEndpoint));
+        if paths.bgp.advertisements.is_empty()
+            && cluster.paths(&holding, pool, holding.services()).bgp.advertisements.is_empty()
+        {
+            continue;
+        }
         let own = own_paths.entry(paths.class).or_insert_with(|| OwnPath::new(&cluster, &paths));
         let decision = decide(input, &Others { cluster: &cluster, holding: &holding, paths: &paths }, own);
         if let (Ok(own), Ok(_)) = (own, &decision.peers) {

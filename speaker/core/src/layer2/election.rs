@@ -160,6 +160,9 @@ struct Election<'a> {
 impl<'a> Election<'a> {
     /// Whether a BGP advertisement covers the address and no layer-2 advertisement does.
     fn is_bgp_only(&self, holding: &Holding<'_>, pool: &Pool) -> bool {
+        if self.cluster.view.configuration.bgp_advertisements.is_empty() {
+            return false;
+        }
         let paths = self.cluster.paths(holding, pool, holding.services());
         paths.layer2.advertisements.is_empty() && !paths.bgp.advertisements.is_empty()
     }
