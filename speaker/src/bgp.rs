@@ -8,7 +8,7 @@ mod claims;
 mod metrics;
 mod other_speaker;
 mod path;
-mod report;
+pub(crate) mod report;
 mod session;
 mod supervisor;
 #[cfg(test)]

@@ -95,7 +95,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
     let Ok(Some(mut snapshot)) = snapshots.wait_for(Option::is_some).await.map(|it| it.clone()) else { return };
     loop {
         if is_new || arrivals.poll_timeout().is_some_and(|due| due <= now()) {
-            arrivals.handle_services(&observe::services(&snapshot), now());
+            arrivals.handle_services(&snapshot.services, now());
             health_ports.set(arrivals.checks(), &snapshot);
         }
         if let Some(verdict) = fitness.handle_signals(&signals(&snapshot, &node, &pod), now()) {

@@ -26,7 +26,7 @@ use crate::host;
 use crate::med_counter::SharedCounter;
 use crate::membership::thread::MembershipThread;
 use crate::membership::{self, MembershipMetrics};
-use announcer::{Announcer, Decision, Takeovers};
+use announcer::{Announcer, AnnouncerMetrics, Decision, Passes};
 use driver::{Driver, Layer2Metrics, StartError};
 
 /// The announcer and the responder thread each reset a watchdog every second. After this long without a reset, the
@@ -66,7 +66,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) health: &'a Health,
     /// Set once the announcer has a snapshot.
     pub(crate) watches_ready: Part,
-    pub(crate) takeovers: Takeovers,
+    pub(crate) metrics: AnnouncerMetrics,
     pub(crate) membership_metrics: Arc<MembershipMetrics>,
 }
 
@@ -76,6 +76,7 @@ pub(crate) struct Layer2 {
     pub(crate) announcer: Announcer,
     pub(crate) membership: MembershipThread,
     pub(crate) decisions: watch::Receiver<Arc<Decision>>,
+    pub(crate) passes: Passes,
     /// True once a leaving node has released all its addresses.
     pub(crate) released: watch::Receiver<bool>,
 }
@@ -90,7 +91,8 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         readiness: setup.health.readiness.clone(),
         watchdog: setup.health.liveness.watchdog("deciding", WATCHDOG_TIMEOUT),
         beats: watch::Sender::new(Instant::now()),
-        takeovers: setup.takeovers,
+        metrics: setup.metrics,
+        passes: watch::Sender::default(),
         membership_config: watch::Sender::default(),
         answered: watch::Sender::default(),
         members: setup.members,
@@ -116,17 +118,17 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         events,
         inherited: channels.inherited.subscribe(),
     };
-    let (decisions, released) = (outputs.decisions.subscribe(), outputs.gone.subscribe());
+    let (decisions, passes, released) =
+        (outputs.decisions.subscribe(), outputs.passes.subscribe(), outputs.gone.subscribe());
     let membership = MembershipThread::start(tasks, args, channels, setup.membership_metrics)?;
     let announcer = Announcer::new(args.node(), driver, inputs, outputs);
-    tasks.spawn(trim_memory(decisions.clone()));
-    Ok(Layer2 { announcer, membership, decisions, released })
+    tasks.spawn(trim_memory(passes.clone()));
+    Ok(Layer2 { announcer, membership, decisions, passes, released })
 }
 
-/// Returns freed memory to the system after decisions. Each decision is built while the previous one still exists, and
-/// with 10,000 Services each takes a megabyte.
-async fn trim_memory(mut decisions: watch::Receiver<Arc<Decision>>) {
-    while decisions.changed().await.is_ok() {
+/// Returns freed memory to the system after passes. A pass over 10,000 Services needs megabytes for a moment.
+async fn trim_memory(mut passes: Passes) {
+    while passes.changed().await.is_ok() {
         time::sleep(memory::TRIM_DELAY).await;
         memory::trim();
     }

@@ -138,13 +138,13 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         members,
         health: &health,
         watches_ready,
-        takeovers: metrics.takeovers.clone(),
+        metrics: metrics.announcer.clone(),
         membership_metrics: Arc::clone(&metrics.membership),
     };
-    let layer2::Layer2 { announcer, membership, decisions, released } = layer2::start(&mut tasks, args, setup)?;
+    let layer2::Layer2 { announcer, membership, decisions, passes, released } = layer2::start(&mut tasks, args, setup)?;
     let (links, reports) = (host.links.clone(), bgp.reports.clone());
-    let probe_results = reachability::start(&mut tasks, snapshots.clone(), links.clone(), decisions.clone());
-    let inputs = node_rules::Inputs { snapshots, links, api_server, decisions: decisions.clone(), reports };
+    let probe_results = reachability::start(&mut tasks, passes.clone());
+    let inputs = node_rules::Inputs { snapshots, links, api_server, passes, reports };
     let rules = node_rules::start(&mut tasks, args, inputs, relay_ready, rules_ready);
 
     // Reports.

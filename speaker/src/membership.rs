@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api_client::error::chain;
-pub(crate) use speaker_core::membership::MembershipInput;
+use speaker_core::incremental::AddressSet;
+use speaker_core::membership::MembershipInput;
 use speaker_core::membership::crypto::{BootId, KEY_RETENTION, KeyId, Keyring};
 use speaker_core::membership::detector::STALL_THRESHOLD;
 use speaker_core::membership::gossip::{ClusterId, Seed};
@@ -76,7 +77,7 @@ pub(crate) struct Channels {
     /// The addresses that the previous speaker answered for.
     pub(crate) inherited: watch::Sender<Arc<[IpAddr]>>,
     /// The addresses that this speaker answers for.
-    pub(crate) answered: watch::Receiver<Arc<[IpAddr]>>,
+    pub(crate) answered: watch::Receiver<AddressSet>,
     pub(crate) med_counter: SharedCounter,
     /// Cancelled once this speaker has released all addresses.
     pub(crate) stop: CancellationToken,
@@ -366,7 +367,7 @@ impl Running<'_> {
 
     /// Closes the sockets, and only then lets the new speaker proceed.
     async fn hand_over(self, mut newcomer: Connection) -> Connection {
-        let answered = Arc::clone(&self.driver.channels.answered.borrow());
+        let answered = self.driver.channels.answered.borrow().to_vec().into();
         let med_counter = self.driver.channels.input.borrow().as_ref().and_then(|input| self.driver.med_counter(input));
         let handover = HandoverState { incarnation: self.membership.incarnation(), answered, med_counter };
         drop((self.port, self.listener));

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use crate::bgp;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::metrics::WatchMetrics;
-use crate::layer2::announcer::{Decision, Takeovers};
+use crate::layer2::announcer::{AnnouncerMetrics, Decision};
 use crate::layer2::driver::Layer2Metrics;
 use crate::membership::MembershipMetrics;
 use crate::status::reasons;
@@ -30,7 +30,7 @@ use crate::status::writer::StatusMetrics;
 pub(crate) struct Metrics {
     pub(crate) watch: WatchMetrics,
     pub(crate) status: StatusMetrics,
-    pub(crate) takeovers: Takeovers,
+    pub(crate) announcer: AnnouncerMetrics,
     pub(crate) layer2: Arc<Layer2Metrics>,
     pub(crate) membership: Arc<MembershipMetrics>,
     pub(crate) bgp: bgp::Metrics,
@@ -40,13 +40,13 @@ impl Metrics {
     pub(crate) fn new(registry: &mut Registry, node: &str) -> Self {
         let watch = WatchMetrics::new(registry.sub_registry_with_prefix("k8s_client"));
         let speaker = registry.sub_registry_with_prefix("speaker");
-        let (status, takeovers) = (StatusMetrics::new(speaker), Takeovers::new(speaker));
+        let (status, announcer) = (StatusMetrics::new(speaker), AnnouncerMetrics::new(speaker));
         let layer2 = Arc::new(Layer2Metrics::new(registry.sub_registry_with_prefix("layer2")));
         registry.register_collector(Box::new(Arc::clone(&layer2)));
         let membership = Arc::new(MembershipMetrics::new(registry.sub_registry_with_prefix("membership")));
         // Alerts tell sessions apart by their node, and not every scrape configuration adds that label.
         let bgp = bgp::Metrics::new(registry.sub_registry_with_label(("node".into(), node.to_owned().into())));
-        Self { watch, status, takeovers, layer2, membership, bgp }
+        Self { watch, status, announcer, layer2, membership, bgp }
     }
 }
 

@@ -14,10 +14,11 @@ use pauses::Throttle;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
+use speaker_core::incremental::Memo;
 use speaker_core::layer2::election::{Announcements, elect};
 use speaker_core::membership::member_table::before_joining;
-use speaker_core::node_rules::relay::{self, Lists};
-use speaker_core::node_rules::{self as policy, Input, Table, UnusedGateway};
+use speaker_core::node_rules::relay::{Lists, Relay};
+use speaker_core::node_rules::{self as policy, Input, NodeRules, Rules, Table, UnusedGateway};
 use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{self, JoinSet};
@@ -31,7 +32,7 @@ use crate::cluster::snapshot::{Snapshot, Snapshots};
 use crate::handover::{self, shutdown::Ending};
 use crate::host::alarm::now;
 use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium};
-use crate::layer2::announcer::Decision;
+use crate::layer2::announcer::{Pass, Passes};
 
 mod batch;
 mod conntrack;
@@ -75,7 +76,7 @@ pub(crate) struct Inputs {
     pub(crate) snapshots: Snapshots,
     pub(crate) links: watch::Receiver<Links>,
     pub(crate) api_server: watch::Receiver<LocalServer>,
-    pub(crate) decisions: watch::Receiver<Arc<Decision>>,
+    pub(crate) passes: Passes,
     pub(crate) reports: Reports,
 }
 
@@ -101,11 +102,10 @@ pub(crate) fn start(
     may_announce: oneshot::Sender<()>,
     ready: Part,
 ) -> Outputs {
-    let (warnings, counts, lists) = (watch::Sender::default(), watch::Sender::default(), watch::Sender::default());
-    let outputs = Outputs { warnings: warnings.subscribe(), open_connections: counts.subscribe() };
     let tables = args.node_rules.then(|| TABLES.map(|(family, _)| OwnedTable::new(family, &args.pod_name)));
-    let (node, host_address) = (args.node(), args.host_ip);
-    let mut task = Task { node, host_address, inputs, tables, lists, failures: Vec::new(), warnings, ready };
+    let mut task = Task { host_address: args.host_ip, tables, ..Task::new(args.node(), inputs, ready) };
+    let (counts, open_connections) = watch::channel(None);
+    let outputs = Outputs { warnings: task.warnings.subscribe(), open_connections };
     tasks.spawn(async move {
         if task.tables.is_none() {
             task.ready.set();
@@ -135,6 +135,9 @@ struct Task {
     /// In the order of [`TABLES`]; `None` without the switch.
     tables: Option<[OwnedTable; 4]>,
     lists: watch::Sender<Lists>,
+    relay: Relay,
+    rules: NodeRules,
+    return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,
     /// Why the last attempt failed.
     failures: Vec<Warning>,
     warnings: watch::Sender<Option<Vec<Warning>>>,
@@ -142,6 +145,11 @@ struct Task {
 }
 
 impl Task {
+    fn new(node: NodeName, inputs: Inputs, ready: Part) -> Self {
+        let (host_address, tables, lists, relay, rules, return_paths, failures, warnings) = Default::default();
+        Self { node, host_address, inputs, tables, lists, relay, rules, return_paths, failures, warnings, ready }
+    }
+
     /// In a rollout, the previous speaker's rules stay until this one is ready, so only its lists are needed.
     async fn relay_before_joining(&mut self) {
         let Ok(Some(snapshot)) = self.inputs.snapshots.wait_for(Option::is_some).await.map(|it| it.clone()) else {
@@ -174,10 +182,10 @@ impl Task {
                 self.ready.set();
             }
             time::sleep(pause).await;
-            // Every change of the cluster, the links or the API server leads to a new decision.
+            // Every change of the cluster, the links or the API server leads to a new pass.
             tokio::select! {
                 // The announcer ends before the process does, and returning would drop the tables that must linger.
-                changed = self.inputs.decisions.changed() => if changed.is_err() { std::future::pending().await },
+                changed = self.inputs.passes.changed() => if changed.is_err() { std::future::pending().await },
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
                 () = sleep_until(self.failures.first().map(|_| Instant::now() + RETRY)) => {}
                 () = sleep_until(expiry.map(Instant::from_std)) => {}
@@ -186,7 +194,7 @@ impl Task {
     }
 
     /// Updates the relay's lists, and returns its tables.
-    fn relay(&self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> [Table; 2] {
+    fn relay(&mut self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> [Table; 2] {
         if is_bypassed(links) {
             // Lists from before the proxy's start would otherwise keep a timeout that nothing handles.
             self.lists.send_replace(Lists::default());
@@ -194,8 +202,7 @@ impl Task {
         }
         let mut lists = self.lists.borrow().clone();
         lists.handle_cluster(view, layer2, now());
-        let links = real_links(links);
-        let tables = Family::ALL.map(|family| relay::table(view, &lists, &links, family));
+        let tables = self.relay.tables(view, &lists, &real_links(links));
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {
             self.lists.send_replace(lists);
@@ -205,40 +212,26 @@ impl Task {
 
     /// The rules and the warnings about return paths; `None` before the first decision with a configuration.
     fn evaluate(&mut self) -> Option<([Table; 4], Vec<Warning>)> {
-        let decision = Arc::clone(&self.inputs.decisions.borrow_and_update());
-        let report = self.inputs.reports.borrow_and_update().clone();
-        let snapshot = self.inputs.snapshots.borrow().clone().filter(|_| decision.informed)?;
-        let accepted = snapshot.configuration.as_ref()?;
-        let all_links = Arc::clone(&self.inputs.links.borrow());
-        let links = real_links(&all_links);
-        let view = self.tables.is_some().then(|| decision.view(&snapshot, &all_links));
-        let relay = |view| self.relay(&snapshot, view, &decision.announcements, &all_links);
-        let [ip, ip6] = view.as_ref().map(relay).unwrap_or_default();
-        let rules = view.as_ref().map(|view| {
-            policy::rules(&Input {
-                configuration: &accepted.facts,
-                services: &view.services,
-                labels: &view.nodes.get(&self.node).map(|node| node.labels.clone()).unwrap_or_default(),
-                node_addresses: &view.node_addresses,
-                layer2: &decision.announcements,
-                bgp: report.as_ref().map_or(&[], |report| &report.addresses),
-                links: &links,
-                host_address: self.host_address,
-                api_server: self.inputs.api_server.borrow().for_rules(),
-            })
-        });
-        let notes = policy::asymmetric(&decision.announcements, &links, rules.as_ref());
-        let notes = notes.into_iter().map(|(interface, addresses)| asymmetric(interface).for_addresses(&addresses));
-        let rules = rules.unwrap_or_default();
-        let unused = rules.unused_gateways.iter().map(|(why, addresses)| unused_gateway(why).for_addresses(addresses));
-        let warnings = unused.chain(notes).collect();
+        let report = self.inputs.reports.borrow_and_update().clone().unwrap_or_default();
+        let pass = self.inputs.passes.borrow_and_update().clone().filter(|it| it.snapshot.configuration.is_some())?;
+        let Pass { snapshot, view, announcements: layer2, .. } = &*pass;
+        let links = real_links(&pass.links);
+        let (rules, [ip, ip6]) = if self.tables.is_some() {
+            let (host_address, api_server) = (self.host_address, self.inputs.api_server.borrow().for_rules());
+            let input = Input { view, layer2, bgp: &report.addresses, links: &links, host_address, api_server };
+            (self.rules.rules(&input), self.relay(snapshot, view, layer2, &pass.links))
+        } else {
+            Default::default()
+        };
+        let warnings = self.return_paths.get((layer2.clone(), links, rules.clone()), return_path_warnings);
         Some(([rules.inet, rules.netdev, ip, ip6], warnings))
     }
 
     /// Writes on a blocking thread: the kernel makes a batch wait for other writers, such as kube-proxy, and the other
     /// speakers would declare this node dead if the announcer waited too.
     async fn apply(&mut self, wanted: [Table; 4]) {
-        let Some(mut tables) = self.tables.take() else { return };
+        let is_applied = |tables: &[OwnedTable; 4]| tables.iter().zip(&wanted).all(|(table, it)| table.has(it));
+        let Some(mut tables) = self.tables.take_if(|it| !self.failures.is_empty() || !is_applied(it)) else { return };
         let writing = task::spawn_blocking(move || {
             let outcomes = tables.iter_mut().zip(wanted).map(|(table, wanted)| table.apply(wanted));
             let failures =
@@ -293,6 +286,13 @@ fn refused((what, linux, modules): Needs, error: &io::Error) -> Warning {
     Warning::new(AnnouncementReason::NodeRulesNotApplied, format!("the kernel refuses {what}: {error}")).with_fix(fix)
 }
 
+fn return_path_warnings((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {
+    let notes = policy::asymmetric(layer2, links, rules);
+    let notes = notes.into_iter().map(|(interface, addresses)| asymmetric(interface).for_addresses(&addresses));
+    let unused = rules.unused_gateways.iter().map(|(why, it)| unused_gateway(why).for_addresses(&it.to_vec()));
+    unused.chain(notes).collect()
+}
+
 fn unused_gateway(why: &UnusedGateway) -> Warning {
     let (message, fix) = match why {
         UnusedGateway::NoInterface { advertisement, gateway } => (
@@ -316,4 +316,15 @@ fn asymmetric(interface: &InterfaceName) -> Warning {
          a firewall may drop them"
     );
     Warning::new(AnnouncementReason::AsymmetricReturnPath, message)
+}
+
+/// Computes the rules after each pass, and applies none.
+#[cfg(test)]
+pub(crate) async fn without_kernel(node: NodeName, inputs: Inputs) {
+    let (_, [ready]) = runtime::health::Readiness::of(["rules"]);
+    let tables = Some(TABLES.map(|(family, _)| OwnedTable::new(family, "unused")));
+    let mut task = Task { tables, ..Task::new(node, inputs, ready) };
+    while task.inputs.passes.changed().await.is_ok() {
+        task.evaluate();
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use crds::reachability::{ProbeResult, ReachableReason};
@@ -10,16 +9,15 @@ use runtime::deadline::sleep_until;
 use socket2::Socket;
 use speaker_core::Mac;
 use speaker_core::bgp::Family;
-use speaker_core::reachability::{Input, Kind, Outcome, Output, Path, Prober, Report, Segment, plan};
+use speaker_core::reachability::{Input, Kind, Outcome, Output, Path, Planner, Prober, Report, Segment};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::cluster::observe;
-use crate::cluster::snapshot::Snapshots;
-use crate::host::links::{Links, has_calico_ebpf, has_cilium};
+use crate::host::links::{has_calico_ebpf, has_cilium};
 use crate::host::packet_socket::probes::{ProbeSocket, reserve_port};
-use crate::layer2::announcer::Decision;
+use crate::layer2::announcer::{Pass, Passes};
 
 /// Changes of the cluster are collected for this long before the targets are computed again.
 const REPLAN_DELAY: Duration = Duration::from_secs(1);
@@ -29,33 +27,17 @@ const PORT_LIFETIME: Duration = Duration::from_secs(2);
 /// The latest results; `None` before the first round of probes.
 pub(crate) type Results = watch::Receiver<Option<Vec<ProbeResult>>>;
 
-pub(crate) fn start(
-    tasks: &mut JoinSet<()>,
-    snapshots: Snapshots,
-    links: watch::Receiver<Links>,
-    decisions: watch::Receiver<Arc<Decision>>,
-) -> Results {
-    let (results, receiver) = watch::channel(None);
-    let prober = Prober::new(Instant::now().into_std());
-    let task = Task {
-        snapshots,
-        links,
-        decisions,
-        results,
-        prober,
-        sockets: BTreeMap::new(),
-        ports: VecDeque::new(),
-        is_failing: false,
-    };
+pub(crate) fn start(tasks: &mut JoinSet<()>, passes: Passes) -> Results {
+    let task = Task::new(passes);
+    let receiver = task.results.subscribe();
     tasks.spawn(task.run());
     receiver
 }
 
 struct Task {
-    snapshots: Snapshots,
-    links: watch::Receiver<Links>,
-    decisions: watch::Receiver<Arc<Decision>>,
+    passes: Passes,
     results: watch::Sender<Option<Vec<ProbeResult>>>,
+    planner: Planner,
     prober: Prober,
     /// The kernel runs a socket's filter on every packet of its family, so it is open only while there are targets.
     sockets: BTreeMap<Family, ProbeSocket>,
@@ -65,12 +47,24 @@ struct Task {
 }
 
 impl Task {
+    fn new(passes: Passes) -> Self {
+        let (results, planner, sockets, ports) = Default::default();
+        Self {
+            passes,
+            results,
+            planner,
+            prober: Prober::new(Instant::now().into_std()),
+            sockets,
+            ports,
+            is_failing: false,
+        }
+    }
+
     async fn run(mut self) {
         let (mut replan_at, now) = (None, || Instant::now().into_std());
         loop {
-            // Every change of the cluster or the links leads to a new decision.
             tokio::select! {
-                Ok(()) = self.decisions.changed(), if replan_at.is_none() => replan_at = Some(Instant::now() + REPLAN_DELAY),
+                Ok(()) = self.passes.changed(), if replan_at.is_none() => replan_at = Some(Instant::now() + REPLAN_DELAY),
                 () = sleep_until(replan_at) => {
                     replan_at = None;
                     self.replan();
@@ -84,17 +78,13 @@ impl Task {
     }
 
     fn replan(&mut self) {
-        let decision = Arc::clone(&self.decisions.borrow_and_update());
-        let Some(snapshot) = self.snapshots.borrow().clone().filter(|it| decision.informed && !it.restored) else {
-            return;
-        };
-        let links = Arc::clone(&self.links.borrow());
-        let view = decision.view(&snapshot, &links);
-        let plan = plan(&Input {
-            view: &view,
-            layer2: &decision.announcements,
-            reroutes: has_calico_ebpf(&links),
-            has_cilium: has_cilium(&links),
+        let Some(pass) = self.passes.borrow_and_update().clone().filter(|it| !it.snapshot.restored) else { return };
+        let Pass { snapshot, links, view, announcements } = &*pass;
+        let plan = self.planner.plan(&Input {
+            view,
+            layer2: announcements,
+            reroutes: has_calico_ebpf(links),
+            has_cilium: has_cilium(links),
             pods: &snapshot.endpoints,
             interfaces: &Vec::from_iter(links.iter().filter(|link| link.can_answer).map(observe::interface)),
         });
@@ -119,8 +109,9 @@ impl Task {
     }
 
     fn send(&mut self, path: &Path, mut segment: Segment) -> io::Result<()> {
-        let links = Arc::clone(&self.links.borrow());
-        let link = links.iter().find(|link| link.name == path.interface.as_str()).ok_or(io::ErrorKind::NetworkDown)?;
+        let pass = self.passes.borrow().clone().ok_or(io::ErrorKind::NetworkDown)?;
+        let link =
+            pass.links.iter().find(|link| link.name == path.interface.as_str()).ok_or(io::ErrorKind::NetworkDown)?;
         let family = Family::of(path.source);
         let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::open(family), Ok)?;
         let socket = self.sockets.entry(family).or_insert(socket);
@@ -159,5 +150,14 @@ const fn reason(outcome: Outcome) -> ReachableReason {
         Outcome::NotTcp => ReachableReason::NotTcp,
         Outcome::NoProber => ReachableReason::NoProber,
         Outcome::SourceExcluded => ReachableReason::SourceExcluded,
+    }
+}
+
+/// Plans the probes after each pass, and sends none.
+#[cfg(test)]
+pub(crate) async fn without_sockets(passes: Passes) {
+    let mut task = Task::new(passes);
+    while task.passes.changed().await.is_ok() {
+        task.replan();
     }
 }

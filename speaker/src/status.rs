@@ -84,7 +84,7 @@ pub(crate) fn status(
         warnings: warnings::of_layer2(decision, present),
         report_only: false,
         lost_nodes: names(&decision.lost_nodes),
-        unserved: unserved(decision).iter().filter_map(reasons::of_unserved).take(LIST_CAP).collect(),
+        unserved: unserved(decision).filter_map(reasons::of_unserved).take(LIST_CAP).collect(),
         unready_services: unready_services(decision),
         probes: Vec::new(),
         open_connections: None,
@@ -97,12 +97,12 @@ fn names(nodes: &[NodeName]) -> Vec<String> {
 }
 
 /// Every speaker finds the same Services, so only the reporters list them.
-fn unserved(decision: &Decision) -> &[Unserved] {
-    if decision.rank.is_reporter() { &decision.unserved } else { &[] }
+fn unserved(decision: &Decision) -> impl Iterator<Item = &Unserved> {
+    decision.unserved.values().take_while(|_| decision.rank.is_reporter()).flatten()
 }
 
 fn unready_services(decision: &Decision) -> Vec<String> {
-    let unready = unserved(decision).iter().filter(|it| it.cause == Cause::NoReadyEndpoints);
+    let unready = unserved(decision).filter(|it| it.cause == Cause::NoReadyEndpoints);
     let services: BTreeSet<_> = unready.map(|it| &it.service).collect();
     services.into_iter().take(LIST_CAP).map(ToString::to_string).collect()
 }

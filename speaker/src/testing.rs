@@ -13,9 +13,7 @@ use speaker_core::view::{self, Endpoints, Labels, NodeName, Service, ServiceName
 use tokio::time::Instant;
 
 use crate::cluster::observe;
-use crate::cluster::snapshot::{
-    DrainSignals, HeldService, Identity, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint,
-};
+use crate::cluster::snapshot::{DrainSignals, Identity, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint};
 use crate::host::links::Link;
 
 #[path = "../../tests/support/user_namespace.rs"]
@@ -102,24 +100,21 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
 }
 
 /// A Service `default/<name>` with an endpoint on node `a`.
-pub(crate) fn service(name: &str, address: &str) -> HeldService {
-    HeldService {
-        service: Arc::new(Service {
-            name: ServiceName::new("default", name),
-            labels: Labels::default(),
-            addresses: [address.parse::<IpAddr>().unwrap()].into(),
-            traffic_policy: TrafficPolicy::Cluster,
-            endpoints: Endpoints::from_iter([NodeName::from("a")]),
-            endpoints_v6: None,
-            allocation: 0,
-            in_use: false,
-            always_announce: false,
-            has_source_ranges: false,
-            skips_relay: false,
-            probing: Default::default(),
-            health_check_port: None,
-        }),
-        class: None,
+pub(crate) fn service(name: &str, address: &str) -> Service {
+    Service {
+        name: ServiceName::new("default", name),
+        labels: Labels::default(),
+        addresses: [address.parse::<IpAddr>().unwrap()].into(),
+        traffic_policy: TrafficPolicy::Cluster,
+        endpoints: Endpoints::from_iter([NodeName::from("a")]),
+        endpoints_v6: None,
+        allocation: 0,
+        in_use: false,
+        always_announce: false,
+        has_source_ranges: false,
+        skips_relay: false,
+        probing: Default::default(),
+        health_check_port: None,
     }
 }
 
@@ -138,7 +133,7 @@ pub(crate) fn snapshot(nodes: &[&str]) -> Snapshot {
         configuration_error: None,
         turns: Arc::default(),
         taken_out: Arc::default(),
-        services: Arc::new([]),
+        services: view::Services::default(),
         nodes: Arc::new(nodes.iter().map(|name| (NodeName::from(*name), Arc::new(facts.clone()))).collect()),
         speakers: Arc::new(
             numbered()
@@ -189,6 +184,6 @@ pub(crate) async fn index(handle: &Handle, name: &str) -> u32 {
 
 impl crate::layer2::announcer::Decision {
     pub(crate) fn insert(&mut self, address: IpAddr, decision: speaker_core::layer2::election::AddressDecision) {
-        Arc::make_mut(&mut self.announcements).addresses.insert(address, decision);
+        self.announcements.addresses.insert(address, decision);
     }
 }

@@ -10,7 +10,7 @@ use resolved::PoolIndex;
 
 use crate::view::{
     Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Selector,
-    Service, ServiceName, Settings,
+    Service, ServiceName, Services, Settings,
 };
 
 mod arrivals;
@@ -23,24 +23,15 @@ pub use withheld::{Withheld, explain_node_address};
 #[derive(Debug)]
 pub(crate) struct Holding<'a> {
     pub(crate) address: IpAddr,
-    services: Few<&'a Service>,
+    /// Sorted by name; at least one.
+    services: &'a [Arc<Service>],
 }
 
-/// Every address that a Service holds, ascending, with its Services sorted by name.
-pub(crate) fn holdings(services: &[Arc<Service>]) -> impl Iterator<Item = Holding<'_>> {
-    // One allocation: ten thousand small ones, freed a moment later, would fragment the heap.
-    let mut pairs = Vec::with_capacity(services.len());
-    for service in services {
-        pairs.extend(service.addresses.iter().map(|address| (*address, &**service)));
+impl Services {
+    /// `None` if no Service holds the address.
+    pub(crate) fn holding(&self, address: IpAddr) -> Option<Holding<'_>> {
+        Some(Holding { address, services: self.holders(address) }).filter(|it| !it.services.is_empty())
     }
-    pairs.sort_by_key(|&(address, service)| (address, &service.name));
-    pairs.dedup_by_key(|&mut (address, service)| (address, &service.name));
-    let mut pairs = pairs.into_iter().peekable();
-    std::iter::from_fn(move || {
-        let address = pairs.peek()?.0;
-        let sharing = std::iter::from_fn(|| pairs.next_if(|(other, _)| *other == address));
-        Some(Holding { address, services: sharing.map(|(_, service)| service).collect() })
-    })
 }
 
 /// The endpoints that an `externalTrafficPolicy: Cluster` Service needs. `Local` always needs a usable one.
@@ -85,7 +76,7 @@ impl<'a> Holding<'a> {
 
     /// The Services, whether or not they have endpoints.
     pub(crate) fn services(&self) -> impl Iterator<Item = &'a Service> + Clone {
-        self.services.iter().copied()
+        self.services.iter().map(|service| &**service)
     }
 
     /// The Services whose endpoints allow an announcement. One of them is enough for the address.
@@ -133,25 +124,6 @@ pub(crate) fn covers<'s>(
     services: impl Iterator<Item = &'s Service>,
 ) -> bool {
     resolved::covers(advertisement, pool, services.map(|service| &service.labels))
-}
-
-/// The addresses for which `is_wanted` holds and that no layer-2 advertisement covers, ascending.
-pub fn without_layer2(
-    configuration: &Configuration,
-    services: &[Arc<Service>],
-    is_wanted: impl Fn(IpAddr) -> bool,
-) -> Vec<IpAddr> {
-    let pools = Pools::new(configuration);
-    let is_covered = |holding: &Holding<'_>| {
-        let mut advertisements = configuration.l2_advertisements.iter();
-        pools.announcing(holding.address).is_ok_and(|pool| {
-            advertisements.any(|it| covers((&it.pools, &it.service_selectors), pool, holding.services()))
-        })
-    };
-    let wanted = services.iter().filter(|service| service.addresses.iter().copied().any(&is_wanted));
-    let wanted: Vec<_> = wanted.cloned().collect();
-    let uncovered = holdings(&wanted).filter(|holding| is_wanted(holding.address) && !is_covered(holding));
-    uncovered.map(|holding| holding.address).collect()
 }
 
 /// Whether the exclude label (KEP-1143) keeps the node from announcing.

@@ -3,6 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | [`view`] | the input: this node's knowledge of the cluster, as plain data |
+//! | [`incremental`] | finds the addresses that a change concerns |
 //! | [`membership`] | detects dead nodes, and spreads each node's record |
 //! | [`eligibility`] | the conditions for announcing an address that layer 2 and BGP share |
 //! | [`fitness`] | decides whether this node should carry addresses |
@@ -34,6 +35,7 @@ pub mod cluster;
 pub mod eligibility;
 pub mod fitness;
 mod hash;
+pub mod incremental;
 mod jitter;
 mod labels;
 pub mod layer2;

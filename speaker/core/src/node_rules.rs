@@ -10,16 +10,16 @@
 //!
 //! Every node has the rules of every address, whichever node announces it, so a failover waits for no rule.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use ipnet::IpNet;
 
 use crate::bgp::{Family, routes};
-use crate::eligibility::{Holding, Pools, covers, holdings};
-use crate::layer2::election::Announcements;
-use crate::view::{Configuration, Interface, InterfaceName, Labels, NodeAddresses, Pool, Service};
+use crate::eligibility::{Holding, Pools, covers};
+use crate::incremental::{AddressSet, Groups, SharedMap, Tracker, assign};
+use crate::layer2::election::{AddressDecision, Announcements};
+use crate::view::{Interface, InterfaceName, Pool, View};
 
 mod api_server;
 pub mod relay;
@@ -34,18 +34,12 @@ pub use table::{Action, Chain, Content, Match, Rule, Set, Table};
 /// Everything that the rules depend on.
 #[derive(Debug, Clone, Copy)]
 pub struct Input<'a> {
-    /// Pools and advertisements.
-    pub configuration: &'a Configuration,
-    /// The Services that hold addresses.
-    pub services: &'a [Arc<Service>],
-    /// The labels of this Node.
-    pub labels: &'a Labels,
-    /// The addresses of the nodes and their gateways, which get no rule.
-    pub node_addresses: &'a NodeAddresses,
+    /// The cluster.
+    pub view: &'a View,
     /// The result of the layer-2 election.
     pub layer2: &'a Announcements,
-    /// The decisions of BGP, ascending. Empty while the previous speaker still has the sessions.
-    pub bgp: &'a [routes::Decision],
+    /// The decisions of BGP. Empty while the previous speaker still has the sessions.
+    pub bgp: &'a routes::Decisions,
     /// The interfaces that can answer, without those of pods and overlays.
     pub links: &'a [Link],
     /// The node's address according to Kubernetes.
@@ -80,60 +74,81 @@ impl Link {
 }
 
 /// The rules of this node. nftables offers the egress hook only in a table of its own family.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rules {
     /// The table of the family `inet`.
     pub inet: Table,
     /// The table of the family `netdev`; empty without gateways.
     pub netdev: Table,
-    /// The addresses that this node announces without using their advertisement's gateway, ascending.
-    pub unused_gateways: BTreeMap<UnusedGateway, Vec<IpAddr>>,
+    /// The addresses that this node announces without using their advertisement's gateway.
+    pub unused_gateways: Groups<UnusedGateway>,
 }
 
-/// Computes the rules.
-#[must_use]
-pub fn rules(input: &Input<'_>) -> Rules {
-    let pools = Pools::new(input.configuration);
-    let mut inet = Table::default();
-    let mut return_paths = ReturnPaths::new(input);
-    let mut aggregates = BTreeSet::new();
-    refuse_wrong_ports(&mut inet);
-    answer_pings(&mut inet, input);
-    for holding in holdings(input.services) {
-        let address = holding.address;
-        let Ok(pool) = pools.announcing(address) else { continue };
-        // A node, a gateway or a foreign host has ports that no Service knows of.
-        if input.node_addresses.contains_key(&address) || holding.services().any(|service| service.in_use) {
-            continue;
+/// Keeps the rules up to date. Only the sets have a state; the few chains are computed again in each pass.
+#[derive(Debug, Default)]
+pub struct NodeRules {
+    tracker: Tracker<Vec<Link>>,
+    layer2: SharedMap<IpAddr, AddressDecision>,
+    bgp: routes::Decisions,
+    /// For [`Content::Aggregates`], the addresses that lie in an aggregate.
+    sets: Groups<Set>,
+    unused_gateways: Groups<UnusedGateway>,
+}
+
+impl NodeRules {
+    /// Evaluates the addresses that have changed since the last call, and returns all rules.
+    pub fn rules(&mut self, input: &Input<'_>) -> Rules {
+        let changes = self.tracker.changes(input.view, input.links.to_vec());
+        let changes = changes.and(self.layer2.follow(&input.layer2.addresses)).and(self.bgp.follow(input.bgp));
+        let (pools, return_paths) = (Pools::new(&input.view.configuration), ReturnPaths::new(input));
+        for address in changes.addresses {
+            let (mut contents, mut unused) = (Vec::new(), None);
+            if let Some((holding, pool)) = input.with_rules(&pools, address) {
+                contents.push(Content::Held);
+                contents.extend(input.is_silent(&holding).then_some(Content::Silent));
+                contents.extend(aggregates_of(input, pool, &holding).map(Content::Aggregates));
+                match return_paths.gateway(pool, &holding) {
+                    Ok(number) => contents.extend(number.map(Content::ViaGateway)),
+                    Err(why) => unused = Some(why),
+                }
+            }
+            assign(&mut self.sets, address, &Vec::from_iter(contents.into_iter().map(|it| it.set_for(address))));
+            assign(&mut self.unused_gateways, address, unused.as_slice());
         }
-        inet.insert(Content::Held, address);
-        // A reply would ignore `loadBalancerSourceRanges`.
-        if input.is_announced(address) == Some(false) || holding.services().any(|service| service.has_source_ranges) {
-            inet.insert(Content::Silent, address);
-        }
-        if holding.is_api_server(&input.configuration.settings) {
-            api_server::forward(&mut inet, input, address);
-        }
-        aggregates.extend(aggregates_of(input, pool, &holding));
-        return_paths.add(pool, &holding);
+        let mut rules = Rules { unused_gateways: self.unused_gateways.clone(), ..Rules::default() };
+        (rules.netdev.sets, rules.inet.sets) =
+            self.sets.clone().into_iter().partition(|(set, _)| matches!(set.content, Content::ViaGateway(_)));
+        refuse_wrong_ports(&mut rules.inet);
+        answer_pings(&mut rules.inet, input);
+        api_server::forward(&mut rules.inet, input, &pools);
+        refuse_aggregates(&mut rules.inet, input);
+        return_paths.append_to(&mut rules);
+        rules
     }
-    refuse_aggregates(&mut inet, input, &aggregates);
-    return_paths.finish(inet)
 }
 
-impl Input<'_> {
-    fn route(&self, address: IpAddr) -> Option<&routes::Decision> {
-        self.bgp.binary_search_by_key(&address, |decision| decision.address).ok().map(|index| &self.bgp[index])
+impl<'a> Input<'a> {
+    /// The Services and the pool of an address that gets rules.
+    fn with_rules(&self, pools: &Pools<'a>, address: IpAddr) -> Option<(Holding<'a>, &'a Pool)> {
+        let holding = self.view.services.holding(address)?;
+        // A node, a gateway or a foreign host has ports that no Service knows of.
+        let is_foreign = self.view.node_addresses.contains_key(&address) || holding.services().any(|it| it.in_use);
+        pools.announcing(address).ok().filter(|_| !is_foreign).map(|pool| (holding, pool))
+    }
+
+    /// Whether the address must not answer a ping. A reply would ignore `loadBalancerSourceRanges`.
+    fn is_silent(&self, holding: &Holding<'_>) -> bool {
+        self.is_announced(holding.address) == Some(false) || holding.services().any(|it| it.has_source_ranges)
     }
 
     fn is_routed_here(&self, address: IpAddr) -> bool {
-        self.route(address).is_some_and(|decision| decision.peers.is_ok())
+        self.bgp.get(&address).is_some_and(|decision| decision.peers.is_ok())
     }
 
     /// Whether any node announces the address; `None` if neither protocol has decided yet, as in a rollout.
     fn is_announced(&self, address: IpAddr) -> Option<bool> {
         let layer2 = self.layer2.addresses.get(&address).map(|decision| decision.unanswered().is_none());
-        layer2.max(self.route(address).map(|decision| decision.peers.is_ok() || decision.has_other_node))
+        layer2.max(self.bgp.get(&address).map(|decision| decision.peers.is_ok() || decision.has_other_node))
     }
 
     /// An address of this node in the default VRF, to which packets can be redirected.
@@ -184,20 +199,25 @@ fn answer_pings(table: &mut Table, input: &Input<'_>) {
     }
 }
 
-/// The prefixes shorter than a host route that BGP advertisements announce for the address.
-fn aggregates_of(input: &Input<'_>, pool: &Pool, holding: &Holding<'_>) -> impl Iterator<Item = IpNet> {
-    let advertisements = input.configuration.bgp_advertisements.iter();
+/// The lengths of the prefixes, other than the host route, that BGP advertisements announce for the address.
+fn aggregates_of(input: &Input<'_>, pool: &Pool, holding: &Holding<'_>) -> impl Iterator<Item = u8> {
+    let advertisements = input.view.configuration.bgp_advertisements.iter();
     advertisements.filter_map(move |it| {
         let prefix = routes::aggregate(it, holding.address).filter(|net| net.prefix_len() < net.max_prefix_len())?;
-        covers((&it.pools, &it.service_selectors), pool, holding.services()).then_some(prefix)
+        covers((&it.pools, &it.service_selectors), pool, holding.services()).then_some(prefix.prefix_len())
     })
 }
 
 /// The free addresses of an aggregate loop too. Another cluster may announce some of them with longer prefixes, so only
 /// packets from outside are refused, and this node's pods still reach them.
-fn refuse_aggregates(table: &mut Table, input: &Input<'_>, aggregates: &BTreeSet<IpNet>) {
-    let insert = |aggregate: &IpNet| table.insert(Content::Aggregates(aggregate.prefix_len()), aggregate.addr());
-    let sets: BTreeSet<_> = aggregates.iter().map(insert).collect();
+fn refuse_aggregates(table: &mut Table, input: &Input<'_>) {
+    let mut sets = Vec::new();
+    for (set, elements) in &mut table.sets {
+        if let Content::Aggregates(length) = set.content {
+            *elements = aggregates(elements, length);
+            sets.push(*set);
+        }
+    }
     // At the forward hook, the VRF device has replaced the interface on which a packet arrived.
     let devices: BTreeSet<_> = input.links.iter().map(|it| it.vrf.as_ref().unwrap_or(&it.interface.name)).collect();
     for set in sets {
@@ -206,6 +226,13 @@ fn refuse_aggregates(table: &mut Table, input: &Input<'_>, aggregates: &BTreeSet
             table.append(Chain::Forward, Rule::new(matches, Action::Refuse));
         }
     }
+}
+
+/// The first address of each prefix of this length that has one of the addresses.
+fn aggregates(addresses: &AddressSet, length: u8) -> AddressSet {
+    let prefix = |(address, ()): (&IpAddr, &())| IpNet::new(*address, length).ok();
+    let next = |last: &IpNet| addresses.iter_from(&last.broadcast()).find(|it| !last.contains(it.0)).and_then(prefix);
+    std::iter::successors(addresses.iter().next().and_then(prefix), next).map(|it| it.network()).collect()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! proxy, and takes a client's path from the node's interface on. An RST follows a SYN-ACK, so the application sees no
 //! connection.
 //!
-//! [`plan`] picks this speaker's targets, and the [`Prober`] paces the probes. From the answers, `evidence` draws
+//! The [`Planner`] picks this speaker's targets, and the [`Prober`] paces the probes. From the answers, `evidence` draws
 //! conclusions about one port, and `blame` about a whole node. The results go to the operator.
 
 mod blame;
@@ -13,10 +13,11 @@ mod evidence;
 mod packet;
 mod plan;
 mod prober;
+mod sample;
 mod target;
 
 pub use packet::{Kind, SEQUENCE_TAG, Segment};
-pub use plan::{Input, Plan, plan};
+pub use plan::{Input, Plan, Planner};
 pub use prober::{Finding, Output, Prober, Report};
 pub use target::{Outcome, Path};
 

@@ -3,15 +3,17 @@
 //!
 //! The seed determines the whole run. Time advances only in [`Segment::run_for`].
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
+use std::thread::LocalKey;
 use std::time::{Duration, Instant};
 
 use crate::hash;
 use crate::layer2::{Output, Responder};
 use crate::mac::Mac;
-use crate::view::{Availability, Liveness, Member, MemberRecord, Sessions};
+use crate::view::{Availability, Liveness, Member, MemberRecord, NodeName, Service, Services, Sessions};
 
 mod frames;
 
@@ -26,6 +28,40 @@ pub use frames::{
 #[expect(clippy::disallowed_methods, reason = "there is no other way to an Instant; only differences to it are used")]
 pub fn epoch() -> Instant {
     Instant::now()
+}
+
+thread_local! {
+    /// How often this thread has looked up the Services of an address, as each evaluation of an address does.
+    pub static EVALUATED_ADDRESSES: Cell<u64> = const { Cell::new(0) };
+    /// How many entries of tables this thread has iterated over or compared.
+    pub static SCANNED_ENTRIES: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Adds one to a counter.
+pub fn count(counter: &'static LocalKey<Cell<u64>>) {
+    counter.set(counter.get() + 1);
+}
+
+/// Random choices from a seed. Unlike a library's generator, this one gives the same numbers in every version.
+#[derive(Debug)]
+pub struct Dice(pub u64);
+
+impl Dice {
+    /// One of these.
+    pub fn pick<T: Clone>(&mut self, among: &[T]) -> T {
+        self.0 += 1;
+        among[usize::try_from(hash::mix(self.0) >> 40).unwrap_or(0) % among.len()].clone()
+    }
+
+    /// True in one of four cases.
+    pub fn rarely(&mut self) -> bool {
+        self.pick(&[true, false, false, false])
+    }
+
+    /// Any subset of these nodes.
+    pub fn some(&mut self, nodes: &[&str]) -> Vec<NodeName> {
+        nodes.iter().copied().filter(|_| self.pick(&[true, false])).map(NodeName::from).collect()
+    }
 }
 
 impl Member {
@@ -293,6 +329,15 @@ impl Attached {
 
 fn destination(frame: &[u8]) -> Mac {
     frame.first_chunk().map_or(Mac::BROADCAST, |bytes| Mac(*bytes))
+}
+
+impl Services {
+    /// Changes every Service.
+    pub fn edit(&mut self, edit: impl Fn(&mut Service)) {
+        let mut all = Vec::from_iter(self.iter().cloned());
+        all.iter_mut().for_each(edit);
+        *self = all.into_iter().collect();
+    }
 }
 
 impl Sessions {

@@ -17,6 +17,7 @@ mod member;
 mod names;
 mod node_address;
 mod probing;
+mod services;
 mod speakers;
 
 pub(crate) use availability::HoldDownScope;
@@ -33,6 +34,7 @@ pub use resolved::{
     AddressRange, AddressRangeError, BgpAdvertisement, ConfiguredPeer, InterfaceSelector, Labels, Operator,
     PatternError, Pool, PoolName, Requirement, Selector, any_matches,
 };
+pub use services::Services;
 pub use speakers::{Established, Failures, SAME_OUTAGE, Sessions, SpeakerEndpoint, Speakers};
 
 use crate::mac::Mac;
@@ -47,8 +49,8 @@ pub struct View {
     pub node: NodeName,
     /// The active configuration.
     pub configuration: Arc<Configuration>,
-    /// The Services that hold addresses, in any order. If two have the same name, the first counts.
-    pub services: Vec<Arc<Service>>,
+    /// The Services that hold addresses.
+    pub services: Services,
     /// The Nodes of the cluster, as the API server last showed them.
     pub nodes: BTreeMap<NodeName, Node>,
     /// The speakers of the cluster, including this one.
@@ -59,7 +61,7 @@ pub struct View {
     pub sessions: BTreeMap<NodeName, Sessions>,
     /// Why this node may not forward, by its own checks.
     pub own_fault: Option<Cause>,
-    /// The current owner of each address. Empty unless [`Settings::addresses_stay`] is set.
+    /// The current owner of each address that is to be elected. Empty unless [`Settings::addresses_stay`] is set.
     pub answering: BTreeMap<IpAddr, NodeName>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
     pub arriving: BTreeMap<ServiceName, Vec<NodeName>>,
@@ -171,7 +173,7 @@ pub struct FastFailover {
 }
 
 /// A Service that holds addresses. Two Services that hold one address share it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
     /// Namespace and name.
     pub name: ServiceName,

@@ -12,13 +12,14 @@ use crds::stack::Rollout;
 use pauses::Throttle;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
-use speaker_core::bgp::routes::{Drain, Input, Phase, Routes, StaleSessions, routes};
+use speaker_core::bgp::routes::{Drain, Input, Phase, Routes, Selection, StaleSessions};
 use speaker_core::bgp::{Peer, Stage};
 use speaker_core::fitness::Cause;
+use speaker_core::incremental::Memo;
 use speaker_core::membership::member_table::before_joining;
 use speaker_core::nodes::Members;
 use speaker_core::nodes::catch_up::{self, CatchUp};
-use speaker_core::view::{MedState, NodeName, View};
+use speaker_core::view::{MedState, NodeName, Services, View};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
@@ -74,6 +75,8 @@ pub(crate) struct Advertiser {
     drain: Drain,
     catch_up: CatchUp,
     stale: StaleSessions,
+    selection: Selection,
+    report: Memo<report::Facts, Arc<Report>>,
 }
 
 impl Advertiser {
@@ -87,6 +90,8 @@ impl Advertiser {
             drain: Drain::default(),
             catch_up: CatchUp::default(),
             stale: StaleSessions::default(),
+            selection: Selection::default(),
+            report: Memo::default(),
         }
     }
 
@@ -143,21 +148,32 @@ impl Advertiser {
             ..observe::view(snapshot, &self.node, &self.inputs.links.borrow_and_update())
         };
         if accepted.facts.bgp_advertisements.is_empty() {
-            view.services.clear();
+            view.services = Services::default();
         }
         self.stale.handle_view(&view, now.into_std());
         let (stale, is_api_server_failing) = (&self.stale, members.is_own_api_server_failing);
-        let Routes { peers, addresses } =
-            routes(&Input { view: &view, stale, is_api_server_failing, phase, med_counter: med.counter() });
+        let Routes { peers, addresses } = self.selection.routes(&Input {
+            view: &view,
+            stale,
+            is_api_server_failing,
+            phase,
+            med_counter: med.counter(),
+        });
         let previous = self.outputs.desired.borrow().clone();
         let Some(mut admitted) = self.passwords.admit(peers, previous.as_deref(), &sessions) else { return };
         self.stage(&mut admitted, accepted, &snapshot.turns);
         // The driver lags behind a new configuration, and reports nothing while it takes over from an older pod.
         let wanted = admitted.peers.iter().map(|peer| (&peer.config.name, self.configuration));
         if sessions.iter().map(|session| (&session.status.peer, session.configuration)).eq(wanted) {
-            let report = Report::new(self.configuration, addresses, &view.node_addresses, sessions, admitted.problems);
-            let report = report.check_subnets(&accepted.facts, &view.services, &self.inputs.links.borrow());
-            publish(&self.outputs.reports, Arc::new(report));
+            let facts = report::Facts {
+                configuration: self.configuration,
+                addresses,
+                subnets: warnings::subnets(&accepted.facts, &self.inputs.links.borrow()),
+                node_addresses: view.node_addresses,
+                sessions,
+                problems: admitted.problems,
+            };
+            publish(&self.outputs.reports, self.report.get(facts, |facts| Arc::new(Report::new(facts.clone()))));
         }
         publish(&self.outputs.desired, admitted.peers.into());
         self.outputs.ready.set();
@@ -188,9 +204,7 @@ impl Advertiser {
 
 /// Wakes the receivers only if the value has changed.
 fn publish<T: PartialEq>(sender: &watch::Sender<Option<T>>, value: T) {
-    if sender.borrow().as_ref() != Some(&value) {
-        sender.send_replace(Some(value));
-    }
+    sender.send_if_modified(|last| last.replace(value) != *last);
 }
 
 #[cfg(test)]

@@ -16,10 +16,10 @@ pub(super) type Reports = watch::Sender<BTreeMap<String, Report>>;
 /// A session's status, with the configuration that it was computed from.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct SessionReport {
-    pub(super) status: SessionStatus,
-    pub(super) configuration: u64,
+    pub(crate) status: SessionStatus,
+    pub(crate) configuration: u64,
     /// The session keeps its old settings until this node's turn.
-    pub(super) awaits_turn: bool,
+    pub(crate) awaits_turn: bool,
 }
 
 #[derive(Debug, Clone)]

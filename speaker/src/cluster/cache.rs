@@ -20,7 +20,7 @@ use pauses::Throttle;
 use serde::{Deserialize, Serialize};
 use speaker_core::view::Established;
 use speaker_core::view::{
-    EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, TrafficPolicy,
+    EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, Services, TrafficPolicy,
 };
 use tokio::sync::watch;
 use tokio::task;
@@ -28,7 +28,7 @@ use tokio::time::{self, Instant};
 
 use crate::cluster::observe;
 use crate::cluster::snapshot::{
-    Accepted, DrainSignals, HeldService, Identity, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint,
+    Accepted, DrainSignals, Identity, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint,
 };
 
 /// The minimum time between two writes.
@@ -66,7 +66,7 @@ struct Saved<S> {
     endpoints: Vec<SavedEndpoint>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct SavedService {
     namespace: String,
@@ -155,7 +155,8 @@ pub(crate) async fn run(directory: PathBuf, node: NodeName, mut snapshots: watch
         if changed.is_err() {
             refresh_at = Instant::now() + REFRESH;
         }
-        if let Some(snapshot) = snapshot.filter(is_due) {
+        let Some(snapshot) = snapshot else { continue };
+        if is_due(&snapshot) {
             let started = Instant::now();
             let content = Content::of(&snapshot);
             let (directory, node) = (directory.clone(), node.clone());
@@ -176,15 +177,18 @@ pub(crate) async fn run(directory: PathBuf, node: NodeName, mut snapshots: watch
                 refresh_at = Instant::now() + REFRESH;
             }
             time::sleep(pause).await;
+        } else if changed.is_ok() {
+            // The next comparison then covers only the next change.
+            written = Some(Content::of(&snapshot));
         }
     }
 }
 
-/// Identifies a snapshot's content by pointer. While the API server is unreachable, each failure produces a snapshot
+/// Identifies a snapshot's content. While the API server is unreachable, each failure produces a snapshot
 /// with the same content. Saving it would make stale data look fresh.
 struct Content {
     configuration: Weak<Accepted>,
-    services: Weak<[HeldService]>,
+    services: Services,
     nodes: Weak<BTreeMap<NodeName, Arc<NodeFacts>>>,
     speakers: Weak<BTreeMap<NodeName, Arc<PublishedSpeaker>>>,
     endpoints: Weak<[SpeakerEndpoint]>,
@@ -194,7 +198,7 @@ impl Content {
     fn of(snapshot: &Snapshot) -> Self {
         Self {
             configuration: snapshot.configuration.as_ref().map(Arc::downgrade).unwrap_or_default(),
-            services: Arc::downgrade(&snapshot.services),
+            services: snapshot.services.clone(),
             nodes: Arc::downgrade(&snapshot.nodes),
             speakers: Arc::downgrade(&snapshot.speakers),
             endpoints: Arc::downgrade(&snapshot.endpoints),
@@ -204,11 +208,25 @@ impl Content {
     fn is_of(&self, snapshot: &Snapshot) -> bool {
         let other = Self::of(snapshot);
         self.configuration.ptr_eq(&other.configuration)
-            && self.services.ptr_eq(&other.services)
+            && other
+                .services
+                .changed_since(&self.services)
+                .all(|[old, new]| old.map(announced_part) == new.map(announced_part))
             && self.nodes.ptr_eq(&other.nodes)
             && self.speakers.ptr_eq(&other.speakers)
             && self.endpoints.ptr_eq(&other.endpoints)
     }
+}
+
+/// The part of a Service that a restored speaker's announcements depend on. Any node forwards to the pods of a `Cluster`
+/// Service, so their nodes are left out. Otherwise each moved pod would cause a write of the whole file.
+fn announced_part(service: &Service) -> (SavedService, &Labels) {
+    let mut saved = saved_service(service, "", &[]);
+    if !saved.local {
+        saved.elsewhere |= !saved.nodes.is_empty();
+        (saved.nodes, saved.ready_here) = (Vec::new(), None);
+    }
+    (saved, &service.labels)
 }
 
 pub(crate) fn write(directory: &Path, node: &NodeName, snapshot: &Snapshot) -> Result<(), StateError> {
@@ -240,40 +258,42 @@ pub(crate) fn read(directory: &Path, node: &NodeName, now: SystemTime) -> Option
 }
 
 /// Serializes Services one by one. A copy of 10,000 Services would be the largest allocation in the process.
-struct Services<'a> {
-    services: &'a [HeldService],
+struct SavedServices<'a> {
+    services: &'a Services,
+    /// The served class. Each release reads a Service of that class as one of ours.
+    class: &'a str,
     label_keys: &'a [String],
 }
 
-impl Serialize for Services<'_> {
+impl Serialize for SavedServices<'_> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.services.iter().map(|held| saved_service(held, self.label_keys)))
+        serializer.collect_seq(self.services.iter().map(|it| saved_service(it, self.class, self.label_keys)))
     }
 }
 
-fn saved<'a>(node: &NodeName, snapshot: &'a Snapshot) -> Saved<Services<'a>> {
+fn saved<'a>(node: &NodeName, snapshot: &'a Snapshot) -> Saved<SavedServices<'a>> {
     let label_keys = snapshot.configuration.as_ref().map_or(&[][..], |accepted| &accepted.label_keys);
+    let class = observe::served_class(snapshot.configuration.as_deref());
     Saved {
         form: FORMAT,
         node: node.to_string(),
         written_at: seconds(SystemTime::now()),
         configuration: snapshot.configuration.as_ref().map(|accepted| accepted.document.to_string()),
-        services: Services { services: &snapshot.services, label_keys },
+        services: SavedServices { services: &snapshot.services, class, label_keys },
         nodes: snapshot.nodes.iter().map(|(name, facts)| (name.to_string(), saved_node(facts))).collect(),
         speakers: snapshot.speakers.iter().map(|(name, speaker)| (name.to_string(), saved_speaker(speaker))).collect(),
         endpoints: snapshot.endpoints.iter().map(saved_endpoint).collect(),
     }
 }
 
-fn saved_service(held: &HeldService, label_keys: &[String]) -> SavedService {
-    let service = &held.service;
+fn saved_service(service: &Service, class: &str, label_keys: &[String]) -> SavedService {
     let labels = label_keys.iter().filter_map(|key| Some((key.clone(), service.labels.get(key)?.to_owned())));
     // Both families are merged. They rarely differ, and a restored speaker probes before it takes any address.
     let endpoints: Endpoints = iter::once(&service.endpoints).chain(service.endpoints_v6.as_ref()).collect();
     SavedService {
         namespace: service.name.namespace().to_owned(),
         name: service.name.name().to_owned(),
-        class: held.class.as_deref().map(str::to_owned),
+        class: (!class.is_empty()).then(|| class.to_owned()),
         labels: labels.collect(),
         addresses: service.addresses.to_vec(),
         local: service.traffic_policy == TrafficPolicy::Local,
@@ -320,7 +340,9 @@ fn saved_endpoint(endpoint: &SpeakerEndpoint) -> SavedEndpoint {
 
 fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
     let configuration = saved.configuration.and_then(|document| observe::configuration(&document).ok());
-    let services = saved.services.into_iter().map(restored_service);
+    let class = observe::served_class(configuration.as_ref());
+    let ours = saved.services.into_iter().filter(|it| observe::is_ours(it.class.as_deref(), class));
+    let services = ours.map(restored_service).collect();
     let nodes = saved.nodes.into_iter().map(|(name, node)| (NodeName::from(name), Arc::new(restored_node(node))));
     let speakers = saved.speakers.into_iter().map(|(name, speaker)| {
         let record = speaker.member.as_ref().map(|member| Arc::new(observe::record(member, speaker.configuration)));
@@ -347,7 +369,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
         configuration_error: None,
         turns: Arc::default(),
         taken_out: Arc::default(),
-        services: services.collect(),
+        services,
         nodes: Arc::new(nodes.collect()),
         speakers: Arc::new(speakers.collect()),
         endpoints: endpoints.collect(),
@@ -357,12 +379,12 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
     }
 }
 
-fn restored_service(saved: SavedService) -> HeldService {
+fn restored_service(saved: SavedService) -> Service {
     let usable = EndpointConditions::default();
     let unready = EndpointConditions { ready: Some(false), serving: None };
     let nodes = saved.nodes.into_iter().map(|node| (Some(NodeName::from(node)), usable));
     let extra = [saved.elsewhere.then_some((None, usable)), saved.unready.then_some((None, unready))];
-    let service = Service {
+    Service {
         name: ServiceName::new(&saved.namespace, &saved.name),
         labels: saved.labels.into_iter().collect(),
         addresses: saved.addresses.into(),
@@ -379,8 +401,7 @@ fn restored_service(saved: SavedService) -> HeldService {
         health_check_port: None,
         // Without the API server, no result could be reported.
         probing: Probing::default(),
-    };
-    HeldService { service: Arc::new(service), class: saved.class.map(Into::into) }
+    }
 }
 
 fn restored_node(saved: SavedNode) -> NodeFacts {

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crds::names::LOAD_BALANCER_CLASS;
-use speaker_core::view::{NodeName, Service, Sessions, Speakers, View};
+use speaker_core::view::{NodeName, Sessions, Speakers, View};
 
-use crate::cluster::snapshot::{HeldService, Snapshot};
+use crate::cluster::snapshot::{Accepted, Snapshot};
 use crate::host::links::Link;
 
 mod configuration;
@@ -29,7 +29,7 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
     View {
         node: node.clone(),
         configuration: snapshot.configuration.as_ref().map(|accepted| Arc::clone(&accepted.facts)).unwrap_or_default(),
-        services: services(snapshot),
+        services: snapshot.services.clone(),
         nodes: snapshot.nodes.iter().map(|(name, facts)| (name.clone(), facts.node.clone())).collect(),
         taken_out: Arc::clone(&snapshot.taken_out),
         sessions: sessions(snapshot),
@@ -58,12 +58,6 @@ pub(crate) fn speakers(snapshot: &Snapshot) -> Speakers {
     }
 }
 
-/// The Services of our load-balancer class.
-pub(crate) fn services(snapshot: &Snapshot) -> Vec<Arc<Service>> {
-    let class = snapshot.configuration.as_ref().map_or("", |accepted| accepted.load_balancer_class.as_str());
-    snapshot.services.iter().filter(|held| is_ours(held, class)).map(|held| Arc::clone(&held.service)).collect()
-}
-
 /// Whether the Node is drained: by its annotation or label, or by a signal that `speakers.drainOn` names.
 pub(crate) fn is_drained(snapshot: &Snapshot, node: &NodeName) -> bool {
     let drain_on = snapshot.configuration.as_ref().map(|accepted| accepted.drain_on.clone()).unwrap_or_default();
@@ -83,11 +77,17 @@ pub(crate) fn servers_among(snapshot: &Snapshot, mut nodes: Vec<NodeName>) -> Ve
     nodes
 }
 
-fn is_ours(held: &HeldService, class: &str) -> bool {
-    match held.class.as_deref() {
-        None => class.is_empty(),
+/// The class that is served in addition to lbstack's own.
+pub(crate) fn served_class(configuration: Option<&Accepted>) -> &str {
+    configuration.map_or("", |accepted| &accepted.load_balancer_class)
+}
+
+/// Whether lbstack announces a Service of this class.
+pub(crate) fn is_ours(class: Option<&str>, served: &str) -> bool {
+    match class {
+        None => served.is_empty(),
         Some(LOAD_BALANCER_CLASS) => true,
-        Some(named) => named == class,
+        Some(named) => named == served,
     }
 }
 

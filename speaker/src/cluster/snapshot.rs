@@ -10,7 +10,7 @@ use crds::configuration::Turns;
 use crds::speaker::NodeAddress;
 use crds::stack::{DrainOn, Rollout};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use speaker_core::view::{self, Established, MemberRecord, NodeName, Service};
+use speaker_core::view::{self, Established, MemberRecord, NodeName, Services};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -32,8 +32,8 @@ pub(crate) struct Snapshot {
     pub(crate) turns: Arc<Turns>,
     /// The nodes that `fastFailover.paths` has taken out.
     pub(crate) taken_out: Arc<BTreeSet<NodeName>>,
-    /// Services of type LoadBalancer that hold addresses, by name.
-    pub(crate) services: Arc<[HeldService]>,
+    /// The Services of our load-balancer class that hold addresses.
+    pub(crate) services: Services,
     pub(crate) nodes: Arc<BTreeMap<NodeName, Arc<NodeFacts>>>,
     /// The `Speaker` object of each node, without its version.
     pub(crate) speakers: Arc<BTreeMap<NodeName, Arc<PublishedSpeaker>>>,
@@ -67,14 +67,6 @@ pub(crate) struct Accepted {
     pub(crate) api_server_addresses: Vec<IpAddr>,
     /// The label keys that Service selectors use, sorted.
     pub(crate) label_keys: Box<[String]>,
-}
-
-/// A Service that holds addresses.
-#[derive(Debug, Clone)]
-pub(crate) struct HeldService {
-    pub(crate) service: Arc<Service>,
-    /// `spec.loadBalancerClass`.
-    pub(crate) class: Option<Arc<str>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

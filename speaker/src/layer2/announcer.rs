@@ -8,11 +8,13 @@ use std::sync::Arc;
 
 use runtime::deadline::sleep_until;
 use runtime::health::{Part, Readiness, Watchdog};
+use speaker_core::incremental::{AddressSet, Memo};
 use speaker_core::layer2::Output as Event;
 use speaker_core::layer2::announcer::{self as policy, Observation, Output, Report};
+use speaker_core::layer2::election::Announcements;
 use speaker_core::membership::{MembershipInput, MembershipState};
 use speaker_core::nodes::Members;
-use speaker_core::view::{Configuration, InterfaceName, NodeName};
+use speaker_core::view::{InterfaceName, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{self, Instant};
 
@@ -28,11 +30,12 @@ use crate::layer2::driver::{Driver, Plan, Takeover};
 
 mod decision;
 mod log;
-mod takeovers;
+mod metrics;
 
-pub(crate) use decision::Decision;
+pub(crate) use decision::{Decision, Pass, Passes};
 use log::EventLog;
-pub(crate) use takeovers::Takeovers;
+pub(crate) use metrics::AnnouncerMetrics;
+use metrics::Trigger;
 
 /// The channels that the announcer reads.
 #[derive(Debug)]
@@ -53,6 +56,7 @@ pub(crate) struct Inputs {
 #[derive(Debug)]
 pub(crate) struct Outputs {
     pub(crate) decisions: watch::Sender<Arc<Decision>>,
+    pub(crate) passes: watch::Sender<Option<Arc<Pass>>>,
     /// True once the graceful leave is complete.
     pub(crate) gone: watch::Sender<bool>,
     pub(crate) watches: Part,
@@ -60,10 +64,10 @@ pub(crate) struct Outputs {
     pub(crate) watchdog: Watchdog,
     /// The time of this task's last tick. Membership pauses its heartbeats when the ticks stop.
     pub(crate) beats: watch::Sender<Instant>,
-    pub(crate) takeovers: Takeovers,
+    pub(crate) metrics: AnnouncerMetrics,
     pub(crate) membership_config: watch::Sender<Option<Arc<MembershipInput>>>,
     /// The addresses that this node owns, for its next speaker.
-    pub(crate) answered: watch::Sender<Arc<[IpAddr]>>,
+    pub(crate) answered: watch::Sender<AddressSet>,
     /// The members of the latest decision. BGP needs only these, and they change less often.
     pub(crate) members: watch::Sender<Option<Arc<Members>>>,
 }
@@ -90,12 +94,12 @@ pub(crate) struct Announcer {
     plan: Arc<Plan>,
     /// The source of the observation whose outputs are being published.
     source: Option<Source>,
+    findings: Memo<(Arc<Host>, Vec<Link>, Announcements), Vec<preflight::Finding>>,
 }
 
 /// The inputs behind one observation.
 struct Source {
     assessment: Arc<Assessment>,
-    configuration: Arc<Configuration>,
     links: Links,
     membership: MembershipState,
     /// When the change arrived that led to the observation.
@@ -106,7 +110,17 @@ struct Source {
 impl Announcer {
     pub(crate) fn new(node: NodeName, driver: Driver, inputs: Inputs, outputs: Outputs) -> Self {
         let (policy, log) = (policy::Announcer::new(node.clone(), now()), EventLog::new());
-        Self { node, policy, driver, inputs, outputs, log, plan: Arc::default(), source: None }
+        Self {
+            node,
+            policy,
+            driver,
+            inputs,
+            outputs,
+            log,
+            plan: Arc::default(),
+            source: None,
+            findings: Memo::default(),
+        }
     }
 
     /// Runs for as long as the process does, unless one of the threads ends.
@@ -129,14 +143,16 @@ impl Announcer {
                     self.policy.handle_event(&interface, &event, now());
                     self.log.event(&interface, &event, Instant::now());
                 }
-                () = changed_after(&mut inputs.assessments, self.policy.throttled_until().into()) => self.observe(),
-                _ = inputs.links.changed() => self.observe(),
-                Ok(()) = inputs.api_server.changed() => self.observe(),
-                _ = inputs.host.changed() => self.observe(),
-                _ = inputs.leaving.changed() => self.observe(),
+                () = changed_after(&mut inputs.assessments, self.policy.throttled_until().into()) => {
+                    self.observe(Trigger::Cluster);
+                }
+                _ = inputs.links.changed() => self.observe(Trigger::Links),
+                Ok(()) = inputs.api_server.changed() => self.observe(Trigger::Host),
+                _ = inputs.host.changed() => self.observe(Trigger::Host),
+                _ = inputs.leaving.changed() => self.observe(Trigger::Host),
                 changed = inputs.membership.changed() => {
                     changed.map_err(|_closed| ThreadEnded::Membership)?;
-                    self.observe();
+                    self.observe(Trigger::Membership);
                 }
             }
             self.drain();
@@ -144,7 +160,8 @@ impl Announcer {
     }
 
     /// Gives the policy the latest value of every input.
-    fn observe(&mut self) {
+    fn observe(&mut self, trigger: Trigger) {
+        self.outputs.metrics.passes(trigger).inc();
         let started_at = Instant::now();
         let inputs = &mut self.inputs;
         if *inputs.leaving.borrow_and_update()
@@ -163,7 +180,6 @@ impl Announcer {
         let api_server_not_ready = inputs.api_server.borrow_and_update().is_not_ready();
         let mut view = observe::view(snapshot, &self.node, &links);
         (view.arriving, view.departing) = (health.arriving.clone(), health.departing.clone());
-        let configuration = Arc::clone(&view.configuration);
         let observation = Observation {
             view,
             speakers: &observe::speakers(snapshot),
@@ -176,13 +192,13 @@ impl Announcer {
         self.policy.handle_observation(observation, started_at.into_std());
         // Only assessments wait for the throttle. Any other change, such as a death, is observed as it arrives.
         let changed_at = if is_new { *seen } else { started_at };
-        self.source = Some(Source { assessment, configuration, links, membership, changed_at, started_at });
+        self.source = Some(Source { assessment, links, membership, changed_at, started_at });
     }
 
     fn drain(&mut self) {
         while let Some(output) = self.policy.poll_output() {
             match output {
-                Output::ObservationNeeded => self.observe(),
+                Output::ObservationNeeded => self.observe(Trigger::Timer),
                 Output::ApiServer(change) => log::api_server(change),
                 Output::Membership(input) => _ = self.outputs.membership_config.send_replace(Some(input)),
                 Output::Owned(addresses) => _ = self.outputs.answered.send_replace(addresses),
@@ -203,34 +219,36 @@ impl Announcer {
     }
 
     fn publish(&mut self, report: Report) {
-        let Some(Source { assessment, configuration, links, membership, started_at, .. }) = self.source.take() else {
+        let Some(Source { assessment, links, membership, started_at, .. }) = self.source.take() else {
             return;
         };
         let Assessment { snapshot, health, .. } = &*assessment;
         let planned: Vec<_> =
-            links.iter().filter(|link| self.plan.interfaces.contains_key(link.name.as_str())).collect();
+            links.iter().filter(|link| self.plan.interfaces.contains_key(link.name.as_str())).cloned().collect();
         let host = self.inputs.host.borrow_and_update().clone();
         let is_control_plane = observe::is_control_plane(snapshot, &self.node);
-        self.outputs.takeovers.add(&report.takeovers);
+        self.outputs.metrics.add_takeovers(&report.takeovers);
         let members = Arc::new(report.members);
         if self.outputs.members.borrow().as_ref() != Some(&members) {
-            self.outputs.members.send_replace(Some(Arc::clone(&members)));
+            self.outputs.members.send_replace(Some(members));
         }
-        self.outputs.decisions.send_replace(Arc::new(Decision {
+        let check = |(host, links, elected): &(Arc<Host>, Vec<Link>, _)| {
+            preflight::findings(host, &Vec::from_iter(links), elected)
+        };
+        let decision = Decision {
             node: self.node.clone(),
             informed: true,
             unfit: health.verdict.cause,
-            announcements: report.announcements,
+            announcements: report.announcements.clone(),
             explanations: report.explanations,
             node_addresses: observe::own_addresses(&links),
             foreign_hosts: report.foreign_hosts,
-            record: observe::own_record(&links, &configuration.settings.interface_filter, &report.record),
+            record: observe::own_record(&links, &report.view.configuration.settings.interface_filter, &report.record),
             configuration: snapshot.configuration.as_ref().map(|accepted| accepted.facts.number),
             configuration_error: snapshot.configuration_error.clone(),
-            members,
             lost_interface_for: report.lost_interface_for,
             suspect_settings: host.as_ref().map(|host| host.suspects_of(&report.record.interfaces)),
-            findings: host.map(|host| preflight::findings(&host, &planned, &report.elected)),
+            findings: host.map(|host| self.findings.get((host, planned, report.elected), check)),
             api_server_warnings: self.inputs.api_server.borrow().warnings(is_control_plane),
             unreachable: report.unreachable,
             dead_nodes: membership.dead_nodes(),
@@ -240,7 +258,12 @@ impl Announcer {
             without_carrier: report.without_carrier,
             gossip_disabled: membership.disabled_reason().cloned(),
             rank: Rank::new(&self.node, &snapshot.endpoints, &membership.dead_nodes()),
-        }));
+        };
+        // An equal decision replaces the old one too, because that may be the last holder of a table's old version.
+        self.outputs.decisions.send_if_modified(|last| std::mem::replace(last, Arc::new(decision)) != *last);
+        let pass =
+            Pass { snapshot: Arc::clone(snapshot), links, view: report.view, announcements: report.announcements };
+        self.outputs.passes.send_replace(Some(Arc::new(pass)));
         // In a rollout, readiness ends the previous speaker. That one still has the last good configuration, so this
         // one must not become ready without any.
         if snapshot.configuration.is_some() && !report.is_silent_everywhere {
@@ -267,4 +290,4 @@ async fn changed_after<T>(values: &mut watch::Receiver<T>, earliest: Instant) {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

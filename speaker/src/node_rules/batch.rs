@@ -125,12 +125,14 @@ impl<'a> Batch<'a> {
             self.add(DELSET, |message| message.text(NFTA_SET_NAME, &set.to_string()));
         }
         for ((set, elements), id) in wanted.sets.iter().zip(1..) {
-            let before = present.sets.get(set).map(Vec::as_slice);
+            let before = present.sets.get(set).cloned();
             if before.is_none() {
                 self.add_set(*set, id);
             }
-            self.change_elements(DELSETELEM, *set, &missing(before.unwrap_or_default(), elements));
-            self.change_elements(NEWSETELEM, *set, &missing(elements, before.unwrap_or_default()));
+            let (added, removed): (Vec<_>, Vec<_>) =
+                before.unwrap_or_default().changed(elements).partition(|address| elements.contains(address));
+            self.change_elements(DELSETELEM, *set, &removed);
+            self.change_elements(NEWSETELEM, *set, &added);
         }
         wanted
             .chains
@@ -206,9 +208,4 @@ impl<'a> Batch<'a> {
         self.writer
             .message(header, (self.family as u8, 0), |message| _ = attributes(message.text(NFTA_TABLE_NAME, table)));
     }
-}
-
-/// The addresses that the ascending list `from` lacks.
-fn missing(addresses: &[IpAddr], from: &[IpAddr]) -> Vec<IpAddr> {
-    addresses.iter().copied().filter(|address| from.binary_search(address).is_err()).collect()
 }

@@ -21,21 +21,20 @@ const INTERVAL: Duration = Duration::from_secs(2);
 pub(super) async fn count(mut inputs: Inputs, lists: watch::Receiver<Lists>, counts: watch::Sender<Option<u32>>) {
     let mut is_failing = false;
     loop {
-        let decision = Arc::clone(&inputs.decisions.borrow_and_update());
-        let links = Arc::clone(&inputs.links.borrow());
-        let is_drained = inputs.snapshots.borrow().as_ref().is_some_and(|it| observe::is_drained(it, &decision.node));
-        if !decision.informed || !is_drained || is_bypassed(&links) {
+        let pass = inputs.passes.borrow_and_update().clone();
+        let Some(pass) = pass.filter(|it| observe::is_drained(&it.snapshot, &it.view.node) && !is_bypassed(&it.links))
+        else {
             counts.send_if_modified(|count| count.take().is_some());
-            let Ok(()) = inputs.decisions.changed().await else { return };
+            let Ok(()) = inputs.passes.changed().await else { return };
             continue;
-        }
+        };
         // Clients get the interval to follow the last withdrawal, so that no connection begins after a count of 0.
         let lists = lists.borrow().clone();
         let is_routed = |report: &Arc<Report>| report.announced().any(|route| lists.contains(route.address));
-        let attracts_clients = decision.announcements.announced().any(|address| lists.contains(address))
+        let attracts_clients = pass.announcements.announced().any(|address| lists.contains(address))
             || inputs.reports.borrow().as_ref().is_none_or(is_routed);
         time::sleep(INTERVAL).await;
-        let counting = move || conntrack::count(|from, to| lists.contains(to) && !is_own(&links, from));
+        let counting = move || conntrack::count(|from, to| lists.contains(to) && !is_own(&pass.links, from));
         let Ok(counted) = task::spawn_blocking(counting).await else { return };
         if let (false, Err(error)) = (std::mem::replace(&mut is_failing, counted.is_err()), &counted) {
             tracing::warn!(%error, "cannot count the open connections; load the kernel module nf_conntrack_netlink");

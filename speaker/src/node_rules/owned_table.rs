@@ -28,6 +28,11 @@ impl OwnedTable {
         Self { family, name: name.to_owned(), present: None, has_deleted_stale: false }
     }
 
+    /// Whether [`OwnedTable::apply`] would have nothing to do.
+    pub(super) fn has(&self, wanted: &Table) -> bool {
+        self.has_deleted_stale && self.present.as_ref().map_or(wanted.chains.is_empty(), |(_, it)| it == wanted)
+    }
+
     /// Makes the kernel's table equal to `wanted`, and deletes it if that has no chains. After an error, the table is
     /// unchanged. This call blocks.
     pub(super) fn apply(&mut self, wanted: Table) -> io::Result<()> {

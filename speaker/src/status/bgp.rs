@@ -29,7 +29,7 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, rank: Ran
     }
     status.warnings.extend(report.warnings.iter().cloned());
     let mut groups = Groups::default();
-    for decision in &report.addresses {
+    for decision in report.addresses.values() {
         match decision.peers {
             Ok(_) => groups.announced(decision.address),
             // The other node reports the address. With `Local` Services, this is the case for most addresses.
@@ -75,15 +75,18 @@ mod tests {
             peers: reason.map_or(Ok(["left".to_owned()].into()), |reason| Err(Reason::Shared(reason))),
             has_other_node,
             is_leading: true,
+            has_layer2: false,
         };
         let report = Report {
             sessions: vec![session("left", SessionState::Established), session("right", SessionState::Idle)],
-            addresses: vec![
+            addresses: [
                 decision(1, None, true),
                 decision(2, None, true),
                 decision(3, Some(Withheld::NoLocalEndpoints), true),
                 decision(4, Some(Withheld::NoEndpoints), false),
-            ],
+            ]
+            .map(|it| (it.address, it))
+            .into(),
             warnings: vec![Warning::new(AnnouncementReason::BfdDown, "no packet arrived").for_peer("left")],
             ..Report::default()
         };

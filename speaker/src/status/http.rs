@@ -28,7 +28,7 @@ async fn announcements(State((decisions, reports)): State<(Decisions, Reports)>)
 
 /// The BGP addresses, in the same columns. They have no owner, and the interface column shows their peers.
 fn bgp_rows(report: &Report) -> String {
-    let rows = report.addresses.iter().map(|decision| {
+    let rows = report.addresses.values().map(|decision| {
         let (outcome, peers) = match &decision.peers {
             Ok(peers) => ("Announced", peers.join(",")),
             Err(reason) => (reasons::of_route(*reason).as_str(), "-".to_owned()),
@@ -42,7 +42,7 @@ fn bgp_rows(report: &Report) -> String {
 /// The layer-2 addresses as tab-separated lines, sorted by address.
 fn table(decision: &Decision) -> String {
     let mut text = String::from("ADDRESS\tVERDICT\tOWNER\tINTERFACES\tSERVICES\n");
-    for (address, entry) in &decision.announcements.addresses {
+    for (address, entry) in decision.announcements.addresses.iter() {
         let owner = entry.owner.as_ref().map_or("-", |owner| owner.as_str());
         let (outcome, interfaces) = match &entry.outcome {
             Outcome::Announce { interfaces, off_subnet } => {

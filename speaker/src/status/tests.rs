@@ -198,7 +198,10 @@ fn unready_services_have_their_own_capped_list() {
     };
     let unready =
         (0..=LIST_CAP).flat_map(|number| [1, 2].map(|address| entry(number, address, Cause::NoReadyEndpoints)));
-    let status = of(&Decision { unserved: unready.chain([entry(0, 1, Cause::NoEndpoints)]).collect(), ..decision() });
+    let status = of(&Decision {
+        unserved: [(addr(1), unready.chain([entry(0, 1, Cause::NoEndpoints)]).collect())].into(),
+        ..decision()
+    });
     assert_eq!(Vec::from_iter(status.unserved.iter().map(|it| it.reason.as_str())), ["NoEndpoints"]);
     assert_eq!(status.unready_services.len(), LIST_CAP);
     assert_eq!(status.unready_services[..2], ["web/s000", "web/s001"]);
@@ -207,7 +210,8 @@ fn unready_services_have_their_own_capped_list() {
 #[test]
 fn unserved_services_are_published() {
     let cause = Cause::EndpointsDown(vec!["c".into()]);
-    let unserved = vec![Unserved { service: ServiceName::new("web", "shop"), address: [192, 0, 2, 1].into(), cause }];
+    let entry = Unserved { service: ServiceName::new("web", "shop"), address: [192, 0, 2, 1].into(), cause };
+    let unserved = [(entry.address, [entry].into())].into();
     let expected =
         serde_json::json!([{"service": "web/shop", "address": "192.0.2.1", "reason": "EndpointsDown", "nodes": ["c"]}]);
     assert_eq!(serde_json::json!(of(&Decision { unserved, ..decision() }).unserved), expected);

@@ -44,7 +44,7 @@ pub(super) struct OwnAddresses(u64);
 impl OwnAddresses {
     pub(super) fn new(decision: &Decision, report: Option<&Report>) -> Self {
         let mut hasher = DefaultHasher::new();
-        for (address, entry) in &decision.announcements.addresses {
+        for (address, entry) in decision.announcements.addresses.iter() {
             let reason = entry.outcome.withheld();
             if matches!(reason, None | Some(Withheld::NodeAddress | Withheld::AnotherSpeaker)) {
                 (address, reason).hash(&mut hasher);

@@ -21,7 +21,7 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
     warnings.extend(off_subnet(decision).chain(of_carrier(decision)).chain(of_standby(decision)));
     warnings.extend_from_slice(&decision.api_server_warnings);
     let (own, note) = (&decision.announcements.own, AnnouncementReason::NodeAddress);
-    warnings.extend((!own.is_empty()).then(|| Warning::new(note, note.meaning()).for_addresses(own)));
+    warnings.extend((!own.is_empty()).then(|| Warning::new(note, note.meaning()).for_addresses(&own.to_vec())));
     warnings
 }
 
@@ -88,7 +88,7 @@ const fn of_preflight(reason: PreflightReason) -> Option<AnnouncementReason> {
 
 fn off_subnet(decision: &Decision) -> impl Iterator<Item = Warning> {
     let mut by_interfaces: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
-    for (address, entry) in &decision.announcements.addresses {
+    for (address, entry) in decision.announcements.addresses.iter() {
         if let Outcome::Announce { interfaces, off_subnet: true } = &entry.outcome {
             by_interfaces.entry(interfaces).or_default().push(*address);
         }

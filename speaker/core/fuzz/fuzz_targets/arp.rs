@@ -2,7 +2,6 @@
 #![no_main]
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
@@ -21,8 +20,8 @@ fuzz_target!(|input: &[u8]| {
     let answer = |until| (0..until).map(|it| (address(it), Take::AtOnce)).collect();
     let members = Members { ours: [OURS].into(), others: [MEMBER].into(), probers: 1, ..Members::default() };
     responder.handle_members(&members, now);
-    responder.handle_wanted(&Wanted { answer: answer(8), hand_over: Arc::default() }, now);
-    responder.handle_wanted(&Wanted { answer: answer(4), hand_over: Arc::new((4..8).map(address).collect()) }, now);
+    responder.handle_wanted(&Wanted { answer: answer(8), ..Wanted::default() }, now);
+    responder.handle_wanted(&Wanted { answer: answer(4), hand_over: (4..8).map(address).collect() }, now);
     while responder.poll_output().is_some() {}
     let mut rest = input;
     while let [length, wait, tail @ ..] = rest {

@@ -5,9 +5,7 @@
 //! bit per frame turns that off, so that their checks are fuzzed too.
 #![no_main]
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
@@ -27,10 +25,10 @@ fuzz_target!(|input: &[u8]| {
     let answer = |until| (0..until).map(|it| (address(it), Take::AtOnce)).collect();
     let members = Members { ours: [OURS].into(), others: [MEMBER].into(), probers: 1, ..Members::default() };
     responder.handle_members(&members, now);
-    responder.handle_wanted(&Wanted { answer: answer(8), hand_over: Arc::default() }, now);
-    let mut answer: BTreeMap<IpAddr, Take> = answer(4);
-    answer.extend((8..10).map(|it| (address(it), Take::IfSilent)));
-    responder.handle_wanted(&Wanted { answer, hand_over: Arc::new((4..8).map(address).collect()) }, now);
+    responder.handle_wanted(&Wanted { answer: answer(8), ..Wanted::default() }, now);
+    let mut answer = answer(4);
+    (8..10).for_each(|it| answer.insert(address(it), Take::IfSilent));
+    responder.handle_wanted(&Wanted { answer, hand_over: (4..8).map(address).collect() }, now);
     while responder.poll_output().is_some() {}
     let mut rest = input;
     while let [length, wait, tail @ ..] = rest {

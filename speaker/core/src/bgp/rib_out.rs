@@ -9,13 +9,13 @@ use ipnet::IpNet;
 use netgauze_bgp_pkt::BgpMessage;
 
 use super::Family;
-use super::table::{Attributes, RouteTable};
+use super::table::{Attributes, FamilyTable, RouteTable};
 use super::update::Encoder;
 
 #[derive(Debug)]
 pub(super) struct RibOut {
     encoder: Encoder,
-    table: RouteTable,
+    table: FamilyTable,
     /// Prefixes of the table that could not be encoded.
     oversized: BTreeSet<IpNet>,
     /// The next synchronization sends every route, changed or not.
@@ -27,7 +27,7 @@ impl RibOut {
     pub(super) fn new(encoder: Encoder, sent: &[IpNet]) -> Self {
         let unknown = Arc::new(Attributes::default());
         let own = sent.iter().filter(|prefix| Family::of(prefix.addr()) == encoder.family);
-        let table = own.map(|prefix| (*prefix, Arc::clone(&unknown))).collect();
+        let table = own.map(|prefix| (prefix.trunc(), Arc::clone(&unknown))).collect();
         Self { encoder, table, oversized: BTreeSet::new(), resend: true }
     }
 
@@ -37,12 +37,11 @@ impl RibOut {
 
     /// The prefixes that the router has.
     pub(super) fn sent(&self) -> impl Iterator<Item = IpNet> {
-        let all = self.table.of_family(self.encoder.family).iter().map(|(prefix, _)| *prefix);
-        all.filter(|prefix| !self.oversized.contains(prefix))
+        self.table.keys().copied().filter(|prefix| !self.oversized.contains(prefix))
     }
 
     pub(super) fn sent_count(&self) -> usize {
-        self.table.of_family(self.encoder.family).len() - self.oversized.len()
+        self.table.len() - self.oversized.len()
     }
 
     pub(super) fn oversized_count(&self) -> usize {
@@ -52,9 +51,7 @@ impl RibOut {
     /// Emits the UPDATEs that bring the router to `wanted`. Announcements go first, so that a prefix that replaces
     /// another leaves no gap.
     pub(super) fn synchronize(&mut self, wanted: &RouteTable, mut emit: impl FnMut(BgpMessage)) {
-        if !self.resend && self.table.is_same(wanted) {
-            return;
-        }
+        let wanted = wanted.of_family(self.encoder.family);
         let (announced, mut withdrawn) = self.difference(wanted);
         self.oversized.retain(|prefix| wanted.get(prefix).is_some());
         for (attributes, prefixes) in announced {
@@ -71,21 +68,15 @@ impl RibOut {
         self.resend = false;
     }
 
-    /// New and changed prefixes by their attributes, and the prefixes that are gone. Both tables are sorted.
-    fn difference<'a>(&self, wanted: &'a RouteTable) -> (BTreeMap<&'a Attributes, Vec<IpNet>>, Vec<IpNet>) {
+    /// New and changed prefixes by their attributes, and the prefixes that are gone.
+    fn difference<'a>(&self, wanted: &'a FamilyTable) -> (BTreeMap<&'a Attributes, Vec<IpNet>>, Vec<IpNet>) {
         let mut announced: BTreeMap<&Attributes, Vec<IpNet>> = BTreeMap::new();
-        let mut withdrawn = Vec::new();
-        let mut sent = self.table.of_family(self.encoder.family).iter().peekable();
-        for (prefix, attributes) in wanted.of_family(self.encoder.family) {
-            while let Some((gone, _)) = sent.next_if(|(old, _)| old < prefix) {
-                withdrawn.push(*gone);
-            }
-            let previous = sent.next_if(|(old, _)| old == prefix);
-            if self.resend || previous.is_none_or(|(_, old)| old != attributes) {
-                announced.entry(attributes).or_default().push(*prefix);
-            }
+        let (mut changed, withdrawn): (Vec<_>, Vec<_>) =
+            self.table.changed(wanted).partition(|it| wanted.contains_key(it));
+        if self.resend {
+            changed = wanted.keys().copied().collect();
         }
-        withdrawn.extend(sent.map(|(gone, _)| *gone));
+        changed.into_iter().for_each(|prefix: IpNet| announced.entry(&wanted[&prefix]).or_default().push(prefix));
         (announced, withdrawn)
     }
 }

@@ -4,7 +4,8 @@
 //! new or terminating endpoints of a `Local` Service stays back, unless its route is the last one that works.
 //! Membership changes only the MED and the ranks of other nodes, so a lost heartbeat cannot withdraw a route.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use resolved::paths::{Obstacle, Paths};
 
 use super::table::RouteTable;
 use crate::cluster::Cluster;
-use crate::eligibility::{Holding, Needs, Withheld, holdings};
+use crate::eligibility::{Holding, Needs, Withheld};
+use crate::incremental::{SharedMap, Tracker};
 use crate::view::{Configuration, Few, MedCounter, ServiceName, View, any_matches};
 
 mod drain;
@@ -50,9 +52,12 @@ pub struct Input<'a> {
 pub struct Routes<'a> {
     /// The peers that select this node, each with its routes.
     pub peers: Vec<(&'a ConfiguredPeer, RouteTable)>,
-    /// Every address that a BGP advertisement covers, ascending.
-    pub addresses: Vec<Decision>,
+    /// Every address that a BGP advertisement covers.
+    pub addresses: Decisions,
 }
+
+/// The decision about each address.
+pub type Decisions = SharedMap<IpAddr, Decision>;
 
 /// This node's decision about one address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,6 +72,8 @@ pub struct Decision {
     pub has_other_node: bool,
     /// Whether fewer than [`LEADING_NODES`] nodes that announce it sort before this one by name.
     pub is_leading: bool,
+    /// Whether a layer-2 advertisement covers it too.
+    pub has_layer2: bool,
 }
 
 /// Why no router has a route to an address over this node.
@@ -82,42 +89,78 @@ pub enum Reason {
     FamilyNotSent,
 }
 
-/// Computes the routes of every peer of this node.
-#[must_use]
-pub fn routes<'a>(input: &Input<'a>) -> Routes<'a> {
-    let (view, cluster) = (input.view, Cluster::new(input.view));
-    let mut own_paths = BTreeMap::new();
-    let (mut announced, mut addresses) = (Vec::new(), Vec::new());
-    for holding in holdings(&view.services) {
-        let Ok(pool) = cluster.pools.announcing(holding.address) else { continue };
-        // The layer-2 election reports a node's own address, whatever the advertisements.
-        if cluster.pools.node_with(holding.address, &view.node_addresses).is_some() {
-            continue;
+/// Keeps the routes of every peer of this node up to date.
+#[derive(Debug, Default)]
+pub struct Selection {
+    tracker: Tracker<(bool, StaleSessions, Phase, MedCounter)>,
+    decisions: Decisions,
+    announced: SharedMap<IpAddr, Route>,
+    /// The distinct paths so far, so that addresses of different passes share their lists.
+    own_paths: BTreeSet<OwnPath>,
+    tables: Tables,
+    /// The inputs for which `tables` holds.
+    basis: Option<(Arc<Configuration>, (Phase, MedCounter))>,
+}
+
+impl Selection {
+    /// Evaluates the addresses that have changed since the last call, and returns all routes.
+    pub fn routes<'a>(&mut self, input: &Input<'a>) -> Routes<'a> {
+        let Input { view, is_api_server_failing, stale, phase, med_counter } = *input;
+        let Configuration { bgp_advertisements: advertisements, peers, settings, .. } = &*view.configuration;
+        let changes = self.tracker.changes(view, (is_api_server_failing, stale.clone(), phase, med_counter));
+        let is_current = |(configuration, rest): &(_, _)| {
+            Arc::ptr_eq(configuration, &view.configuration) && *rest == (phase, med_counter)
+        };
+        if !self.basis.as_ref().is_some_and(is_current) {
+            (self.basis, self.own_paths) =
+                (Some((Arc::clone(&view.configuration), (phase, med_counter))), BTreeSet::new());
+            let outbid = settings.fast_failover.routes.then(|| Outbid::new(med_counter, advertisements));
+            self.tables = Tables::new(phase != Phase::Serving, outbid);
         }
-        let paths = cluster.paths(&holding, pool, holding.served(Needs::UsableEndpoint));
-        if paths.bgp.advertisements.is_empty()
-            && cluster.paths(&holding, pool, holding.services()).bgp.advertisements.is_empty()
-        {
-            continue;
+        let (cluster, mut by_class) = (LazyCell::new(|| Cluster::new(view)), BTreeMap::new());
+        let mut own_path = |paths: &Paths<'_>| {
+            let shared = || {
+                let new = OwnPath::new(&cluster, paths)?;
+                self.own_paths.insert(new.clone());
+                Ok(self.own_paths.get(&new).cloned().unwrap_or(new))
+            };
+            by_class.entry(paths.class).or_insert_with(shared).clone()
+        };
+        for address in changes.addresses {
+            let (decision, route) = evaluate(input, &cluster, &mut own_path, address).unzip();
+            self.decisions.set(address, decision);
+            self.announced.set(address, route.flatten());
         }
-        let own = own_paths.entry(paths.class).or_insert_with(|| OwnPath::new(&cluster, &paths));
-        let decision = decide(input, &Others { cluster: &cluster, holding: &holding, paths: &paths }, own);
-        if let (Ok(own), Ok(_)) = (own, &decision.peers) {
-            announced.push(Route::new(&holding, Arc::clone(&own.advertisements)));
-        }
-        addresses.push(decision);
+        let node = view.nodes.get(&view.node);
+        let peers = peers.iter().filter(|peer| node.is_some_and(|it| any_matches(&peer.node_selectors, &it.labels)));
+        let peers = peers.map(|peer| (peer, self.tables.for_peer(&peer.config.name, advertisements, &self.announced)));
+        Routes { peers: peers.collect(), addresses: self.decisions.clone() }
     }
-    let Configuration { bgp_advertisements, peers, settings, .. } = &*view.configuration;
-    let node = view.nodes.get(&view.node);
-    let peers = peers.iter().filter(|peer| node.is_some_and(|node| any_matches(&peer.node_selectors, &node.labels)));
-    let graceful_shutdown = input.phase != Phase::Serving;
-    let outbid = settings.fast_failover.routes.then(|| Outbid::new(input.med_counter, bgp_advertisements));
-    let mut tables = Tables::new(bgp_advertisements, &announced, graceful_shutdown, outbid);
-    let peers = peers.map(|peer| (peer, tables.for_peer(&peer.config.name))).collect();
-    Routes { peers, addresses }
+}
+
+/// The decision about an address of BGP, and its route if this node announces it.
+fn evaluate(
+    input: &Input<'_>,
+    cluster: &Cluster<'_>,
+    own_path: impl FnOnce(&Paths<'_>) -> Result<OwnPath, Reason>,
+    address: IpAddr,
+) -> Option<(Decision, Option<Route>)> {
+    let (holding, pool) = (&input.view.services.holding(address)?, cluster.pools.announcing(address).ok()?);
+    let covering = cluster.paths(holding, pool, holding.services());
+    // The layer-2 election reports a node's own address, whatever the advertisements.
+    if covering.bgp.advertisements.is_empty() || cluster.pools.node_with(address, &input.view.node_addresses).is_some()
+    {
+        return None;
+    }
+    let paths = &cluster.paths(holding, pool, holding.served(Needs::UsableEndpoint));
+    let own = &own_path(paths);
+    let decision = decide(input, &Others { cluster, holding, paths }, own, !covering.layer2.advertisements.is_empty());
+    let own = own.as_ref().ok().filter(|_| decision.peers.is_ok());
+    Some((decision, own.map(|own| Route::new(holding, Arc::clone(&own.advertisements)))))
 }
 
 /// This node's path for the addresses of one class, which share its lists.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct OwnPath {
     advertisements: Arc<[usize]>,
     peers: Arc<[String]>,
@@ -141,7 +184,7 @@ impl OwnPath {
     }
 }
 
-fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reason>) -> Decision {
+fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reason>, has_layer2: bool) -> Decision {
     let Others { cluster, holding, .. } = others;
     let is_node_address = input.view.node_addresses.contains_key(&holding.address);
     let mut has_other_node = !is_node_address && others.any_is_eligible();
@@ -162,6 +205,7 @@ fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reas
         peers,
         has_other_node,
         is_leading: others.is_leading(),
+        has_layer2,
     }
 }
 

@@ -1,11 +1,12 @@
 //! The routes that one peer should have.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ipnet::IpNet;
 
 use super::Family;
+use crate::incremental::SharedMap;
 
 /// The path attributes that an advertisement controls. The session adds ORIGIN, AS_PATH and the next hop.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,52 +41,56 @@ impl Default for Attributes {
     }
 }
 
-/// An immutable set of routes, sorted by prefix. A clone shares the memory, so peers with equal routes need one table.
+/// The routes of one family, by prefix.
+pub(super) type FamilyTable = SharedMap<IpNet, Arc<Attributes>>;
+
+/// A set of routes. A clone shares the memory, so peers with equal routes need one table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RouteTable(Arc<[(IpNet, Arc<Attributes>)]>);
+pub struct RouteTable {
+    ipv4: FamilyTable,
+    ipv6: FamilyTable,
+}
 
 impl RouteTable {
     /// The routes, sorted by prefix; IPv4 comes first.
-    pub fn routes(&self) -> &[(IpNet, Arc<Attributes>)] {
-        &self.0
+    pub fn routes(&self) -> impl Iterator<Item = (&IpNet, &Arc<Attributes>)> {
+        self.ipv4.iter().chain(self.ipv6.iter())
     }
 
-    /// The routes of one family.
-    pub(super) fn of_family(&self, family: Family) -> &[(IpNet, Arc<Attributes>)] {
-        let (ipv4, ipv6) = self.0.split_at(self.0.partition_point(|(prefix, _)| prefix.addr().is_ipv4()));
+    pub(super) fn of_family(&self, family: Family) -> &FamilyTable {
         match family {
-            Family::V4 => ipv4,
-            Family::V6 => ipv6,
+            Family::V4 => &self.ipv4,
+            Family::V6 => &self.ipv6,
         }
     }
 
-    /// Whether both are clones of one table.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+    /// Stores a route, or removes it for `None`.
+    pub(super) fn set(&mut self, prefix: IpNet, attributes: Option<Arc<Attributes>>) {
+        let table = if prefix.addr().is_ipv4() { &mut self.ipv4 } else { &mut self.ipv6 };
+        table.set(prefix, attributes);
     }
 
     /// The attributes of one prefix.
     pub fn get(&self, prefix: &IpNet) -> Option<&Attributes> {
-        let index = self.0.binary_search_by_key(prefix, |(prefix, _)| *prefix).ok()?;
-        self.0.get(index).map(|(_, attributes)| attributes.as_ref())
+        self.of_family(Family::of(prefix.addr())).get(prefix).map(AsRef::as_ref)
     }
 
     /// The number of routes.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.ipv4.len() + self.ipv6.len()
     }
 
     /// Whether there is no route.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.len() == 0
     }
 }
 
 /// Host bits are cleared. Of two routes to one prefix, the later wins.
 impl FromIterator<(IpNet, Arc<Attributes>)> for RouteTable {
     fn from_iter<I: IntoIterator<Item = (IpNet, Arc<Attributes>)>>(routes: I) -> Self {
-        let sorted: BTreeMap<_, _> =
-            routes.into_iter().map(|(prefix, attributes)| (prefix.trunc(), attributes)).collect();
-        Self(sorted.into_iter().collect())
+        let mut table = Self::default();
+        routes.into_iter().for_each(|(prefix, attributes)| table.set(prefix.trunc(), Some(attributes)));
+        table
     }
 }

@@ -788,6 +788,6 @@ proptest! {
             router.retain(|prefix, _| update.withdraw_routes().iter().all(|it| IpNet::V4(it.network().address()) != *prefix));
             router.extend(update.nlri().iter().map(|it| (IpNet::V4(it.network().address()), med)));
         }
-        prop_assert_eq!(Vec::from_iter(router), Vec::from_iter(last.routes().iter().map(|(prefix, it)| (*prefix, it.med))));
+        prop_assert_eq!(Vec::from_iter(router), Vec::from_iter(last.routes().map(|(prefix, it)| (*prefix, it.med))));
     }
 }

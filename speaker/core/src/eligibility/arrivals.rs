@@ -9,10 +9,9 @@
 //! because any node forwards to any of their endpoints.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::view::{Endpoints, NodeName, Service, ServiceName, TrafficPolicy};
+use crate::view::{Endpoints, NodeName, Service, ServiceName, Services, TrafficPolicy};
 
 /// The time that kube-proxy may need: its default sync period, and the same again for the work itself.
 pub const PROGRAMMING_TIME: Duration = Duration::from_secs(2);
@@ -67,9 +66,9 @@ enum Proxy {
 /// The recent endpoints of all `Local` Services.
 #[derive(Debug, Default)]
 pub struct Arrivals {
-    /// The `Local` Services of the last call.
-    known: BTreeMap<ServiceName, Arc<Service>>,
-    /// The nodes on which each of them has just gained an endpoint.
+    /// The Services of the last call.
+    known: Services,
+    /// The nodes on which each `Local` Service has just gained an endpoint.
     new: BTreeMap<ServiceName, BTreeMap<NodeName, Arrival>>,
     /// The nodes of [`Arrivals::departing`], and until when they count.
     departing: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
@@ -78,14 +77,12 @@ pub struct Arrivals {
 }
 
 impl Arrivals {
-    /// Takes the complete list of Services.
-    pub fn handle_services(&mut self, services: &[Arc<Service>], now: Instant) {
-        let local = services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local);
-        let current = local.clone().map(|service| (service.name.clone(), Arc::clone(service))).collect();
-        let previous = std::mem::replace(&mut self.known, current);
+    /// Takes the latest Services.
+    pub fn handle_services(&mut self, services: &Services, now: Instant) {
+        let previous = std::mem::replace(&mut self.known, services.clone());
         self.expire(now);
-        for service in local {
-            if let Some(before) = previous.get(&service.name).filter(|before| !Arc::ptr_eq(before, service)) {
+        for versions in services.changed_since(&previous) {
+            if let [Some(before), Some(service)] = versions.map(if_local) {
                 self.compare(before, service, now);
             }
         }
@@ -154,8 +151,8 @@ impl Arrivals {
 
     fn expire(&mut self, now: Instant) {
         self.new.retain(|name, new| {
-            let exists = |node: &NodeName| self.known.get(name).is_some_and(|it| families(it).any(|it| it.on(node)));
-            new.retain(|node, _| exists(node));
+            let service = if_local(self.known.get(name));
+            new.retain(|node, _| service.is_some_and(|it| families(it).any(|it| it.on(node))));
             let ended = new.extract_if(.., |_, arrival| arrival.ends() <= now);
             self.overlapping.extend(ended.map(|(node, arrival)| (name.clone(), node, arrival.ends() + ROUTE_OVERLAP)));
             !new.is_empty()
@@ -200,6 +197,10 @@ impl Arrival {
             Proxy::Programmed { at } => at,
         }
     }
+}
+
+fn if_local(service: Option<&Service>) -> Option<&Service> {
+    service.filter(|it| it.traffic_policy == TrafficPolicy::Local)
 }
 
 fn has_both_families(service: &Service) -> bool {

@@ -1,6 +1,6 @@
 //! The layer-2 policy of one node: turns observations into a [`Plan`] for the responders and a [`Report`] for the status.
 //!
-//! Each [`Observation`] is evaluated from scratch, and the result is compared with the last one:
+//! Each [`Observation`] is evaluated for the [addresses that it changes](crate::incremental):
 //!
 //! 1. The [`MemberTable`] says which speakers are alive, and the [`AvailabilityTracker`] which ones defer to others.
 //! 2. The [election](super::election) picks an owner for each address.
@@ -17,10 +17,11 @@ use std::time::{Duration, Instant};
 
 use pauses::Throttle;
 
-use super::election::{Announcements, ELECTION_RULE, Unserved, elect, explain, unserved};
+use super::election::{Announcements, ELECTION_RULE, Explanations, UnservedByAddress, explain, find_unserved};
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::fitness::{Cause, Verdict};
+use crate::incremental::{AddressSet, Tracker};
 use crate::mac::Mac;
 use crate::membership::member_table::{self, MemberTable};
 use crate::membership::{MembershipInput, MembershipState};
@@ -35,6 +36,7 @@ mod takeover_cause;
 
 pub use links::Link;
 use links::{LinkUps, LostInterface};
+use plan::Assignment;
 pub use plan::{InterfacePlan, Plan, Takeover};
 pub use takeover_cause::TakeoverCause;
 
@@ -76,7 +78,7 @@ pub enum Output {
     /// Give membership this new input.
     Membership(Arc<MembershipInput>),
     /// Offer these addresses to the next speaker on this node.
-    Owned(Arc<[IpAddr]>),
+    Owned(AddressSet),
     /// Give the responders this new plan. The takeover describes the addresses that it adds.
     Plan(Plan, Option<Takeover>),
     /// Publish this. It is the last output of every observation.
@@ -88,14 +90,16 @@ pub enum Output {
 /// The result of one observation, for the status and the metrics.
 #[derive(Debug)]
 pub struct Report {
+    /// The election's input, without [`View::answering`].
+    pub view: View,
     /// The election's result.
-    pub elected: Arc<Announcements>,
+    pub elected: Announcements,
     /// The election's result, corrected by probes ([`Ownership::report`]).
-    pub announcements: Arc<Announcements>,
+    pub announcements: Announcements,
     /// Messages that say more about a withheld address than its reason does.
-    pub explanations: BTreeMap<IpAddr, Arc<str>>,
+    pub explanations: Explanations,
     /// The Services that get no traffic even if their address is announced.
-    pub unserved: Vec<Unserved>,
+    pub unserved: UnservedByAddress,
     /// This node's interfaces that are on a segment with Service addresses and have no carrier.
     pub without_carrier: Vec<InterfaceName>,
     /// The foreign hosts that use or claim addresses of this node.
@@ -123,6 +127,7 @@ pub struct Announcer {
     link_ups: LinkUps,
     lost_interface: LostInterface,
     phase: Phase,
+    tracker: Tracker<Context>,
     emitted: Emitted,
     /// When the responder events since the last election are to be evaluated.
     batch_ends: Option<Instant>,
@@ -142,7 +147,21 @@ enum Phase {
 struct Emitted {
     membership: Option<Arc<MembershipInput>>,
     plan: Option<Plan>,
-    announcements: Option<Arc<Announcements>>,
+    announcements: Option<Announcements>,
+    elected: Announcements,
+    /// See [`responder::Wanted::hand_over`]. All interfaces share the set.
+    hand_over: AddressSet,
+    explanations: Explanations,
+    unserved: UnservedByAddress,
+}
+
+/// The facts outside the view that concern every address.
+#[derive(Debug, PartialEq)]
+struct Context {
+    links: Vec<Link>,
+    silent_on: BTreeSet<SegmentId>,
+    owners_unverified: bool,
+    preempts: bool,
 }
 
 impl Announcer {
@@ -156,6 +175,7 @@ impl Announcer {
             link_ups: LinkUps::default(),
             lost_interface: LostInterface::default(),
             phase: Phase::Serving,
+            tracker: Tracker::default(),
             emitted: Emitted::default(),
             batch_ends: None,
             throttled_until: now,
@@ -177,38 +197,45 @@ impl Announcer {
         let owners_unverified = speakers.restored
             || self.link_ups.is_recent()
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
-        self.ownership.handle_members(view, membership.snapshot(), !owners_unverified, now);
-        view.answering = self.ownership.current_owners(view);
-
-        let view = &observation.view;
-        let elected = Arc::new(elect(view));
+        let preempts = self.ownership.handle_members(view, membership.snapshot(), !owners_unverified, now);
         let (record, segments) = self.update_record(&observation, now);
         let silent_on = membership.silent_on(&segments);
 
-        let previous = self.emitted.announcements.take();
-        let reported = &previous.clone().unwrap_or_default();
-        self.ownership.handle_election(&Election { view, elected: &elected, reported, owners_unverified }, now);
-        self.update_plan(&observation, &elected, &silent_on, now);
+        let context = Context { links: links.to_vec(), silent_on: silent_on.clone(), owners_unverified, preempts };
+        let changes = self.tracker.changes(&observation.view, context);
+        let due = self.ownership.take_due(changes.is_full, now);
+        let addresses = &changes.and(due).addresses;
+        observation.view.answering = self.ownership.current_owners(&observation.view, addresses);
 
-        let announcements = self.ownership.report(view, &elected, reported);
-        self.emitted.announcements = Some(Arc::clone(&announcements));
+        let (view, previous) = (&observation.view, self.emitted.announcements.take());
+        self.emitted.elected.elect(view, addresses);
+        let (elected, reported) = (&self.emitted.elected, &previous.clone().unwrap_or_default());
+        self.ownership.handle_election(&Election { view, addresses, elected, reported, owners_unverified }, now);
+        self.update_plan(&observation, addresses, &silent_on, now);
+
+        let emitted = &mut self.emitted;
+        let announcements = self.ownership.report(view, &emitted.elected, reported);
+        emitted.announcements = Some(announcements.clone());
+        explain(&mut emitted.explanations, view, &announcements, addresses);
+        find_unserved(&mut emitted.unserved, view, &emitted.elected, addresses);
         self.outputs.push_back(Output::Report(Box::new(Report {
-            explanations: explain(view, &announcements),
+            explanations: emitted.explanations.clone(),
             lost_interface_for: self.lost_interface.handle_report(view, reported, &announcements),
-            unserved: unserved(view, &elected),
+            unserved: emitted.unserved.clone(),
             without_carrier: member_table::without_carrier_on(&record, &segments),
             foreign_hosts: self.ownership.foreign_hosts(),
-            takeovers: takeover_cause::count(previous.as_deref(), &announcements, view),
+            takeovers: takeover_cause::count(previous.as_ref(), &announcements, view),
             unreachable: self.members.unreachable(&members, &view.configuration, &segments, now),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
-            elected,
+            elected: emitted.elected.clone(),
             announcements,
             record,
             members: nodes::Members {
-                by_node: observation.view.members,
+                by_node: view.members.clone(),
                 rejoin: membership.snapshot().map(Rejoin::of).unwrap_or_default(),
                 is_own_api_server_failing: observation.api_server_not_ready,
             },
+            view: View { answering: BTreeMap::new(), ..observation.view },
         })));
     }
 
@@ -222,7 +249,9 @@ impl Announcer {
         let needs_election = match self.ownership.handle_event(event, now) {
             Change::None => false,
             // With preemption on, the current owner has no influence on the election.
-            Change::Owner(address) => self.emitted.plan.as_ref().is_some_and(|it| it.listening && it.answers(address)),
+            Change::Owner(address) => {
+                self.emitted.plan.as_ref().is_some_and(|it| it.listening && it.take(address).is_some())
+            }
             Change::Report => true,
         };
         if needs_election {
@@ -255,6 +284,7 @@ impl Announcer {
 
     /// Asks for an observation if a timer has expired. Call it at [`Announcer::poll_timeout`] and once per [`TICK`].
     pub fn handle_timeout(&mut self, now: Instant) {
+        self.ownership.handle_timeout(now);
         let timeouts = [
             self.poll_timeout(),
             self.members.poll_timeout(),
@@ -337,7 +367,7 @@ impl Announcer {
     fn update_plan(
         &mut self,
         observation: &Observation<'_>,
-        elected: &Announcements,
+        addresses: &[IpAddr],
         silent_on: &BTreeSet<SegmentId>,
         now: Instant,
     ) {
@@ -345,18 +375,27 @@ impl Announcer {
         let nothing = Plan::default();
         let previous = self.emitted.plan.as_ref().unwrap_or(&nothing);
         let members = Members::of(links.iter().map(|link| link.interface.mac).collect(), view, membership.snapshot());
-        let mut plan = Plan {
-            interfaces: plan::interfaces(links::usable(links, &view.configuration), elected, membership, silent_on),
+        let (elected, hand_over) = (&self.emitted.elected, &mut self.emitted.hand_over);
+        addresses.iter().for_each(|address| hand_over.include(*address, elected.hands_over(*address)));
+        let (usable, ownership) = (links::usable(links, &view.configuration).collect(), &self.ownership);
+        let assignment =
+            Assignment { links: usable, all_links: links, previous, elected, hand_over, ownership, silent_on };
+        let plan = Plan {
+            interfaces: assignment.interfaces(addresses, membership),
             // An unchanged value keeps its allocation, so that the responders can compare pointers.
             members: if members == *previous.members { Arc::clone(&previous.members) } else { Arc::new(members) },
             leaving: self.phase != Phase::Serving,
             listening: view.configuration.settings.addresses_stay,
         };
-        plan.add_probes(&self.ownership, previous, links);
-        let owned = self.ownership.handle_wanted(view, plan.addresses(), !silent_on.is_empty(), now);
+        let added = Vec::from_iter(addresses.iter().copied().filter(|address| plan.adds(previous, *address)));
+        let takeover =
+            added.first().filter(|_| !plan.leaving).map(|&example| Takeover { addresses: added.len(), example });
+        self.ownership.revisit(added);
+        let wanted = addresses.iter().map(|address| (*address, plan.take(*address)));
+        let owned = self.ownership.handle_wanted(view, wanted, !silent_on.is_empty(), now);
         self.outputs.extend(owned.map(Output::Owned));
         if self.emitted.plan.as_ref() != Some(&plan) {
-            self.outputs.push_back(Output::Plan(plan.clone(), plan.takeover(previous)));
+            self.outputs.push_back(Output::Plan(plan.clone(), takeover));
             self.emitted.plan = Some(plan);
         }
     }

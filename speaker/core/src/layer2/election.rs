@@ -4,7 +4,7 @@
 //! ([`crate::eligibility`]), ranks them (`address`), and breaks ties by rendezvous hashing (`rendezvous`). Nodes with the
 //! same facts pick the same owner, whatever the order of the input.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use std::sync::Arc;
 use resolved::paths::Paths;
 
 use crate::cluster::Cluster;
-use crate::eligibility::{Holding, Needs, Withheld, holdings};
-use crate::layer2::{Take, Wanted};
+use crate::eligibility::{Holding, Needs, Withheld};
+use crate::incremental::{AddressSet, SharedMap};
 use crate::view::{Few, InterfaceName, NodeName, Pool, ServiceName, View};
 
 mod address;
@@ -22,8 +22,10 @@ mod node_address;
 mod rendezvous;
 mod unserved;
 
-pub use explain::explain;
-pub use unserved::{Cause, Unserved, unserved};
+pub use explain::Explanations;
+pub(super) use explain::explain;
+pub(super) use unserved::find_unserved;
+pub use unserved::{Cause, Unserved, UnservedByAddress};
 
 use address::Candidates;
 
@@ -32,13 +34,13 @@ use address::Candidates;
 /// member reports 1.
 pub const ELECTION_RULE: u32 = 1;
 
-/// The result of an election, from this node's point of view.
+/// The result of an election, from this node's point of view. A clone is cheap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Announcements {
     /// Every address that a Service holds, except those that only BGP announces.
-    pub addresses: BTreeMap<IpAddr, AddressDecision>,
-    /// Those that are this node's own, by `allowNodeAddresses`, ascending.
-    pub own: Vec<IpAddr>,
+    pub addresses: SharedMap<IpAddr, AddressDecision>,
+    /// Those that are this node's own, by `allowNodeAddresses`.
+    pub own: AddressSet,
 }
 
 /// The election's result for one address.
@@ -65,7 +67,7 @@ impl AddressDecision {
 pub enum Outcome {
     /// This node answers.
     Announce {
-        /// The interfaces that answer, sorted by name; at least one. Equal lists share one allocation.
+        /// The interfaces that answer, sorted by name; at least one.
         interfaces: Arc<[InterfaceName]>,
         /// Whether the address is outside the subnets of those interfaces, so that clients need a route to it.
         off_subnet: bool,
@@ -97,26 +99,33 @@ impl Announcements {
         self.addresses.iter().filter(|(_, decision)| decision.outcome.withheld().is_none()).map(|(address, _)| *address)
     }
 
-    /// The addresses of each interface that has any. The responders of the other interfaces still need
-    /// [`Announcements::handed_over`].
+    /// The interfaces on which this node answers for the address.
     #[must_use]
-    pub fn wanted(&self) -> BTreeMap<InterfaceName, Wanted> {
-        let handed_over = self.handed_over();
-        let mut answers: BTreeMap<&InterfaceName, Vec<_>> = BTreeMap::new();
-        for (address, decision) in &self.addresses {
-            let Outcome::Announce { interfaces, .. } = &decision.outcome else { continue };
-            interfaces.iter().for_each(|name| answers.entry(name).or_default().push((*address, Take::AtOnce)));
+    pub fn interfaces(&self, address: IpAddr) -> &[InterfaceName] {
+        match self.addresses.get(&address).map(|decision| &decision.outcome) {
+            Some(Outcome::Announce { interfaces, .. }) => interfaces,
+            Some(Outcome::Withheld(_)) | None => &[],
         }
-        let wanted = |answer| Wanted { answer: BTreeMap::from_iter(answer), hand_over: Arc::clone(&handed_over) };
-        answers.into_iter().map(|(name, answer)| (name.clone(), wanted(answer))).collect()
     }
 
-    /// The addresses that another node owns. A responder that still answers for one of them hands it over instead of
+    /// Whether another node owns the address. A responder that still answers for it then hands it over instead of
     /// dropping it.
-    #[must_use]
-    pub fn handed_over(&self) -> Arc<BTreeSet<IpAddr>> {
-        let others = self.addresses.iter().filter(|(_, it)| it.owner.is_some() && it.outcome.withheld().is_some());
-        Arc::new(others.map(|(address, _)| *address).collect())
+    pub(super) fn hands_over(&self, address: IpAddr) -> bool {
+        self.addresses.get(&address).is_some_and(|it| it.owner.is_some() && it.outcome.withheld().is_some())
+    }
+
+    /// Repeats the election for these addresses.
+    pub(super) fn elect(&mut self, view: &View, addresses: &[IpAddr]) {
+        let mut election = Election { cluster: Cluster::new(view), by_class: BTreeMap::new() };
+        for &address in addresses {
+            let bound = election.cluster.pools.node_with(address, &view.node_addresses);
+            let decision = view.services.holding(address).and_then(|holding| match bound {
+                Some(bound) => Some(node_address::decide(view, &holding, bound)),
+                None => election.decision(&holding),
+            });
+            self.own.include(address, decision.is_some() && bound.is_some_and(|bound| bound.node == view.node));
+            self.addresses.set(address, decision);
+        }
     }
 
     /// How many addresses are withheld, by reason.
@@ -133,23 +142,9 @@ impl Announcements {
 /// Elects an owner for every address.
 #[must_use]
 pub fn elect(view: &View) -> Announcements {
-    let mut election = Election { cluster: Cluster::new(view), by_class: BTreeMap::new() };
-    let mut own = Vec::new();
-    // Collected in bulk: inserting sorted keys one by one would leave the tree's nodes half empty.
-    let addresses = holdings(&view.services).filter_map(|holding| {
-        if let Some(bound) = election.cluster.pools.node_with(holding.address, &view.node_addresses) {
-            own.extend((bound.node == view.node).then_some(holding.address));
-            return Some((holding.address, node_address::decide(view, &holding, bound)));
-        }
-        let pool = election.cluster.pools.announcing(holding.address);
-        if pool.is_ok_and(|pool| election.is_bgp_only(&holding, pool)) {
-            return None;
-        }
-        let decided = pool.and_then(|pool| election.decide(&holding, pool));
-        let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));
-        Some((holding.address, AddressDecision { services: holding.names(), owner, outcome }))
-    });
-    Announcements { addresses: addresses.collect(), own }
+    let mut announcements = Announcements::default();
+    announcements.elect(view, &Vec::from_iter(view.services.addresses()));
+    announcements
 }
 
 struct Election<'a> {
@@ -158,6 +153,17 @@ struct Election<'a> {
 }
 
 impl<'a> Election<'a> {
+    /// `None` for an address that only BGP announces.
+    fn decision(&mut self, holding: &Holding<'_>) -> Option<AddressDecision> {
+        let pool = self.cluster.pools.announcing(holding.address);
+        if pool.is_ok_and(|pool| self.is_bgp_only(holding, pool)) {
+            return None;
+        }
+        let decided = pool.and_then(|pool| self.decide(holding, pool));
+        let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));
+        Some(AddressDecision { services: holding.names(), owner, outcome })
+    }
+
     /// Whether a BGP advertisement covers the address and no layer-2 advertisement does.
     fn is_bgp_only(&self, holding: &Holding<'_>, pool: &Pool) -> bool {
         if self.cluster.view.configuration.bgp_advertisements.is_empty() {

@@ -24,8 +24,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::election::Announcements;
+use super::election::{AddressDecision, Announcements};
 use super::responder::{Output, Take};
+use crate::incremental::AddressSet;
 use crate::mac::Mac;
 use crate::membership::MembershipSnapshot;
 use crate::membership::message::Incarnation;
@@ -34,20 +35,21 @@ use crate::view::{NodeName, View};
 mod cold_start;
 mod new_addresses;
 mod state;
+mod states;
 
 use cold_start::ColdStart;
 use new_addresses::NewAddresses;
 use state::{Facts, Owner, State};
 pub use state::{OWNER_TIMEOUT, RESTART_GRACE};
+use states::States;
 
-/// Maximum number of addresses with a known owner. Any host can announce addresses in a member's name, without limit.
+/// No further owner is learned beyond this many states. Any host can announce addresses in a member's name.
 const MAX_KNOWN_OWNERS: usize = 100_000;
 
 /// The ownership state of all addresses.
 #[derive(Debug, Clone, Default)]
 pub struct Ownership {
-    /// An address without an entry is in the default state.
-    states: BTreeMap<IpAddr, State>,
+    states: States,
     new_addresses: NewAddresses,
     cold_start: ColdStart,
     /// Whether the cold start makes this node ignore other owners.
@@ -58,12 +60,6 @@ pub struct Ownership {
     inherited: Option<Arc<[IpAddr]>>,
     /// Whether membership has ever let this process answer.
     has_joined: bool,
-    /// The number of states with a known owner. Cached, like `owner_expiry`, because each event needs it.
-    known_owners: usize,
-    /// The timeout of each state that has one, so that an idle speaker scans no addresses.
-    timeouts: BTreeSet<(Instant, IpAddr)>,
-    /// No owner expires before this time.
-    owner_expiry: Option<Instant>,
 }
 
 /// The result of an election, with its context.
@@ -71,6 +67,8 @@ pub struct Ownership {
 pub struct Election<'a> {
     /// The election's input.
     pub view: &'a View,
+    /// The addresses for which the election was repeated.
+    pub addresses: &'a [IpAddr],
     /// The election's result.
     pub elected: &'a Announcements,
     /// The last result of [`Ownership::report`].
@@ -96,16 +94,18 @@ impl Ownership {
         (self.inherited, self.cold_start) = (Some(addresses), ColdStart::Over);
     }
 
-    /// Looks for a cold start before an election. `is_verified` negates [`Election::owners_unverified`].
+    /// Looks for a cold start before an election, and returns whether this node preempts. `is_verified` negates
+    /// [`Election::owners_unverified`].
     pub fn handle_members(
         &mut self,
         view: &View,
         membership: Option<&MembershipSnapshot>,
         is_verified: bool,
         now: Instant,
-    ) {
+    ) -> bool {
         self.preempts =
             self.cold_start.preempts(view, membership, is_verified, now) && view.configuration.settings.addresses_stay;
+        self.preempts
     }
 
     /// Takes the nodes on which another load balancer may answer, before each view. It can stop without notice, so
@@ -121,91 +121,95 @@ impl Ownership {
             return;
         }
         for address in self.inherited.take().iter().flat_map(|addresses| addresses.iter()) {
-            self.states.entry(*address).or_default().owner = Owner::Local(Take::AtOnce);
+            self.states.change(*address, |state| state.owner = Owner::Local(Take::AtOnce));
         }
         let incarnation = |node: &NodeName| Some(membership?.members.get(node)?.incarnation);
         let live = view.live_nodes().map(|(node, record)| (node.name, record));
         let restarted = live.clone().filter(|(node, _)| self.incarnations.get(*node) != Some(&incarnation(node)));
         let restarted: BTreeSet<Mac> = restarted.flat_map(|(_, record)| record.macs()).collect();
         self.incarnations = live.map(|(node, _)| (node.clone(), incarnation(node))).collect();
-        self.update(|_, state| state.owner.expire(&restarted, now));
+        self.states.expire_owners(&restarted, now);
     }
 
-    /// The current owner of each address, for [`View::answering`]. Empty with preemption on.
+    /// The addresses that the next election must include: their state has changed, or a timer has expired. A full
+    /// election includes every address with a state.
+    pub fn take_due(&mut self, is_full: bool, now: Instant) -> Vec<IpAddr> {
+        self.states.take_due(is_full, now)
+    }
+
+    /// Includes these addresses in the next election, because a result of this election is an input of that one.
+    pub fn revisit(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
+        self.states.changed.extend(addresses);
+    }
+
+    /// The current owners of these addresses, for [`View::answering`]. Empty with preemption on.
     #[must_use]
-    pub fn current_owners(&self, view: &View) -> BTreeMap<IpAddr, NodeName> {
+    pub fn current_owners(&self, view: &View, addresses: &[IpAddr]) -> BTreeMap<IpAddr, NodeName> {
         if !view.configuration.settings.addresses_stay {
             return BTreeMap::new();
         }
         let nodes = view.nodes_by_mac();
-        let node = |state: &State| match state.owner {
+        let node = |address: IpAddr| match self.states.get(address)?.owner {
             Owner::Local(_) | Owner::LocalPaused { .. } => Some(&view.node),
             Owner::Member { mac, .. } => nodes.get(&mac).copied().filter(|_| !self.preempts),
             Owner::Unknown | Owner::Disputed => None,
         };
-        self.states.iter().filter_map(|(address, state)| Some((*address, node(state)?.clone()))).collect()
+        addresses.iter().filter_map(|address| Some((*address, node(*address)?.clone()))).collect()
     }
 
     /// Starts, ends and times out probes after an election.
     pub fn handle_election(&mut self, election: &Election<'_>, now: Instant) {
-        let Election { view, elected, reported, owners_unverified } = *election;
-        self.new_addresses.handle_election(view, elected, reported, now);
-        let in_use = view.services.iter().filter(|service| service.in_use).flat_map(|service| &service.addresses);
-        let may_be_in_use: BTreeSet<IpAddr> = self.new_addresses.iter().chain(in_use.copied()).collect();
-        for address in elected.announced().filter(|address| owners_unverified || !reported.announces(*address)) {
-            self.states.entry(address).or_default();
-        }
-        let preempts = self.preempts;
-        self.update(|address, state| {
+        let Election { view, addresses, elected, reported, owners_unverified } = *election;
+        self.new_addresses.handle_election(election, now);
+        for &address in addresses {
             if !elected.announces(address) {
-                return state.handle_not_elected();
+                self.states.change(address, State::handle_not_elected);
+                continue;
             }
             let owner = view.answering.get(&address);
+            let is_reported_in_use = view.services.holders(address).iter().any(|service| service.in_use);
             let facts = Facts {
                 was_announced: reported.announces(address),
-                may_be_in_use: may_be_in_use.contains(&address),
-                owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !preempts,
-                owned_by_member: preempts || owner.is_some_and(|owner| *owner != view.node),
+                may_be_in_use: is_reported_in_use || self.new_addresses.contains(address),
+                owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
+                owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified,
             };
-            state.handle_elected(facts, now);
-        });
-        self.timeouts = self.states.iter().filter_map(|(address, state)| Some((state.timeout()?, *address))).collect();
+            self.states.change(address, |state| state.handle_elected(facts, now));
+        }
     }
 
     /// How this node takes an address that it was elected for. `is_moving` says whether the address comes from another
     /// interface of this node on the same segment.
     #[must_use]
     pub fn take(&self, address: IpAddr, is_moving: impl FnOnce() -> bool) -> Take {
-        self.states.get(&address).map_or(Take::AtOnce, |state| state.take(is_moving))
+        self.states.get(address).map_or(Take::AtOnce, |state| state.take(is_moving))
     }
 
-    /// Records the addresses that this node now wants to answer for, on any interface. `is_silenced` says that
-    /// membership forbids answering on some segment.
+    /// Records how this node now takes each address of the election, if it answers for it on any interface.
+    /// `is_silenced` says that membership forbids answering on some segment.
     ///
     /// Returns the addresses for the next speaker on this node to inherit, or `None` to leave them unchanged.
     pub fn handle_wanted(
         &mut self,
         view: &View,
-        wanted: impl IntoIterator<Item = (IpAddr, Take)>,
+        wanted: impl IntoIterator<Item = (IpAddr, Option<Take>)>,
         is_silenced: bool,
         now: Instant,
-    ) -> Option<Arc<[IpAddr]>> {
+    ) -> Option<AddressSet> {
         self.has_joined |= !is_silenced;
         if !view.configuration.settings.addresses_stay {
-            self.update(|_, state| state.owner = Owner::Unknown);
+            wanted.into_iter().for_each(|(address, _)| self.states.change(address, |it| it.owner = Owner::Unknown));
             self.incarnations.clear();
         } else if self.has_joined {
-            let wanted = BTreeMap::from_iter(wanted);
-            for address in wanted.keys() {
-                self.states.entry(*address).or_default();
+            for (address, take) in wanted {
+                self.states.change(address, |state| state.owner.handle_wanted(take, now));
             }
-            self.update(|address, state| state.owner.handle_wanted(wanted.get(&address).copied(), now));
         } else {
             // A process wants nothing until it has joined. That must not cost it the addresses that it inherited.
             return None;
         }
-        Some(self.owned().collect())
+        Some(self.states.owned.clone())
     }
 
     /// Takes an event from a responder.
@@ -214,83 +218,58 @@ impl Ownership {
         if matches!(event, Output::Taken { .. } | Output::TakenBack { .. }) {
             self.new_addresses.remove(address);
         }
-        let state = self.states.entry(address).or_default();
-        if let Some(at) = state.timeout() {
-            self.timeouts.remove(&(at, address));
-        }
-        let (report_changed, before) = (state.handle_event(event, now), state.owner);
-        self.timeouts.extend(state.timeout().map(|at| (at, address)));
-        let is_heard = matches!(event, Output::Heard { .. });
-        if !(is_heard && before == Owner::Unknown && self.known_owners >= MAX_KNOWN_OWNERS) {
-            state.owner.handle_event(event, now);
-        }
-        let after = state.owner;
-        if *state == State::default() {
-            self.states.remove(&address);
-        }
-        self.known_owners += usize::from(before == Owner::Unknown && after != Owner::Unknown);
-        if after != before {
-            self.owner_expiry = self.owner_expiry.or(after.expires_at());
-        }
-        if report_changed {
-            Change::Report
-        } else if is_heard && after.member() != before.member() {
-            Change::Owner(address)
-        } else {
-            Change::None
-        }
+        let (is_heard, is_at_limit) = (matches!(event, Output::Heard { .. }), self.states.len() >= MAX_KNOWN_OWNERS);
+        self.states.change(address, |state| {
+            let (report_changed, before) = (state.handle_event(event, now), state.owner);
+            if !(is_heard && before == Owner::Unknown && is_at_limit) {
+                state.owner.handle_event(event, now);
+            }
+            if report_changed {
+                Change::Report
+            } else if is_heard && state.owner.member() != before.member() {
+                Change::Owner(address)
+            } else {
+                Change::None
+            }
+        })
     }
 
-    /// When a current owner expires. [`Ownership::handle_view`] must be called then.
+    /// Postpones [`Ownership::poll_timeout`] if all owners were heard again, so that an idle node needs no election.
+    pub fn handle_timeout(&mut self, now: Instant) {
+        self.states.check_owner_expiry(now);
+    }
+
+    /// When a current owner may expire. [`Ownership::handle_view`] must be called then.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.owner_expiry
+        self.states.owner_expiry
     }
 
     /// When a probe or a claim times out. [`Ownership::handle_election`] must be called then.
     #[must_use]
     pub fn probe_timeout(&self) -> Option<Instant> {
-        self.timeouts.first().map(|(at, _)| *at)
+        self.states.probe_timeout()
     }
 
-    /// Corrects the election's result by what the network has shown. It is copied only if something differs.
-    #[must_use]
-    pub fn report(&self, view: &View, elected: &Arc<Announcements>, reported: &Announcements) -> Arc<Announcements> {
-        let mut report = Arc::clone(elected);
-        let mut unsettled = self.states.iter().filter(|(_, state)| state.overrides_election()).peekable();
-        if unsettled.peek().is_some() {
-            let (nodes, addresses) = (view.nodes_by_mac(), &mut Arc::make_mut(&mut report).addresses);
-            for (address, state) in unsettled {
-                let Some(decision) = addresses.get_mut(address) else { continue };
-                match state.report(reported.addresses.get(address), &nodes) {
-                    Some((owner, outcome)) => (decision.owner, decision.outcome) = (owner, outcome),
-                    None => _ = addresses.remove(address),
-                }
-            }
+    /// Corrects the election's result by what the network has shown.
+    pub fn report(&mut self, view: &View, elected: &Announcements, reported: &Announcements) -> Announcements {
+        let (mut report, nodes) = (elected.clone(), view.nodes_by_mac());
+        for (address, state) in self.states.unsettled().filter(|(_, state)| state.overrides_election()) {
+            let corrected = elected.addresses.get(&address).and_then(|decision| {
+                let (owner, outcome) = state.report(reported.addresses.get(&address), &nodes)?;
+                Some(AddressDecision { services: decision.services.clone(), owner, outcome })
+            });
+            report.addresses.set(address, corrected);
         }
+        let changed = report.addresses.changed(&reported.addresses).copied();
+        self.revisit(changed.filter(|address| elected.announces(*address)));
         report
     }
 
     /// The foreign hosts that use or claim addresses of this node.
     #[must_use]
     pub fn foreign_hosts(&self) -> BTreeMap<IpAddr, Mac> {
-        self.states.iter().filter_map(|(address, state)| Some((*address, state.foreign_host()?))).collect()
-    }
-
-    /// The addresses that this node answers for, or would resume answering for.
-    fn owned(&self) -> impl Iterator<Item = IpAddr> {
-        let is_local = |state: &State| matches!(state.owner, Owner::Local(_) | Owner::LocalPaused { .. });
-        self.states.iter().filter(move |(_, state)| is_local(state)).map(|(address, _)| *address)
-    }
-
-    /// Applies a transition to every address, and drops those that end in the default state.
-    fn update(&mut self, mut transition: impl FnMut(IpAddr, &mut State)) {
-        self.states.retain(|address, state| {
-            transition(*address, state);
-            *state != State::default()
-        });
-        self.known_owners = self.states.values().filter(|state| state.owner != Owner::Unknown).count();
-        self.owner_expiry = self.states.values().filter_map(|state| state.owner.expires_at()).min();
+        self.states.unsettled().filter_map(|(address, state)| Some((address, state.foreign_host()?))).collect()
     }
 }
 

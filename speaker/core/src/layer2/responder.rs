@@ -20,14 +20,14 @@
 //!   because the configuration assigns the address to this cluster. It first waits briefly in case the sender is a new
 //!   member (`claims`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::ethernet::Frame;
 use super::ndp::ReplyMode;
 use crate::hash;
+use crate::incremental::{AddressSet, SharedMap};
 use crate::layer2::DropReason;
 use crate::mac::Mac;
 
@@ -78,10 +78,10 @@ const COUNTER_DEFENCE_WINDOW: Duration = Duration::from_millis(500);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wanted {
     /// The addresses to answer for, and how to take each one that is not answered here yet.
-    pub answer: BTreeMap<IpAddr, Take>,
+    pub answer: SharedMap<IpAddr, Take>,
     /// The addresses that another node owns. The responder keeps answering for one of them until it hears that node,
     /// for at most [`HAND_OVER_LIMIT`]. It immediately stops answering for an address that is in neither set.
-    pub hand_over: Arc<BTreeSet<IpAddr>>,
+    pub hand_over: AddressSet,
 }
 
 /// How the responder takes a wanted address that it does not answer for yet.

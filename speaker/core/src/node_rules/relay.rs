@@ -8,17 +8,18 @@
 //! - A node outside the list points into the ring, so it has its rule before it attracts any traffic.
 //! - The TTL counts the hops, and each hop sends one copy. Both hold whatever the other nodes believe.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use super::{Action, Chain, Content, Link, Match, Rule, Set, Table};
 use crate::bgp::Family;
-use crate::eligibility::holdings;
+use crate::incremental::{Groups, Tracker, assign, assign_all};
 use crate::view::{NodeName, NodeRole, View};
 
 mod lists;
 
+use lists::Entries;
 pub use lists::{Lists, SavedList};
 
 /// The most hops that a segment takes between nodes.
@@ -35,14 +36,53 @@ const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_INVALID_HOP + MAX_HOPS
 /// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
 const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 
-/// This node's table for one family; empty if it has nothing to relay. nftables offers `dup` only in a table of one
-/// family, and a kernel without it then refuses no other rule.
-#[must_use]
-pub fn table(view: &View, lists: &Lists, links: &[Link], family: Family) -> Table {
-    let mut table = Table::default();
-    links.iter().for_each(|link| relay_on(&mut table, view, lists, link, family));
+/// Keeps this node's relay rules up to date.
+#[derive(Debug, Default)]
+pub struct Relay {
+    tracker: Tracker<Vec<Link>>,
+    lists: Entries,
+    sets: Groups<Set>,
+}
+
+/// A link in one family, with its [`neighbors`].
+struct Network<'a> {
+    link: &'a Link,
+    family: Family,
+    neighbors: BTreeMap<&'a NodeName, IpAddr>,
+}
+
+impl Relay {
+    /// The table of each family; empty if it has nothing to relay. nftables offers `dup` only in a table of one family,
+    /// and a kernel without it then refuses no other rule.
+    pub fn tables(&mut self, view: &View, lists: &Lists, links: &[Link]) -> [Table; 2] {
+        let of_link =
+            |link| Family::ALL.map(|family| Network { link, family, neighbors: neighbors(view, link, family) });
+        let networks = Vec::from_iter(links.iter().flat_map(of_link));
+        let changes = self.tracker.changes(view, links.to_vec()).and(self.lists.follow(&lists.entries));
+        let sets = changes.addresses.into_iter().map(|address| {
+            let relayed = networks.iter().filter(|it| it.family == Family::of(address)).filter_map(|it| {
+                let next = lists.entries.get(&address)?.after(&view.node).find_map(|node| it.neighbors.get(node))?;
+                Some(Content::RelayedTo(it.link.index, *next))
+            });
+            let is_unserved = view.services.holding(address).is_some_and(|it| !it.is_served_on(&view.node));
+            let contents = relayed.chain(is_unserved.then_some(Content::Unserved));
+            (address, Vec::from_iter(contents.map(|it| it.set_for(address))))
+        });
+        if changes.is_full {
+            assign_all(&mut self.sets, sets);
+        } else {
+            sets.for_each(|(address, sets)| assign(&mut self.sets, address, &sets));
+        }
+        Family::ALL.map(|family| table(&self.sets, &networks, family))
+    }
+}
+
+fn table(sets: &Groups<Set>, networks: &[Network<'_>], family: Family) -> Table {
+    let mut table = Table { sets: sets.clone(), ..Table::default() };
+    table.sets.retain(|set, _| set.family == family);
+    networks.iter().filter(|it| it.family == family).for_each(|network| relay_on(&mut table, network));
     if table.chains.is_empty() {
-        return table;
+        return Table::default();
     }
     // An unknown segment is invalid if it closes, or if this node remembers an earlier connection from the same port.
     let unknown = [
@@ -52,11 +92,6 @@ pub fn table(view: &View, lists: &Lists, links: &[Link], family: Family) -> Tabl
     ];
     unknown.into_iter().for_each(|matches| table.append(Chain::Prerouting, Rule::new(matches, Action::Relay)));
     // After the last hop, a pod resets the connection. Where the service proxy has none, the client would hang instead.
-    for holding in holdings(&view.services).filter(|it| Family::of(it.address) == family) {
-        if !holding.is_served_on(&view.node) {
-            table.insert(Content::Unserved, holding.address);
-        }
-    }
     let unserved = Match::DestinationIn(table.set(Content::Unserved, family));
     let matches = [Match::HopLimitIn(family, RELAYED), Match::New, unserved, Match::Tcp];
     table.append(Chain::Relay, Rule::new(matches, Action::Reset));
@@ -64,22 +99,14 @@ pub fn table(view: &View, lists: &Lists, links: &[Link], family: Family) -> Tabl
 }
 
 /// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.
-fn relay_on(table: &mut Table, view: &View, lists: &Lists, link: &Link, family: Family) {
-    let neighbors = neighbors(view, link, family);
-    if neighbors.is_empty() {
-        return;
-    }
-    let mut next_hops = BTreeSet::new();
-    for (address, list) in lists.iter().filter(|(address, _)| Family::of(*address) == family) {
-        if let Some(next) = list.after(&view.node).find_map(|node| neighbors.get(node)) {
-            table.insert(Content::RelayedTo(link.index, *next), address);
-            next_hops.insert(*next);
-        }
-    }
+fn relay_on(table: &mut Table, &Network { link, family, ref neighbors }: &Network<'_>) {
     // If the list has all nodes, a segment that none knows ends where it arrived, as it would without the relay.
     let hops = u8::try_from(neighbors.len() + 1).unwrap_or(MAX_HOPS).min(MAX_HOPS);
-    for next in next_hops {
+    for &next in neighbors.values() {
         let set = Set { content: Content::RelayedTo(link.index, next), family };
+        if !table.sets.contains_key(&set) {
+            continue;
+        }
         let so_far_valid = Match::HopLimitIn(family, LAST_HOP + 1..=LAST_HOP + MAX_HOPS);
         for (conditions, action) in [
             (vec![Match::HopLimitNotIn(family, RELAYED)], Action::SetHopLimit(family, LAST_HOP + hops)),

@@ -8,10 +8,10 @@ use std::net::IpAddr;
 
 use resolved::{InterfaceSelector, select_interfaces};
 
-use super::{Action, Chain, Content, Input, Link, Match, Rule, Rules, Set, Table};
+use super::{Action, Chain, Content, Input, Link, Match, Rule, Rules, Set};
 use crate::bgp::Family;
 use crate::eligibility::{Holding, covers};
-use crate::layer2::election::{Announcements, Outcome};
+use crate::layer2::election::Announcements;
 use crate::view::{InterfaceName, L2Advertisement, Pool, any_matches};
 
 /// Why this node does not send an address's replies to the gateway of its advertisement.
@@ -43,60 +43,57 @@ struct Gateway<'a> {
 pub(super) struct ReturnPaths<'a> {
     input: &'a Input<'a>,
     gateways: Vec<Gateway<'a>>,
-    rules: Rules,
 }
 
 impl<'a> ReturnPaths<'a> {
     pub(super) fn new(input: &'a Input<'a>) -> Self {
-        let advertisements = input.configuration.l2_advertisements.iter();
-        let gateways = advertisements.filter(|it| any_matches(&it.node_selectors, input.labels)).flat_map(|it| {
+        let labels = input.view.nodes.get(&input.view.node).map(|node| node.labels.clone()).unwrap_or_default();
+        let advertisements = input.view.configuration.l2_advertisements.iter();
+        let gateways = advertisements.filter(|it| any_matches(&it.node_selectors, &labels)).flat_map(|it| {
             it.gateways.iter().map(move |address| Gateway {
                 advertisement: it,
                 address: *address,
                 link: link_to(*address, &it.interfaces, input.links),
             })
         });
-        Self { input, gateways: gateways.collect(), rules: Rules::default() }
+        Self { input, gateways: gateways.collect() }
     }
 
-    /// Takes the next higher address.
-    pub(super) fn add(&mut self, pool: &Pool, holding: &Holding<'_>) {
+    /// The number of the gateway that gets the address's replies.
+    pub(super) fn gateway(&self, pool: &Pool, holding: &Holding<'_>) -> Result<Option<usize>, UnusedGateway> {
         let address = holding.address;
         let applies = |Gateway { advertisement: it, address: gateway, .. }: &Gateway<'_>| {
             Family::of(*gateway) == Family::of(address)
                 && covers((&it.pools, &it.service_selectors), pool, holding.services())
         };
-        let Some(number) = self.gateways.iter().position(applies) else { return };
+        let Some(number) = self.gateways.iter().position(applies) else { return Ok(None) };
         let gateway = &self.gateways[number];
-        let answering = answering(self.input.layer2, address);
+        let answering = self.input.layer2.interfaces(address);
         let is_only_path = |link: &Link| {
             answering.iter().all(|name| *name == link.interface.name) && !self.input.is_routed_here(address)
         };
-        if gateway.link.is_some_and(is_only_path) {
-            self.rules.netdev.insert(Content::ViaGateway(number), address);
-        } else if !answering.is_empty() {
-            let advertisement = gateway.advertisement.name.clone();
-            let why = match gateway.link {
-                Some(_) => UnusedGateway::SeveralPaths { advertisement },
-                None => UnusedGateway::NoInterface { advertisement, gateway: gateway.address },
-            };
-            self.rules.unused_gateways.entry(why).or_default().push(address);
+        let advertisement = || gateway.advertisement.name.clone();
+        match gateway.link {
+            Some(link) if is_only_path(link) => Ok(Some(number)),
+            _ if answering.is_empty() => Ok(None),
+            Some(_) => Err(UnusedGateway::SeveralPaths { advertisement: advertisement() }),
+            None => Err(UnusedGateway::NoInterface { advertisement: advertisement(), gateway: gateway.address }),
         }
     }
 
     /// Adds the rules of each gateway that has addresses.
-    pub(super) fn finish(mut self, mut inet: Table) -> Rules {
+    pub(super) fn append_to(&self, Rules { inet, netdev, .. }: &mut Rules) {
         for (number, gateway) in self.gateways.iter().enumerate() {
             let family = Family::of(gateway.address);
             let set = Set { content: Content::ViaGateway(number), family };
-            let Some(exit) = gateway.link.filter(|_| self.rules.netdev.sets.contains_key(&set)) else { continue };
+            let Some(exit) = gateway.link.filter(|_| netdev.sets.contains_key(&set)) else { continue };
             // Other interfaces may lead to pods, whose replies come from the address too.
             for link in self.input.links.iter().filter(|link| link.interface.default_route && link.index != exit.index)
             {
                 // The exit may be a VLAN or macvlan on this link. Its frames pass this hook again, and must not match.
                 let rule =
                     Rule::new([Match::FrameFrom(link.interface.mac, set)], Action::SendTo(gateway.address, exit.index));
-                self.rules.netdev.append(Chain::Egress(link.interface.name.clone(), link.index), rule);
+                netdev.append(Chain::Egress(link.interface.name.clone(), link.index), rule);
             }
             // The kernel has already checked a reply against the other link's MTU, and drops it silently if it exceeds
             // that of the exit.
@@ -107,7 +104,6 @@ impl<'a> ReturnPaths<'a> {
                 Rule::new(matches, Action::LimitSegmentSize(segment_size(exit.mtu, family))),
             );
         }
-        Rules { inet, ..self.rules }
     }
 }
 
@@ -132,27 +128,19 @@ fn segment_size(mtu: u32, family: Family) -> u16 {
     u16::try_from(mtu.saturating_sub(headers)).unwrap_or(u16::MAX)
 }
 
-/// The interfaces on which this node answers for the address.
-fn answering(layer2: &Announcements, address: IpAddr) -> &[InterfaceName] {
-    match layer2.addresses.get(&address).map(|decision| &decision.outcome) {
-        Some(Outcome::Announce { interfaces, .. }) => interfaces,
-        Some(Outcome::Withheld(_)) | None => &[],
-    }
-}
-
 /// The addresses whose replies to routed clients leave through another interface than the one that answers for them,
-/// ascending, by that answering interface. `rules` are the node's rules, if it has any.
+/// ascending, by that answering interface.
 #[must_use]
 pub fn asymmetric<'a>(
     layer2: &'a Announcements,
     links: &[Link],
-    rules: Option<&Rules>,
+    rules: &Rules,
 ) -> BTreeMap<&'a InterfaceName, Vec<IpAddr>> {
-    let with_gateway = rules.iter().flat_map(|rules| rules.netdev.sets.values().chain(rules.unused_gateways.values()));
-    let has_gateway = |address: &IpAddr| with_gateway.clone().any(|addresses| addresses.binary_search(address).is_ok());
+    let with_gateway = rules.netdev.sets.values().chain(rules.unused_gateways.values());
+    let has_gateway = |address: &IpAddr| with_gateway.clone().any(|addresses| addresses.contains(address));
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for address in layer2.announced().filter(|address| !has_gateway(address)) {
-        let names = answering(layer2, address);
+        let names = layer2.interfaces(address);
         // A pod's reply is routed outside every VRF.
         let is_exit = |link: &&Link| link.vrf.is_none() && link.default_routes.contains(&Family::of(address));
         let mut exits = links.iter().filter(is_exit).peekable();

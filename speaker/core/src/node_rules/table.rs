@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use crate::bgp::Family;
+use crate::incremental::Groups;
 use crate::mac::Mac;
 use crate::view::InterfaceName;
 
@@ -14,8 +15,8 @@ use crate::view::InterfaceName;
 pub struct Table {
     /// The rules of each chain, in order.
     pub chains: BTreeMap<Chain, Vec<Rule>>,
-    /// The elements of each set, ascending.
-    pub sets: BTreeMap<Set, Vec<IpAddr>>,
+    /// The elements of each set.
+    pub sets: Groups<Set>,
 }
 
 impl Table {
@@ -27,13 +28,6 @@ impl Table {
     pub(super) fn set(&mut self, content: Content, family: Family) -> Set {
         let set = Set { content, family };
         self.sets.entry(set).or_default();
-        set
-    }
-
-    /// Adds an address that is higher than all others of its set.
-    pub(super) fn insert(&mut self, content: Content, address: IpAddr) -> Set {
-        let set = Set { content, family: Family::of(address) };
-        self.sets.entry(set).or_default().push(address);
         set
     }
 }
@@ -104,6 +98,13 @@ pub enum Content {
     RelayedTo(u32, IpAddr),
     /// The addresses of `Local` Services without an endpoint on this node.
     Unserved,
+}
+
+impl Content {
+    /// The set with this content that can have the address.
+    pub(super) fn set_for(self, address: IpAddr) -> Set {
+        Set { content: self, family: Family::of(address) }
+    }
 }
 
 impl fmt::Display for Set {

@@ -1,10 +1,14 @@
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use super::*;
 use crate::Mac;
 use crate::eligibility::Withheld;
 use crate::layer2::election::{AddressDecision, Outcome};
-use crate::view::{BgpAdvertisement, Endpoints, L2Advertisement, NodeAddress, NodeRole, ServiceName, TrafficPolicy};
+use crate::view::{
+    BgpAdvertisement, Configuration, Endpoints, L2Advertisement, Labels, NodeAddress, NodeAddresses, NodeRole, Service,
+    ServiceName, TrafficPolicy,
+};
 
 /// An address in the subnet of `eth1`.
 const ADDRESS: &str = "198.51.100.10";
@@ -31,7 +35,7 @@ struct World {
     service: Service,
     node_addresses: NodeAddresses,
     layer2: Announcements,
-    bgp: Vec<routes::Decision>,
+    bgp: routes::Decisions,
     links: Vec<Link>,
     api_server: Option<LocalApiServer>,
 }
@@ -60,7 +64,7 @@ impl World {
             },
             node_addresses: NodeAddresses::new(),
             layer2: Announcements::default(),
-            bgp: Vec::new(),
+            bgp: routes::Decisions::default(),
             links: vec![link("eth0", 2, "192.0.2.21/24", true), link("eth1", 3, "198.51.100.21/24", false)],
             api_server: None,
         };
@@ -79,11 +83,13 @@ impl World {
     }
 
     fn rules(&self) -> Rules {
-        rules(&Input {
-            configuration: &self.configuration,
-            services: &[Arc::new(self.service.clone())],
-            labels: &Labels::default(),
-            node_addresses: &self.node_addresses,
+        NodeRules::default().rules(&Input {
+            view: &View {
+                configuration: Arc::new(self.configuration.clone()),
+                services: [self.service.clone()].into_iter().collect(),
+                node_addresses: self.node_addresses.clone(),
+                ..View::default()
+            },
             layer2: &self.layer2,
             bgp: &self.bgp,
             links: &self.links,
@@ -93,7 +99,7 @@ impl World {
     }
 
     fn elements(&self, content: Content) -> Vec<IpAddr> {
-        self.rules().inet.sets.remove(&Set { content, family: Family::V4 }).unwrap_or_default()
+        self.rules().inet.sets.remove(&Set { content, family: Family::V4 }).unwrap_or_default().to_vec()
     }
 
     /// The actions for the Service's address alone.
@@ -126,7 +132,7 @@ fn address_of_a_node_a_foreign_host_or_a_silenced_pool_gets_no_rule() {
     for change in changes {
         let mut world = World::new();
         change(&mut world);
-        assert!(world.rules().inet.sets.values().all(Vec::is_empty));
+        assert!(world.rules().inet.sets.values().all(AddressSet::is_empty));
     }
 }
 
@@ -183,7 +189,7 @@ fn replies_go_to_the_gateway_on_every_node() {
     let set = Set { content: Content::ViaGateway(0), family: Family::V4 };
     let rule = Rule::new([Match::FrameFrom(world.links[0].interface.mac, set)], Action::SendTo(ip(GATEWAY), 3));
     assert_eq!(netdev.chains, [(Chain::Egress("eth0".into(), 2), vec![rule])].into());
-    assert_eq!(netdev.sets, [(set, vec![ip(ADDRESS)])].into());
+    assert_eq!(netdev.sets, [(set, AddressSet::from_iter([ip(ADDRESS)]))].into());
     assert!(inet.chains[&Chain::Prerouting].iter().any(|rule| rule.action == Action::LimitSegmentSize(1360)));
     assert!(unused_gateways.is_empty());
 }
@@ -215,13 +221,16 @@ fn owner_reports_a_gateway_that_it_cannot_use() {
         world.configuration.l2_advertisements[0].interfaces = resolved::InterfaceSelector::named(interfaces);
         world.announce_on(interfaces);
         let rules = world.rules();
-        assert_eq!((rules.netdev, rules.unused_gateways), (Table::default(), [(why, vec![ip(ADDRESS)])].into()));
+        assert_eq!(
+            (rules.netdev, rules.unused_gateways),
+            (Table::default(), [(why, AddressSet::from_iter([ip(ADDRESS)]))].into())
+        );
     }
 }
 
 #[test]
 fn return_path_is_asymmetric_without_a_default_route_or_a_gateway() {
-    let is_asymmetric = |world: &World| !asymmetric(&world.layer2, &world.links, Some(&world.rules())).is_empty();
+    let is_asymmetric = |world: &World| !asymmetric(&world.layer2, &world.links, &world.rules()).is_empty();
     let mut world = World::new();
     world.announce_on(&["eth0", "eth1"]);
     assert!(!is_asymmetric(&world));

@@ -194,6 +194,11 @@ impl Blame {
         }
     }
 
+    /// Whether [`Blame::poll_probe`] has probes to send.
+    pub(super) fn has_case(&self) -> bool {
+        matches!(self, Self::Comparing(_) | Self::Blamed(_))
+    }
+
     /// The example that is reported for a blamed node.
     pub(super) fn example(&self) -> Option<&Witness> {
         if let Self::Blamed(case) = self { case.witnesses.last() } else { None }

@@ -92,9 +92,10 @@ impl Evidence {
     }
 
     /// Keeps what still holds for the new target.
-    pub(super) fn update(mut self, target: Target, now: Instant) -> Self {
+    pub(super) fn update(&mut self, target: Target, now: Instant) {
         if target.path != self.target.path {
-            return Self { has_answered: self.has_answered, ..Self::new(target, now) };
+            *self = Self { has_answered: self.has_answered, ..Self::new(target, now) };
+            return;
         }
         let was_witness = self.is_witness();
         let old = std::mem::replace(&mut self.target, target);
@@ -105,7 +106,6 @@ impl Evidence {
             (self.streak.1, self.differs) = (0, false);
         }
         self.excused_until = self.target.has_dead_endpoint.then(|| self.excused_until.unwrap_or(now + NODE_GRACE));
-        self
     }
 
     pub(super) fn conclude_unprobed(&mut self) {

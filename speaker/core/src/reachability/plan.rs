@@ -3,7 +3,7 @@
 //! The live speakers of a subnet form a ring by name, in which each probes its predecessor. All compute the same rings
 //! and primary nodes, so each address has one reporter without any coordination.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -11,17 +11,16 @@ use ipnet::IpNet;
 use resolved::Family;
 
 use super::candidates::{Candidate, candidates};
+use super::sample::Sample;
 use super::target::{Key, Outcome, Path, Pods, Role, Target};
 use crate::cluster::Cluster;
-use crate::eligibility::{Holding, holdings};
-use crate::layer2::election::Announcements;
+use crate::eligibility::Holding;
+use crate::incremental::{SharedMap, Tracker};
+use crate::layer2::election::{AddressDecision, Announcements};
 use crate::nodes::{Deferral, NodeState, Rank};
 use crate::view::{Endpoints, Interface, KubeProxy, NodeName, Port, Probing, Service, SpeakerEndpoint, View};
 use crate::{Mac, hash};
 
-/// A fault of a node rarely concerns only one Service, so this many addresses are enough to test a standby node. Beyond
-/// that, each namespace gets one, so that one tenant cannot crowd the others out.
-const MAX_STANDBY_ADDRESSES: usize = 100;
 const KUBELET: Port = Port::Tcp(10_250);
 
 /// Everything that the targets depend on.
@@ -41,38 +40,65 @@ pub struct Input<'a> {
     pub interfaces: &'a [Interface],
 }
 
-/// The targets of this speaker.
+/// A change of this speaker's targets.
 #[derive(Debug, Default)]
 pub struct Plan {
+    /// The addresses whose targets are replaced; `None` for all, and for those of the kubelets.
+    pub(super) addresses: Option<Vec<IpAddr>>,
     pub(super) targets: BTreeMap<Key, Target>,
     pub(super) nodes_by_mac: BTreeMap<Mac, NodeName>,
 }
 
-/// Computes the targets.
-#[must_use]
-pub fn plan(input: &Input<'_>) -> Plan {
-    let view = input.view;
-    if view.configuration.settings.skips_probes {
-        return Plan::default();
-    }
-    let mut planner = Planner::new(input);
-    let (cluster, mut by_class) = (Cluster::new(view), BTreeMap::new());
-    for holding in holdings(&view.services) {
-        if let Some(bound) = cluster.pools.node_with(holding.address, &view.node_addresses) {
-            let (node, interfaces) = (view.node_state(&bound.node), Some(vec![bound.interface.as_str()]));
-            planner.add(&holding, Role::Primary, &Candidate { node, interfaces, has_session: false }, &[]);
-        } else if let Ok(pool) = cluster.pools.announcing(holding.address) {
-            let paths = cluster.paths(&holding, pool, holding.services());
-            let of_class = by_class.entry(paths.class).or_insert_with(|| candidates(&cluster, &paths, holding.address));
-            planner.add_address(&holding, of_class);
+/// Keeps the targets of one [`super::Prober`] up to date.
+#[derive(Debug, Default)]
+pub struct Planner {
+    tracker: Tracker<(bool, bool, Vec<SpeakerEndpoint>, Vec<Interface>)>,
+    layer2: SharedMap<IpAddr, AddressDecision>,
+    predecessors: BTreeMap<NodeName, Sample>,
+    paths: BTreeMap<(Mac, IpAddr), Arc<Path>>,
+}
+
+impl Planner {
+    /// Computes the targets of the addresses that have changed since the last call.
+    pub fn plan(&mut self, input: &Input<'_>) -> Plan {
+        let Input { view, layer2, reroutes, has_cilium, pods, interfaces } = *input;
+        if view.configuration.settings.skips_probes {
+            *self = Self::default();
+            return Plan::default();
+        }
+        let changes = self.tracker.changes(view, (reroutes, has_cilium, pods.to_vec(), interfaces.to_vec()));
+        let changes = changes.and(self.layer2.follow(&layer2.addresses));
+        if changes.is_full {
+            (self.predecessors, self.paths) = Default::default();
+        }
+        let (mut pass, cluster, mut by_class) = (Pass::new(input, self), Cluster::new(view), BTreeMap::new());
+        for &address in &changes.addresses {
+            let (first, holding) = (pass.targets.len(), view.services.holding(address));
+            if let (Some(holding), Some(bound)) = (&holding, cluster.pools.node_with(address, &view.node_addresses)) {
+                let (node, interfaces) = (view.node_state(&bound.node), Some(vec![bound.interface.as_str()]));
+                pass.add(holding, Role::Primary, &Candidate { node, interfaces, has_session: false }, &[]);
+            } else if let (Some(holding), Ok(pool)) = (&holding, cluster.pools.announcing(address)) {
+                let paths = cluster.paths(holding, pool, holding.services());
+                let of_class = by_class.entry(paths.class).or_insert_with(|| candidates(&cluster, &paths, address));
+                pass.add_address(holding, of_class);
+            }
+            // Only a full pass finds the addresses that fill a sample again.
+            if pass.update_samples(address, first) && !changes.is_full {
+                self.tracker = Tracker::default();
+                return self.plan(input);
+            }
+        }
+        // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
+        let has_bfd = view.configuration.peers.iter().any(|peer| peer.config.bfd.is_some());
+        if changes.is_full && has_bfd && !view.configuration.needs_membership() {
+            pods.iter().for_each(|pod| _ = pass.add_kubelet(pod));
+        }
+        Plan {
+            addresses: (!changes.is_full).then_some(changes.addresses),
+            targets: pass.targets.into_iter().collect(),
+            nodes_by_mac: view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect(),
         }
     }
-    // BFD makes the routers leave a dead node at once. Without membership, speakers learn of it a minute later.
-    if view.configuration.peers.iter().any(|peer| peer.config.bfd.is_some()) && !view.configuration.needs_membership() {
-        input.pods.iter().for_each(|pod| _ = planner.add_kubelet(pod));
-    }
-    let nodes_by_mac = view.nodes_by_mac().into_iter().map(|(mac, node)| (mac, node.clone())).collect();
-    Plan { targets: planner.targets.into_iter().collect(), nodes_by_mac }
 }
 
 /// Identifies the namespace of a Service.
@@ -80,20 +106,20 @@ fn tenant(service: &Service) -> u64 {
     hash::fnv1a(service.name.namespace().as_bytes())
 }
 
-struct Planner<'a> {
+struct Pass<'a> {
     input: &'a Input<'a>,
     /// An unfit node's record does not show whether it has kube-proxy, but those of the others do.
     uses_kube_proxy: bool,
     /// The speaker that probes a node in a subnet. A node that is alone there is its own.
     probers: BTreeMap<(&'a NodeName, IpNet), &'a NodeName>,
-    /// The nodes that this speaker probes, each with the number and the namespaces of its standby addresses so far.
-    predecessors: BTreeMap<&'a NodeName, (usize, BTreeSet<u64>)>,
-    paths: BTreeMap<(Mac, IpAddr), Arc<Path>>,
+    /// The nodes that this speaker probes, each with its standby addresses.
+    predecessors: &'a mut BTreeMap<NodeName, Sample>,
+    paths: &'a mut BTreeMap<(Mac, IpAddr), Arc<Path>>,
     targets: Vec<(Key, Target)>,
 }
 
-impl<'a> Planner<'a> {
-    fn new(input: &'a Input<'a>) -> Self {
+impl<'a> Pass<'a> {
+    fn new(input: &'a Input<'a>, Planner { predecessors, paths, .. }: &'a mut Planner) -> Self {
         let mut rings = BTreeMap::<_, Vec<_>>::new();
         for (node, record) in input.view.live_nodes() {
             let subnets = record.interfaces.iter().filter(|it| it.carrier).flat_map(|it| &it.subnets);
@@ -103,10 +129,19 @@ impl<'a> Planner<'a> {
             ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
         }));
         let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
-        let predecessors = ours.map(|((node, _), _)| (*node, Default::default())).collect();
+        ours.for_each(|((node, _), _)| _ = predecessors.entry((*node).clone()).or_default());
         let uses_kube_proxy =
             !input.has_cilium && input.view.live_nodes().any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
-        Self { input, uses_kube_proxy, probers, predecessors, paths: BTreeMap::new(), targets: Vec::new() }
+        Self { input, uses_kube_proxy, probers, predecessors, paths, targets: Vec::new() }
+    }
+
+    /// Records the standby targets from position `first` on. Returns whether a sample must be chosen again.
+    fn update_samples(&mut self, address: IpAddr, first: usize) -> bool {
+        let standby = self.targets[first..].iter().filter(|(_, target)| target.role == Role::Standby);
+        self.predecessors.iter_mut().fold(false, |is_depleted, (node, sample)| {
+            let tenants = standby.clone().filter(|(key, _)| key.node == *node).map(|(_, target)| target.tenant);
+            sample.set(address, tenants.collect()) || is_depleted
+        })
     }
 
     fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
@@ -134,16 +169,10 @@ impl<'a> Planner<'a> {
         for standby in
             serving.filter(|it| it.node.name != primary.node.name && (is_steady(it) || it.node.is_taken_out()))
         {
-            let Some((count, tenants)) = self.predecessors.get(standby.node.name) else { continue };
-            if *count >= MAX_STANDBY_ADDRESSES && holding.services().all(|it| tenants.contains(&tenant(it))) {
-                continue;
+            let sample = self.predecessors.get_mut(standby.node.name);
+            if sample.is_some_and(|it| it.admits(holding.address, holding.services().map(tenant))) {
+                self.add(holding, Role::Standby, standby, &steady);
             }
-            let before = self.targets.len();
-            self.add(holding, Role::Standby, standby, &steady);
-            let ((count, tenants), added) =
-                (self.predecessors.entry(standby.node.name).or_default(), &self.targets[before..]);
-            *count += usize::from(!added.is_empty());
-            tenants.extend(added.iter().map(|(_, target)| target.tenant));
         }
     }
 

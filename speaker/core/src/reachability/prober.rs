@@ -13,8 +13,10 @@ use super::target::{Key, Outcome, Path, Pods, Role};
 use crate::Mac;
 use crate::view::{NodeName, Port};
 
-/// The shortest time between two probes.
+/// The share of the rate limit that each probe uses.
 const SLOT: Duration = Duration::from_millis(100);
+/// The most probes that are sent at once.
+const ROUTINE_BATCH: u32 = 10;
 /// The queue that has the first right to each slot. A slot that it does not need goes to the next. A comparison goes
 /// before all of them, because clients wait for its result.
 const SHARES: [Queue; 7] =
@@ -67,12 +69,12 @@ struct Pending {
 /// The probes of one speaker. See the crate's documentation for the interface.
 #[derive(Debug)]
 pub struct Prober {
-    /// Sorted by key.
-    targets: Vec<(Key, Evidence)>,
-    /// The next probe of each target, by its position. No routine work scans the targets.
-    schedule: BTreeSet<(Queue, Option<Instant>, usize)>,
-    /// The positions of the targets with [`Role::Kubelet`].
-    kubelets: Vec<usize>,
+    /// Boxed, because half of a B-tree's places are empty.
+    targets: BTreeMap<Key, Box<Evidence>>,
+    /// The next probe of each target. No routine work scans the targets.
+    schedule: BTreeMap<Queue, BTreeSet<(Instant, Key)>>,
+    /// The targets with [`Role::Kubelet`].
+    kubelets: Vec<Key>,
     blames: BTreeMap<Arc<Path>, Blame>,
     nodes_by_mac: BTreeMap<Mac, NodeName>,
     pending: VecDeque<Pending>,
@@ -94,8 +96,8 @@ impl Prober {
     #[must_use]
     pub fn new(now: Instant) -> Self {
         Self {
-            targets: Vec::new(),
-            schedule: BTreeSet::new(),
+            targets: BTreeMap::new(),
+            schedule: BTreeMap::new(),
             kubelets: Vec::new(),
             blames: BTreeMap::new(),
             nodes_by_mac: BTreeMap::new(),
@@ -111,23 +113,39 @@ impl Prober {
         }
     }
 
-    /// Replaces the targets.
-    pub fn handle_plan(&mut self, plan: Plan, now: Instant) {
-        let mut known = BTreeMap::from_iter(std::mem::take(&mut self.targets));
-        let targets = plan.targets.into_iter().map(|(key, target)| match known.remove(&key) {
-            Some(known) => (key, known.update(target, now)),
-            None => (key, Evidence::new(target, now)),
-        });
-        (self.targets, self.nodes_by_mac) = (targets.collect(), plan.nodes_by_mac);
-        let (targets, positions) = (&self.targets, 0..self.targets.len());
-        self.schedule = positions.clone().filter_map(|position| self.entry(position)).collect();
-        self.kubelets = positions.filter(|it| targets[*it].1.target.role == Role::Kubelet).collect();
-        let paths = BTreeSet::from_iter(targets.iter().filter_map(|(_, it)| it.target.path.as_ref().ok()));
-        self.blames.retain(|path, blame| {
-            blame.retain(|it| position(targets, &it.key).is_some_and(|at| is_on(&targets[at].1, path)), now);
-            paths.contains(path)
-        });
-        self.has_changed = true;
+    /// Applies a change of the targets.
+    pub fn handle_plan(&mut self, Plan { addresses, targets, nodes_by_mac }: Plan, now: Instant) {
+        let of_address = |&address: &IpAddr| {
+            let keys = self.targets.range(Key::first_of(address)..).map(|(key, _)| key);
+            keys.take_while(move |key| key.address == address).filter(|key| !self.kubelets.contains(key))
+        };
+        let replaced: Vec<_> = match &addresses {
+            Some(addresses) => addresses.iter().flat_map(of_address).collect(),
+            None => self.targets.keys().collect(),
+        };
+        let gone = Vec::from_iter(replaced.into_iter().filter(|key| !targets.contains_key(key)).cloned());
+        let mut has_changed = addresses.is_none() || !gone.is_empty();
+        for key in &gone {
+            self.unschedule(key);
+            self.targets.remove(key);
+        }
+        for (key, target) in targets {
+            has_changed |= self.targets.get(&key).is_none_or(|known| known.target.reported() != target.reported());
+            self.targets.entry(key.clone()).or_insert_with(|| Box::new(Evidence::new(target.clone(), now)));
+            self.change(&key, |evidence| evidence.update(target, now));
+        }
+        let targets = &self.targets;
+        if addresses.is_none() {
+            let kubelets = targets.iter().filter(|(_, it)| it.target.role == Role::Kubelet);
+            self.kubelets = kubelets.map(|(key, _)| key.clone()).collect();
+        }
+        if has_changed {
+            self.blames.retain(|path, blame| {
+                blame.retain(|it| targets.get(&it.key).is_some_and(|evidence| is_on(evidence, path)), now);
+                targets.values().any(|evidence| evidence.target.path.as_ref() == Ok(path))
+            });
+        }
+        (self.has_changed, self.nodes_by_mac) = (self.has_changed || has_changed, nodes_by_mac);
         self.next_report.get_or_insert(now + REPORT_INTERVAL);
     }
 
@@ -149,8 +167,7 @@ impl Prober {
         self.outputs.push_back(Output::Send(Arc::clone(&probe.path), reset));
         // With direct server return, the node of the pod answers.
         let is_direct = |node| {
-            !probe.path.has_kube_proxy
-                && position(&self.targets, &probe.key).is_some_and(|it| self.targets[it].1.target.endpoints.on(node))
+            !probe.path.has_kube_proxy && self.targets.get(&probe.key).is_some_and(|it| it.target.endpoints.on(node))
         };
         let is_detour = self.nodes_by_mac.get(&sender).is_some_and(|node| *node != probe.path.node && !is_direct(node));
         self.record(&probe, if is_detour { Outcome::AnsweredElsewhere } else { Outcome::Answered }, now);
@@ -168,7 +185,7 @@ impl Prober {
         }
         if self.next_slot <= now {
             // An idle prober looks again after half the shortest interval of an established target.
-            self.next_slot = now + self.send(now).map_or(5 * SLOT, |()| SLOT);
+            self.next_slot = now + SLOT * Some(self.send_batch(now)).filter(|slots| *slots > 0).unwrap_or(5);
         }
         if self.next_report.is_some_and(|due| due <= now) {
             self.next_report = (!self.targets.is_empty()).then(|| now + REPORT_INTERVAL);
@@ -179,7 +196,7 @@ impl Prober {
     /// When to call [`Prober::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.next_report.map(|_| self.next_slot)
+        self.next_report.map(|_| self.pending.front().map_or(self.next_slot, |probe| probe.expires.min(self.next_slot)))
     }
 
     /// The next effect.
@@ -187,24 +204,29 @@ impl Prober {
         self.outputs.pop_front()
     }
 
+    #[cfg(test)]
+    pub(crate) fn targets(&self) -> impl std::fmt::Debug {
+        (&self.targets, &self.schedule)
+    }
+
     fn record(&mut self, probe: &Pending, answer: Outcome, now: Instant) {
-        let Some(position) = position(&self.targets, &probe.key) else { return };
-        if self.targets[position].1.target.role != Role::Kubelet {
-            let mut kubelets = self.kubelets.iter().map(|position| &self.targets[*position]);
+        let Some(evidence) = self.targets.get(&probe.key) else { return };
+        if evidence.target.role != Role::Kubelet {
+            let mut kubelets = self.kubelets.iter().filter_map(|key| self.targets.get_key_value(key));
             let is_node_down = kubelets.any(|(key, it)| key.node == probe.path.node && it.has_just_gone_silent());
-            if answer != Outcome::Answered && (is_node_down || self.targets[position].1.is_excused(now)) {
+            if answer != Outcome::Answered && (is_node_down || evidence.is_excused(now)) {
                 return;
             }
-            self.weigh(position, probe.leg, answer, now);
+            self.weigh(&probe.key, probe.leg, answer, now);
         }
         if probe.leg.is_none() {
-            self.change(position, |evidence| evidence.handle_answer(answer));
+            self.change(&probe.key, |evidence| evidence.handle_answer(answer));
         }
     }
 
     /// Passes a result to the blame of the target's path.
-    fn weigh(&mut self, position: usize, leg: Option<Leg>, answer: Outcome, now: Instant) {
-        let (key, evidence) = &self.targets[position];
+    fn weigh(&mut self, key: &Key, leg: Option<Leg>, answer: Outcome, now: Instant) {
+        let Some(evidence) = self.targets.get(key) else { return };
         let Ok(path) = &evidence.target.path else { return };
         let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::Forwarding { pause_ends: now });
         let was_blamed = blame.example().is_some();
@@ -215,8 +237,10 @@ impl Prober {
             None | Some(Leg::Main) if has_arrived => blame.handle_answer(evidence, now),
             Some(leg) => blame.handle_result(key, leg, answer, now),
             None if blame.is_raised_by(evidence, now) => {
-                let others = self.targets.iter().filter(|it| it.0 != *key && is_on(&it.1, path));
-                *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, it)), now);
+                let others = self.targets.iter().filter(|it| it.0 != key && is_on(it.1, path));
+                *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, &**it)), now);
+                // Clients wait for the comparison, so it does not wait for the rest of a batch's second.
+                self.next_slot = self.next_slot.min(now + SLOT);
             }
             None => {}
         }
@@ -226,28 +250,42 @@ impl Prober {
         }
     }
 
-    fn entry(&self, position: usize) -> Option<(Queue, Option<Instant>, usize)> {
-        self.targets[position].1.next().map(|(queue, at)| (queue, Some(at), position))
+    fn unschedule(&mut self, key: &Key) {
+        if let Some((queue, at)) = self.targets.get(key).and_then(|evidence| evidence.next()) {
+            self.schedule.entry(queue).or_default().remove(&(at, key.clone()));
+        }
     }
 
     /// Changes a target's evidence, and keeps the schedule in step.
-    fn change(&mut self, position: usize, change: impl FnOnce(&mut Evidence)) {
-        self.entry(position).inspect(|entry| _ = self.schedule.remove(entry));
-        let evidence = &mut self.targets[position].1;
+    fn change(&mut self, key: &Key, change: impl FnOnce(&mut Evidence)) {
+        self.unschedule(key);
+        let Some(evidence) = self.targets.get_mut(key) else { return };
         let before = (evidence.outcome(), evidence.differs);
         change(evidence);
         self.has_changed |= before != (evidence.outcome(), evidence.differs);
-        self.schedule.extend(self.entry(position));
+        if let Some((queue, at)) = evidence.next() {
+            self.schedule.entry(queue).or_default().insert((at, key.clone()));
+        }
     }
 
-    /// The position of the target that has waited longest in a queue.
-    fn due(&self, queue: Queue, now: Instant) -> Option<usize> {
-        self.schedule.range((queue, None, 0)..=(queue, Some(now), usize::MAX)).next().map(|(.., position)| *position)
+    /// The target that has waited longest in a queue.
+    fn due(&self, queue: Queue, now: Instant) -> Option<Key> {
+        self.schedule.get(&queue)?.first().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
+    }
+
+    /// Sends the next probe. While only routine probes are scheduled, it sends those of a whole second, so that an idle
+    /// speaker wakes up once for them. Returns how many slots it has used.
+    fn send_batch(&mut self, now: Instant) -> u32 {
+        let is_urgent = |(_, key): &(Instant, Key)| !self.kubelets.contains(key);
+        let mut urgent = [Queue::Confirm, Queue::First].into_iter().filter_map(|it| self.schedule.get(&it)).flatten();
+        let is_routine = !urgent.any(is_urgent) && !self.blames.values().any(Blame::has_case);
+        let limit = if is_routine { ROUTINE_BATCH } else { 1 };
+        (0..limit).find(|_| self.send(now).is_none()).unwrap_or(limit)
     }
 
     fn send(&mut self, now: Instant) -> Option<()> {
-        let (position, leg) = self.pick(now)?;
-        let (key, Evidence { target, .. }) = &self.targets[position];
+        let (key, leg) = self.pick(now)?;
+        let target = &self.targets.get(&key)?.target;
         let path = if leg == Some(Leg::Control) { target.control.clone()? } else { target.path.clone().ok()? };
         let Port::Tcp(port) = key.port else { return None };
         // The number stays below 2^16 - 1, so that the acknowledgement has the tag too.
@@ -260,41 +298,40 @@ impl Prober {
             probe,
         };
         self.outputs.push_back(Output::Send(Arc::clone(&path), syn));
-        self.pending.push_back(Pending { key: key.clone(), leg, path, syn, expires: now + TIMEOUT });
+        self.pending.push_back(Pending { key, leg, path, syn, expires: now + TIMEOUT });
         Some(())
     }
 
-    fn pick(&mut self, now: Instant) -> Option<(usize, Option<Leg>)> {
+    fn pick(&mut self, now: Instant) -> Option<(Key, Option<Leg>)> {
         // A comparison must not keep the kubelet's probe from showing that the node is down.
-        let is_due = |position: &usize| self.entry(*position).is_some_and(|(_, at, _)| at <= Some(now));
-        let kubelet = self.kubelets.iter().copied().find(is_due);
+        let next = |key: &Key| self.targets.get(key)?.next();
+        let kubelet = self.kubelets.iter().find(|key| next(key).is_some_and(|(_, at)| at <= now)).cloned();
         if kubelet.is_none()
             && let Some((key, leg)) = self.blames.values_mut().find_map(|blame| blame.poll_probe(now))
         {
-            return Some((position(&self.targets, &key)?, Some(leg)));
+            return Some((key, Some(leg)));
         }
         let queues = SHARES.iter().cycle().skip(usize::from(self.sent) % SHARES.len()).take(SHARES.len());
         let mut open = queues.filter(|queue| **queue != Queue::Standby || self.next_standby_slot <= now);
-        let position = kubelet.or_else(|| open.find_map(|queue| self.due(*queue, now)))?;
-        if self.entry(position)?.0 == Queue::Standby {
+        let key = kubelet.or_else(|| open.find_map(|queue| self.due(*queue, now)))?;
+        if next(&key)?.0 == Queue::Standby {
             self.next_standby_slot = now + STANDBY_SLOT;
         }
-        self.change(position, |evidence| evidence.sent_at = now);
-        Some((position, None))
+        self.change(&key, |evidence| evidence.sent_at = now);
+        Some((key, None))
     }
 
     fn publish(&mut self, now: Instant) {
-        while let Some(position) = self.due(Queue::Unprobed, now) {
-            self.change(position, Evidence::conclude_unprobed);
+        while let Some(key) = self.due(Queue::Unprobed, now) {
+            self.change(&key, Evidence::conclude_unprobed);
         }
         if !self.has_changed {
             return;
         }
         let has_blame = self.blames.values().any(|blame| blame.example().is_some_and(|it| it.answers_elsewhere(now)));
-        let is_open = |(_, it): &(Key, Evidence)| {
-            (it.target.role == Role::Primary || it.target.is_node_out) && it.outcome().is_none()
-        };
-        if !has_blame && self.targets.iter().any(is_open) {
+        let is_open =
+            |it: &Evidence| (it.target.role == Role::Primary || it.target.is_node_out) && it.outcome().is_none();
+        if !has_blame && self.targets.values().any(|it| is_open(it)) {
             // The status of this node's previous speaker stays until a whole round of probes can replace it.
             let round = SLOT.saturating_mul(u32::try_from(2 * self.targets.len()).unwrap_or(u32::MAX));
             let wait = if self.reported.is_some() { BATCH } else { 2 * BATCH + round };
@@ -338,10 +375,6 @@ impl Prober {
         }
         report
     }
-}
-
-fn position(targets: &[(Key, Evidence)], key: &Key) -> Option<usize> {
-    targets.binary_search_by(|(known, _)| known.cmp(key)).ok()
 }
 
 /// Whether this is a Service's port on the path.

@@ -44,7 +44,19 @@ pub(super) enum Pods {
     OnNode,
 }
 
+impl Key {
+    /// The lowest key of an address.
+    pub(super) fn first_of(address: IpAddr) -> Self {
+        Self { address, port: Port::Tcp(0), node: NodeName::default() }
+    }
+}
+
 impl Target {
+    /// The facts that a report depends on. Most changes of endpoints leave them as they are.
+    pub(super) fn reported(&self) -> impl PartialEq + use<> {
+        (self.role, self.path.clone(), self.control.clone(), self.is_pinned, self.is_node_out)
+    }
+
     /// Whether a lasting failure of this target means that clients fail through the node too.
     pub(super) fn can_accuse(&self) -> bool {
         self.role != Role::Kubelet && !self.is_pinned && !(self.pods == Pods::OnNode && self.may_lose_answers)

@@ -22,6 +22,8 @@ type Answer = Option<(Kind, u8)>;
 
 struct World {
     view: View,
+    services: Vec<Arc<Service>>,
+    planners: BTreeMap<NodeName, Planner>,
     probers: BTreeMap<NodeName, (Prober, Arc<Report>)>,
     now: Instant,
     syns: u64,
@@ -107,6 +109,8 @@ impl World {
         let probers = (1..=nodes).map(|node| (name(node), (Prober::new(epoch()), Arc::default()))).collect();
         let mut world = Self {
             view,
+            services: (0..services).map(service).collect(),
+            planners: BTreeMap::new(),
             probers,
             now: epoch(),
             syns: 0,
@@ -136,16 +140,18 @@ impl World {
     }
 
     fn service(&mut self) -> &mut Service {
-        Arc::make_mut(&mut self.view.services[0])
+        Arc::make_mut(&mut self.services[0])
     }
 
     fn owner(&self) -> u8 {
-        elect(&self.view).addresses[&address(0)].owner.as_ref().unwrap().as_str().parse().unwrap()
+        let view = View { services: self.services.iter().cloned().collect(), ..self.view.clone() };
+        elect(&view).addresses[&address(0)].owner.as_ref().unwrap().as_str().parse().unwrap()
     }
 
     fn replan(&mut self) {
         self.service().probing.is_failing =
             self.outcomes(0).iter().any(|(_, it)| matches!(it, Outcome::NoAnswer | Outcome::NeverAnswered));
+        self.view.services = self.services.iter().cloned().collect();
         let layer2 = elect(&self.view);
         let pod = |node: &NodeName| {
             let address = format!("192.0.2.{node}").parse().ok();
@@ -156,7 +162,7 @@ impl World {
             self.view.node = node.clone();
             let interfaces = &self.view.members[node].record.as_ref().unwrap().interfaces;
             prober.handle_plan(
-                plan(&Input {
+                self.planners.entry(node.clone()).or_default().plan(&Input {
                     view: &self.view,
                     layer2: &layer2,
                     reroutes: self.reroutes,
@@ -217,6 +223,7 @@ impl World {
     }
 
     fn restart_speakers(&mut self) {
+        self.planners.clear();
         self.probers.values_mut().for_each(|(prober, _)| *prober = Prober::new(self.now));
     }
 
@@ -238,7 +245,7 @@ fn healthy_cluster_reports_each_address_once_and_then_nothing() {
 #[test]
 fn new_service_causes_one_report() {
     let mut world = World::new(9, 1).with_bgp();
-    world.view.services.push(service(1));
+    world.services.push(service(1));
     world.reports = 0;
     world.run(30, healthy);
     assert_eq!(world.reports, 1);
@@ -306,7 +313,7 @@ fn node_that_reaches_only_its_own_pods_is_blamed_by_a_service_without_one() {
     let mut world = World::new(3, 2);
     let owner = world.owner();
     let own_pod = |node, syn: &Segment| syn.destination.ip() == address(0) && one_in(3, node, syn);
-    Arc::make_mut(&mut world.view.services[1]).endpoints = [name(owner % 3 + 1)].into_iter().collect();
+    Arc::make_mut(&mut world.services[1]).endpoints = [name(owner % 3 + 1)].into_iter().collect();
     world.run(90, |node, syn| open_if(node != owner || own_pod(node, syn), node));
     assert_eq!((world.accused(), &world.blamed), ([owner].into(), &[owner].into()));
 }
@@ -351,7 +358,7 @@ fn blame_returns_soon_after_its_witness_is_deleted() {
     for deleted in 0..2 {
         let mut world = World::new(3, 2);
         world.run(30, |node, _| open_if(node != 2, node));
-        world.view.services.remove(deleted);
+        world.services.remove(deleted);
         world.run(13, |node, _| open_if(node != 2, node));
         assert_eq!(world.accused(), [2].into());
     }
@@ -364,7 +371,7 @@ fn silent_service_hides_no_fault_in_a_cluster_of_two() {
     let (owner, mut silent) = (world.owner(), service(1));
     let blocked = Arc::make_mut(&mut silent);
     (blocked.endpoints, blocked.probing.is_failing) = ([name(3 - owner)].into_iter().collect(), true);
-    world.view.services.push(silent);
+    world.services.push(silent);
     world.run(60, |node, syn| open_if(syn.destination.ip() == address(0), node));
     assert_eq!(world.blamed, [].into());
     world.run(35, |node, syn| open_if(syn.destination.ip() == address(0) && node != owner, node));
@@ -383,7 +390,7 @@ fn own_pod_that_refuses_connections_blames_no_node() {
 #[test]
 fn tenant_with_most_services_cannot_blame_a_node_that_serves_another() {
     let mut world = World::new(3, 150);
-    Arc::make_mut(&mut world.view.services[149]).name = ServiceName::new("other", "web");
+    Arc::make_mut(&mut world.services[149]).name = ServiceName::new("other", "web");
     let owner = elect(&world.view).addresses[&address(149)].owner.clone().unwrap();
     let standby = if owner == name(1) { 2 } else { 1 };
     world.run(60, |node, syn| open_if(node != standby || syn.destination.ip() == address(149), node));
@@ -580,4 +587,17 @@ fn without_preemption_the_owner_that_the_service_names_is_probed() {
     world.replan();
     world.run(12, healthy);
     assert_eq!(world.outcomes(0), [(real, Outcome::Answered)]);
+}
+
+#[test]
+fn routine_probes_of_one_second_share_one_wakeup() {
+    let mut world = World::new(2, 150);
+    world.run(30, healthy);
+    world.probers.retain(|node, _| *node == name(1));
+    let (syns, mut wakeups) = (world.syns, BTreeSet::new());
+    for _ in 0..10 * 20 {
+        world.step(&healthy);
+        wakeups.extend(world.probers[&name(1)].0.poll_timeout());
+    }
+    assert!(world.syns - syns == 100 && wakeups.len() <= 11, "{} probes, {} wakeups", world.syns - syns, wakeups.len());
 }

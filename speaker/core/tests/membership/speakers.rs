@@ -1,4 +1,4 @@
-//! Runs up to 100 complete speakers: membership, election and ARP together.
+//! Runs up to 500 complete speakers: membership, election and ARP together.
 
 use crate::cluster::{Outcome, Scenario, Setup};
 
@@ -29,6 +29,27 @@ fn packet_loss_moves_nothing_and_failover_takes_at_most_a_second() {
         assert!(!run_checked(Scenario::Deaths { after: 60 }, Setup::new(3, seed).losing(loss)).taken_over.is_empty());
     }
     assert!(!run_checked(Scenario::TwoDeaths, Setup::new(100, 4).losing(20)).taken_over.is_empty());
+}
+
+#[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
+fn five_hundred_nodes_send_at_most_60_packets_and_12_kb_a_second() {
+    for (seed, loss) in [(1, 1), (2, 0)] {
+        let outcome = run_checked(Scenario::Idle { seconds: 20 }, Setup::new(500, seed).losing(loss));
+        assert!(
+            outcome.packets <= 60.0 && outcome.bytes <= 12e3,
+            "{} packets, {} bytes",
+            outcome.packets,
+            outcome.bytes
+        );
+    }
+}
+
+/// `make sim MINUTES=10` runs the same for longer.
+#[test]
+#[ignore = "slow without optimization; `make test-long` runs it"]
+fn five_hundred_nodes_at_20_percent_loss_move_no_address_and_give_none_two_owners() {
+    assert_eq!(run_checked(Scenario::Idle { seconds: 120 }, Setup::new(500, 1).losing(20)).overlap, 0);
 }
 
 #[test]

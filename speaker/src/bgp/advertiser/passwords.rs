@@ -44,6 +44,7 @@ pub(super) struct Admitted {
     pub(super) problems: BTreeMap<String, MissingPassword>,
 }
 
+#[derive(Clone, PartialEq)]
 pub(super) struct MissingPassword {
     pub(super) keeps_session: bool,
     pub(super) message: String,

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use crds::announcement::AnnouncementReason;
 use crds::speaker::{AddressFamily, SessionState, SessionStatus, Warning};
-use speaker_core::bgp::routes::{Decision, Reason};
+use ipnet::IpNet;
+use speaker_core::bgp::routes::{Decision, Decisions, Reason};
 use speaker_core::eligibility::explain_node_address;
-use speaker_core::view::{Configuration, NodeAddresses, Service};
+use speaker_core::view::NodeAddresses;
 use tokio::sync::watch;
 
 use super::passwords::MissingPassword;
 use super::warnings;
 use crate::bgp::report::SessionReport;
-use crate::host::links::Link;
 
 /// The latest report; `None` while the sessions' state is unknown.
 pub(crate) type Reports = watch::Receiver<Option<Arc<Report>>>;
@@ -26,11 +26,24 @@ pub(crate) struct Report {
     pub(crate) configuration: u64,
     /// One for each peer that selects this node, sorted by peer.
     pub(crate) sessions: Vec<SessionStatus>,
-    /// Every address of BGP, ascending. An address has `Ok` peers only if one of their sessions sends its family.
-    pub(crate) addresses: Vec<Decision>,
+    /// Every address of BGP. An address has `Ok` peers only if one of their sessions sends its family.
+    pub(crate) addresses: Decisions,
     /// Detailed messages for some withheld addresses.
     pub(crate) explanations: BTreeMap<IpAddr, String>,
     pub(crate) warnings: Vec<Warning>,
+}
+
+/// Everything that a report depends on.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Facts {
+    pub(super) configuration: u64,
+    pub(super) addresses: Decisions,
+    pub(super) node_addresses: NodeAddresses,
+    /// See [`warnings::subnets`].
+    pub(super) subnets: Vec<IpNet>,
+    pub(super) sessions: Vec<SessionReport>,
+    /// The problems with passwords, by peer. The driver does not know all of these peers.
+    pub(super) problems: BTreeMap<String, MissingPassword>,
 }
 
 impl Report {
@@ -43,14 +56,8 @@ impl Report {
         AnnouncementReason::OnLinkWithoutLayer2,
     ];
 
-    /// `problems` are those with passwords, by peer; the driver does not know all of these peers.
-    pub(super) fn new(
-        configuration: u64,
-        mut addresses: Vec<Decision>,
-        node_addresses: &NodeAddresses,
-        reports: Vec<SessionReport>,
-        problems: BTreeMap<String, MissingPassword>,
-    ) -> Self {
+    pub(super) fn new(facts: Facts) -> Self {
+        let Facts { configuration, mut addresses, node_addresses, subnets, sessions: reports, problems } = facts;
         let mut warnings = Vec::from_iter(reports.iter().filter_map(warnings::awaiting_turn));
         let mut sessions = Vec::from_iter(reports.into_iter().map(|report| report.status));
         for (peer, problem) in problems {
@@ -62,33 +69,20 @@ impl Report {
             sessions[index].lacks_password = !problem.keeps_session;
         }
         warnings.extend(sessions.iter().filter_map(|session| warnings::of_session(session, &addresses)));
-        let mut explanations = BTreeMap::new();
-        for decision in &mut addresses {
+        for (address, decision) in addresses.clone().iter() {
             if let Some(reason) = why_not_sent(decision, &sessions) {
-                decision.peers = Err(reason);
-            }
-            if let Some(found) = node_addresses.get(&decision.address) {
-                explanations.insert(decision.address, explain_node_address(found));
+                addresses.insert(*address, Decision { peers: Err(reason), ..decision.clone() });
             }
         }
+        warnings.extend(warnings::on_link_without_layer2(&addresses, &subnets));
+        let taken = node_addresses.iter().filter(|(address, _)| addresses.contains_key(address));
+        let explanations = taken.map(|(address, found)| (*address, explain_node_address(found))).collect();
         Self { configuration, sessions, addresses, explanations, warnings }
-    }
-
-    /// Adds a warning for the announced addresses that clients in this node's subnets cannot reach.
-    pub(super) fn check_subnets(
-        mut self,
-        configuration: &Configuration,
-        services: &[Arc<Service>],
-        links: &[Link],
-    ) -> Self {
-        let routed: Vec<_> = self.announced().map(|decision| decision.address).collect();
-        self.warnings.extend(warnings::on_link_without_layer2(&routed, configuration, services, links));
-        self
     }
 
     /// The addresses that a router was sent a route to.
     pub(crate) fn announced(&self) -> impl Iterator<Item = &Decision> {
-        self.addresses.iter().filter(|decision| decision.peers.is_ok())
+        self.addresses.values().filter(|decision| decision.peers.is_ok())
     }
 
     pub(crate) fn established(&self) -> usize {

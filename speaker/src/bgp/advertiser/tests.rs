@@ -123,7 +123,7 @@ impl World {
 
     /// Whether each route has GRACEFUL_SHUTDOWN.
     fn signals(&self) -> Vec<bool> {
-        self.peer().unwrap().routes.routes().iter().map(|(_, attributes)| attributes.graceful_shutdown).collect()
+        self.peer().unwrap().routes.routes().map(|(_, attributes)| attributes.graceful_shutdown).collect()
     }
 
     fn report(&self) -> Arc<Report> {
@@ -144,7 +144,7 @@ fn cluster(needs_password: bool) -> Snapshot {
     let secret = needs_password.then(|| json!({"name": "lbstack-bgp-passwords"}));
     let peer = json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.254", "passwordSecret": secret});
     let configuration = Some(Arc::new(observe::configuration(&bgp_document(&peer)).unwrap()));
-    Snapshot { configuration, services: [service("web", "192.0.2.100")].into(), ..snapshot(&["a", "b"]) }
+    Snapshot { configuration, services: [service("web", "192.0.2.100")].into_iter().collect(), ..snapshot(&["a", "b"]) }
 }
 
 #[tokio::test(start_paused = true)]
@@ -156,7 +156,7 @@ async fn an_address_counts_as_announced_once_its_session_is_established() {
     assert!(world.readiness.is_ready(), "readiness does not wait for a session");
     assert!(world.reports.borrow().is_none(), "the driver may still be taking over");
     world.session(Some(SessionState::Connect)).await;
-    assert_eq!(world.report().addresses[0].peers, Err(Reason::NoSession));
+    assert_eq!(world.report().addresses.values().next().unwrap().peers, Err(Reason::NoSession));
     world.session(Some(SessionState::Established)).await;
     assert_eq!(world.report().announced().count(), 1);
     assert!(world.watches.lock().unwrap().is_empty(), "no peer needs the Secret");

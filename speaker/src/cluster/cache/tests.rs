@@ -17,10 +17,8 @@ fn a_snapshot_comes_back_as_it_was_written() {
         snapshot.values().map(|speaker| (speaker.record.clone(), speaker.written.clone())).collect::<Vec<_>>()
     };
     assert_eq!(records(&after.speakers), records(&before.speakers));
-    assert_eq!(after.services.len(), before.services.len());
+    assert_eq!(after.services.iter().count(), before.services.iter().count());
     for (after, before) in after.services.iter().zip(before.services.iter()) {
-        assert_eq!(after.class, before.class);
-        let (after, before) = (&after.service, &before.service);
         assert_eq!((&after.name, &after.addresses), (&before.name, &before.addresses));
         assert_eq!((after.traffic_policy, &after.endpoints), (before.traffic_policy, &before.endpoints));
         assert_eq!(after.in_use, before.in_use);
@@ -34,7 +32,7 @@ fn state_file_of_each_release_is_read_whole() {
         let stored = fixture(release, FILE);
         let written = SystemTime::UNIX_EPOCH + Duration::from_secs(stored["writtenAt"].as_u64().unwrap());
         let snapshot = read(&fixtures(release), &"a".into(), written).unwrap();
-        assert_eq!(snapshot.services.len(), 4);
+        assert_eq!(snapshot.services.iter().count(), 4);
         assert!(snapshot.configuration.is_some() && snapshot.speakers.values().all(|speaker| speaker.record.is_some()));
 
         let copy = Directory::new(release);
@@ -81,7 +79,7 @@ fn unreadable_cache_is_ignored() {
 fn a_service_of_a_release_that_did_not_note_unready_endpoints_is_read() {
     let old = json!({"namespace": "web", "name": "shop", "addresses": ["192.0.2.1"], "nodes": ["a"]});
     let held = restored_service(serde_json::from_value(old).unwrap());
-    assert_eq!(held.service.endpoints, [NodeName::from("a")].into_iter().collect());
+    assert_eq!(held.endpoints, [NodeName::from("a")].into_iter().collect());
 }
 
 #[test]
@@ -95,7 +93,7 @@ async fn changes_are_written_one_after_the_other_and_the_last_one_is_not_lost() 
     let directory = Directory::new("keep");
     let (snapshots, seen) = watch::channel(None);
     tokio::spawn(run(directory.0.clone(), "a".into(), seen));
-    let services = || read(&directory.0, &"a".into(), SystemTime::now()).map(|view| view.services.len());
+    let services = || read(&directory.0, &"a".into(), SystemTime::now()).map(|view| view.services.iter().count());
     snapshots.send_replace(Some(Arc::new(snapshot(&["a"]))));
     time::sleep(SHORTEST_PAUSE / 4).await;
     assert_eq!(services(), Some(0));
@@ -103,7 +101,7 @@ async fn changes_are_written_one_after_the_other_and_the_last_one_is_not_lost() 
     time::sleep(SHORTEST_PAUSE / 4).await;
     assert_eq!(services(), Some(0), "not yet");
     time::sleep(THROTTLE.longest).await;
-    assert_eq!(services(), Some(full().services.len()));
+    assert_eq!(services(), Some(full().services.iter().count()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -114,6 +112,30 @@ async fn restored_snapshot_is_not_written_again() {
     snapshots.send_replace(Some(Arc::new(Snapshot { restored: true, ..full() })));
     time::sleep(THROTTLE.longest).await;
     assert!(read(&directory.0, &"a".into(), SystemTime::now()).is_none());
+}
+
+#[test]
+fn services_of_the_stacks_class_come_back_and_those_of_another_class_do_not() {
+    let mut document: serde_json::Value = serde_json::from_str(&crate::testing::document(1)).unwrap();
+    document["loadBalancerClass"] = "example.com/lan".into();
+    let before =
+        Snapshot { configuration: Some(Arc::new(observe::configuration(&document.to_string()).unwrap())), ..full() };
+    let mut file = json!(saved(&"a".into(), &before));
+    // Releases up to 0.6.0 saved the Services of all classes.
+    file["services"][0]["class"] = "example.com/other".into();
+    let after = restored(serde_json::from_value(file).unwrap());
+    assert_eq!(Vec::from_iter(after.services.iter().map(|it| it.name.name())), ["y", "z", "zz"]);
+}
+
+#[test]
+fn moved_pods_need_a_write_only_if_they_change_who_may_announce() {
+    let before = full();
+    for (name, nodes, needs_write) in [("x", &["b"][..], false), ("x", &[], true), ("y", &["b"], true)] {
+        let (mut after, name) = (before.clone(), ServiceName::new("default", name));
+        let endpoints = nodes.iter().copied().map(NodeName::from).collect();
+        after.services.set(&name, Some(Arc::new(Service { endpoints, ..before.services.get(&name).unwrap().clone() })));
+        assert_eq!(!Content::of(&before).is_of(&after), needs_write, "{name} on {nodes:?}");
+    }
 }
 
 fn full() -> Snapshot {
@@ -134,27 +156,22 @@ fn full() -> Snapshot {
         skips_relay: false,
         probing: Default::default(),
         health_check_port: None,
-        ..(*service("y", "192.0.2.101").service).clone()
+        ..service("y", "192.0.2.101")
     };
     let elsewhere = Service {
         endpoints: Endpoints::new([(None, EndpointConditions::default())]),
         endpoints_v6: None,
-        ..(*service("z", "192.0.2.102").service).clone()
+        ..service("z", "192.0.2.102")
     };
     let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
     let starting = Service {
         endpoints: Endpoints::new([(Some("a".into()), unready)]),
         endpoints_v6: None,
-        ..(*service("zz", "192.0.2.103").service).clone()
+        ..service("zz", "192.0.2.103")
     };
     Snapshot {
         configuration: Some(Arc::new(observe::configuration(&document).unwrap())),
-        services: Arc::new([
-            plain,
-            HeldService { service: Arc::new(rich), class: Some("example.com/x".into()) },
-            HeldService { service: Arc::new(elsewhere), class: None },
-            HeldService { service: Arc::new(starting), class: None },
-        ]),
+        services: Services::from_iter([plain, rich, elsewhere, starting]),
         nodes: Arc::new(BTreeMap::from([("a".into(), Arc::new(node))])),
         speakers: Arc::new(BTreeMap::from([("a".into(), Arc::new(published(record_of(&link(1)))))])),
         endpoints: Arc::new([

@@ -16,7 +16,7 @@ use super::listed::Listed;
 use super::progress::Progress;
 use super::services::Services;
 use crate::cluster::observe;
-use crate::cluster::snapshot::{Accepted, HeldService, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint};
+use crate::cluster::snapshot::{Accepted, NodeFacts, PublishedSpeaker, Snapshot, SpeakerEndpoint};
 
 /// The mutable state from which snapshots are built.
 #[derive(Debug)]
@@ -49,7 +49,6 @@ pub(super) struct Cluster {
 /// The parts of the last snapshot; `None` where something has changed since.
 #[derive(Debug, Default)]
 struct Published {
-    services: Option<Arc<[HeldService]>>,
     nodes: Option<Arc<BTreeMap<NodeName, Arc<NodeFacts>>>>,
     speakers: Option<Arc<BTreeMap<NodeName, Arc<PublishedSpeaker>>>>,
     endpoints: Option<Arc<[SpeakerEndpoint]>>,
@@ -81,7 +80,6 @@ impl Cluster {
 
     pub(super) fn services_changed(&mut self, changed: bool, now: Instant) {
         if changed {
-            self.published.services = None;
             self.changed(now);
         }
     }
@@ -183,6 +181,7 @@ impl Cluster {
 
     fn activate(&mut self, accepted: Arc<Accepted>, now: Instant) {
         tracing::info!(number = accepted.facts.number, "configuration is active");
+        self.services.serve_class(&accepted.load_balancer_class);
         self.configuration = Some(accepted);
         self.configuration_error = None;
         self.changed(now);
@@ -207,7 +206,7 @@ impl Cluster {
             configuration_error: self.configuration_error.clone(),
             turns: Arc::clone(&self.turns),
             taken_out: Arc::clone(&self.taken_out),
-            services: Arc::clone(published.services.get_or_insert_with(|| self.services.snapshot())),
+            services: self.services.snapshot(),
             nodes: Arc::clone(published.nodes.get_or_insert_with(|| collect(self.nodes.iter()))),
             speakers: Arc::clone(published.speakers.get_or_insert_with(|| {
                 let others = self.speakers.iter().filter(|(node, _)| self.nodes.get(node).is_some());

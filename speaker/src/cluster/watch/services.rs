@@ -9,12 +9,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use speaker_core::view::{Endpoints, NodeName, Service, ServiceName};
+use speaker_core::view::{self, Endpoints, NodeName, Service, ServiceName};
 
 use super::interned::Interned;
 use super::listed::Listed;
-use crate::cluster::observe::ServiceFacts;
-use crate::cluster::snapshot::HeldService;
+use crate::cluster::observe::{ServiceFacts, is_ours};
 
 /// The Service and a hash of the slice's namespace and name. The slices of one Service are thus adjacent.
 type SliceKey = (ServiceName, u64);
@@ -34,25 +33,17 @@ pub(super) struct Services {
     classes: Interned<Arc<str>>,
     /// The number of the last observed allocation.
     allocation: u32,
+    /// The Services of `held` that lbstack announces while it serves `served_class`.
+    ours: view::Services,
+    served_class: String,
 }
 
-/// Compares the fields that affect announcements.
-impl PartialEq for HeldService {
-    fn eq(&self, other: &Self) -> bool {
-        let (left, right) = (&self.service, &other.service);
-        self.class == other.class
-            && left.addresses == right.addresses
-            && left.traffic_policy == right.traffic_policy
-            && left.endpoints == right.endpoints
-            && left.endpoints_v6 == right.endpoints_v6
-            && left.labels == right.labels
-            && left.in_use == right.in_use
-            && left.always_announce == right.always_announce
-            && left.has_source_ranges == right.has_source_ranges
-            && left.skips_relay == right.skips_relay
-            && left.health_check_port == right.health_check_port
-            && left.probing == right.probing
-    }
+/// A Service that holds addresses.
+#[derive(Debug, PartialEq)]
+struct HeldService {
+    service: Arc<Service>,
+    /// `spec.loadBalancerClass`.
+    class: Option<Arc<str>>,
 }
 
 impl Services {
@@ -90,7 +81,7 @@ impl Services {
             in_service,
         }) = facts
         else {
-            return self.held.remove(name);
+            return self.held.remove(name) && self.publish(name);
         };
         let name = self.shared(name);
         let (endpoints, endpoints_v6) = self.endpoints_of(&name);
@@ -111,7 +102,7 @@ impl Services {
             health_check_port,
             probing,
         };
-        self.held.put(name, HeldService { service: Arc::new(service), class })
+        self.held.put(name.clone(), HeldService { service: Arc::new(service), class }) && self.publish(&name)
     }
 
     /// Returns the Service's allocation number, which is new if the Service gained an address. A list does not show
@@ -127,7 +118,7 @@ impl Services {
     }
 
     pub(super) fn finish_services(&mut self) -> bool {
-        !self.held.finish().is_empty()
+        self.held.finish().iter().filter(|name| self.publish(name)).count() > 0
     }
 
     /// Stores a slice of this Service.
@@ -155,9 +146,22 @@ impl Services {
         gone.iter().filter(|service| self.rejoin(service)).count() > 0
     }
 
-    /// The Services that hold addresses, sorted by name.
-    pub(super) fn snapshot(&self) -> Arc<[HeldService]> {
-        self.held.iter().map(|(_, held)| held.clone()).collect()
+    /// Sets the class that is served in addition to lbstack's own.
+    pub(super) fn serve_class(&mut self, class: &str) {
+        if self.served_class != class {
+            class.clone_into(&mut self.served_class);
+            Vec::from_iter(self.held.iter().map(|(name, _)| name.clone())).iter().for_each(|it| _ = self.publish(it));
+        }
+    }
+
+    pub(super) fn snapshot(&self) -> view::Services {
+        self.ours.clone()
+    }
+
+    /// Copies a Service to the table of our Services. Returns whether that has changed.
+    fn publish(&mut self, name: &ServiceName) -> bool {
+        let held = self.held.get(name).filter(|held| is_ours(held.class.as_deref(), &self.served_class));
+        self.ours.set(name, held.map(|held| Arc::clone(&held.service)))
     }
 
     /// Recomputes a Service's endpoints from its slices.
@@ -168,7 +172,7 @@ impl Services {
             return false;
         }
         entry.service = Arc::new(Service { endpoints, endpoints_v6, ..(*entry.service).clone() });
-        true
+        self.publish(name)
     }
 
     /// The endpoints of a Service, and its IPv6 endpoints if they differ.

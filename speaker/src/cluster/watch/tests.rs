@@ -4,13 +4,15 @@ use super::*;
 use crate::cluster::object::SpeakerObject;
 use crate::testing::document;
 
+mod costs;
+
 #[tokio::test(start_paused = true)]
 async fn the_first_snapshot_has_everything() {
     let mut world = World::new();
     world.sync();
     let snapshot = world.snapshot();
-    assert_eq!(snapshot.services.len(), 1);
-    assert_eq!(snapshot.services[0].service.endpoints.nodes().len(), 2);
+    assert_eq!(snapshot.services.iter().count(), 1);
+    assert_eq!(snapshot.services.iter().next().unwrap().endpoints.nodes().len(), 2);
     assert_eq!(snapshot.endpoints.len(), 1);
     assert_eq!(snapshot.endpoints[0].pod.as_deref(), Some("a-1"));
     assert_eq!(snapshot.nodes.len(), 1);
@@ -29,7 +31,7 @@ async fn failed_watch_removes_nothing() {
         time::advance(Duration::from_secs(1)).await;
     }
     let after = world.snapshot();
-    assert!(Arc::ptr_eq(&before.services, &after.services));
+    assert_eq!(before.services, after.services);
     assert!(Arc::ptr_eq(&before.endpoints, &after.endpoints));
     let failures = after.failures.unwrap();
     assert_eq!(failures.last - failures.first, Duration::from_secs(4));
@@ -63,9 +65,9 @@ async fn a_relist_removes_only_what_it_lacks() {
     world.sync();
     world.send::<ServiceObject>(Event::Init);
     world.send(Event::InitApply(object::<ServiceObject>(&service("y", "192.0.2.101"))));
-    assert_eq!(world.snapshot().services.len(), 2, "the list is not complete");
+    assert_eq!(world.snapshot().services.iter().count(), 2, "the list is not complete");
     world.send::<ServiceObject>(Event::InitDone);
-    assert_eq!(world.snapshot().services[0].service.name.as_str(), "default/y");
+    assert_eq!(world.snapshot().services.iter().next().unwrap().name.as_str(), "default/y");
 }
 
 #[tokio::test(start_paused = true)]

@@ -16,7 +16,7 @@ fn announcements() -> Announcements {
     let theirs = Outcome::Withheld(Withheld::NotOwner);
     let addresses = [("192.0.2.100", ours.clone()), ("192.0.2.101", theirs), ("2001:db8::100", ours)];
     let addresses = addresses.into_iter().map(|(address, outcome)| (address.parse().unwrap(), decision(outcome)));
-    Announcements { addresses: addresses.collect(), own: Vec::new() }
+    Announcements { addresses: addresses.collect(), ..Announcements::default() }
 }
 
 fn host(bound: &[(&str, &str)], arp_ignore: u8) -> Host {

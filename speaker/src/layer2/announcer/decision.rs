@@ -7,18 +7,17 @@ use std::sync::Arc;
 use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::fitness::Cause;
-use speaker_core::layer2::election::{Announcements, Unserved};
-use speaker_core::nodes::Members;
+use speaker_core::layer2::election::{Announcements, Explanations, UnservedByAddress};
 use speaker_core::view::{InterfaceName, NodeName, View};
+use tokio::sync::watch;
 
-use crate::cluster::observe;
 use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::Snapshot;
-use crate::host::links::Link;
+use crate::host::links::Links;
 use crate::host::preflight::Finding;
 
 /// The input of the status, the metrics and the `/announcements` endpoint.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Decision {
     pub(crate) node: NodeName,
     /// False until the first snapshot of the cluster.
@@ -26,9 +25,9 @@ pub(crate) struct Decision {
     /// Why this node is unfit.
     pub(crate) unfit: Option<Cause>,
     /// The owner of each address, except for addresses that are still being probed.
-    pub(crate) announcements: Arc<Announcements>,
+    pub(crate) announcements: Announcements,
     /// Messages that say more about a withheld address than its reason does.
-    pub(crate) explanations: BTreeMap<IpAddr, Arc<str>>,
+    pub(crate) explanations: Explanations,
     /// This node's own addresses and gateways.
     pub(crate) node_addresses: Vec<NodeAddress>,
     /// The foreign hosts that use or claim addresses of this node.
@@ -52,13 +51,12 @@ pub(crate) struct Decision {
     /// The nodes whose speakers this isolated one no longer hears.
     pub(crate) lost_nodes: Vec<NodeName>,
     /// The Services that get no traffic even if their address is announced.
-    pub(crate) unserved: Vec<Unserved>,
+    pub(crate) unserved: UnservedByAddress,
     /// The interfaces that are on a segment with Service addresses and have no carrier.
     pub(crate) without_carrier: Vec<InterfaceName>,
     /// Why gossip is disabled on this speaker.
     pub(crate) gossip_disabled: Option<Arc<str>>,
     pub(crate) rank: Rank,
-    pub(crate) members: Arc<Members>,
     /// An address for which this node has lost its interface.
     pub(crate) lost_interface_for: Option<IpAddr>,
     /// The sysctls that could explain a failed probe; `None` until they have been read.
@@ -70,9 +68,17 @@ impl Decision {
     pub(crate) fn nothing(node: NodeName) -> Self {
         Self { node, ..Self::default() }
     }
+}
 
-    /// The view of a snapshot, with the members that this decision used.
-    pub(crate) fn view(&self, snapshot: &Snapshot, links: &[Link]) -> View {
-        View { members: self.members.by_node.clone(), ..observe::view(snapshot, &self.node, links) }
-    }
+/// The latest pass; `None` before the first.
+pub(crate) type Passes = watch::Receiver<Option<Arc<Pass>>>;
+
+/// The input and the result of the announcer's latest pass, from which the node rules and the probes follow. Unlike a
+/// [`Decision`], it changes with every endpoint.
+#[derive(Debug)]
+pub(crate) struct Pass {
+    pub(crate) snapshot: Arc<Snapshot>,
+    pub(crate) links: Links,
+    pub(crate) view: View,
+    pub(crate) announcements: Announcements,
 }

@@ -233,8 +233,8 @@ async fn new_address_is_probed_and_not_reported_until_the_probe_has_a_result() {
     world.see(snapshot(&["a"]));
     world.plan().await;
     let mut new = service("new", "192.0.2.150");
-    Arc::make_mut(&mut new.service).allocation = 1;
-    world.see(Snapshot { services: [new].into(), ..snapshot(&["a"]) });
+    new.allocation = 1;
+    world.see(Snapshot { services: [new].into_iter().collect(), ..snapshot(&["a"]) });
     let (address, mac) = ("192.0.2.150".parse().unwrap(), Mac([2, 9, 9, 9, 9, 9]));
     let plan = world.plan().await;
     assert_eq!(plan.interfaces[&InterfaceName::from("eth0")].wanted.answer[&address], Take::IfSilent);
@@ -312,11 +312,14 @@ async fn stack_with_bgp_only_runs_membership_on_the_node_network_for_fast_failov
     assert_eq!(input.segments, [speaker_core::view::SegmentId::NODE_NETWORK].into());
 }
 
-struct World {
+pub(crate) struct World {
+    pub(crate) assessments: Assessments,
+    pub(crate) passes: Passes,
+    pub(crate) metrics: AnnouncerMetrics,
     task: JoinHandle<Result<std::convert::Infallible, ThreadEnded>>,
     plans: watch::Receiver<Arc<Plan>>,
-    snapshots: watch::Sender<Option<Arc<Snapshot>>>,
-    links: watch::Sender<Links>,
+    pub(crate) snapshots: watch::Sender<Option<Arc<Snapshot>>>,
+    pub(crate) links: watch::Sender<Links>,
     kube_proxy: watch::Sender<Check>,
     host: watch::Sender<Option<Arc<Host>>>,
     membership: watch::Sender<MembershipState>,
@@ -329,7 +332,7 @@ struct World {
 }
 
 impl World {
-    fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::start_as("a", 1)
     }
 
@@ -359,7 +362,7 @@ impl World {
             leaving: leaving_out,
             events: events_out,
         };
-        let takeovers = Takeovers::new(&mut Registry::default());
+        let (metrics, (passes_in, passes)) = (AnnouncerMetrics::new(&mut Registry::default()), watch::channel(None));
         let outputs = Outputs {
             answered: watch::channel([].into()).0,
             members: watch::Sender::default(),
@@ -369,11 +372,16 @@ impl World {
             readiness,
             watchdog,
             beats,
-            takeovers,
+            metrics: metrics.clone(),
+            passes: passes_in,
             membership_config: input_in,
         };
+        let assessments = inputs.assessments.clone();
         let task = tokio::spawn(Announcer::new(node.into(), driver, inputs, outputs).run());
         Self {
+            assessments,
+            passes,
+            metrics,
             task,
             plans,
             snapshots,

@@ -233,7 +233,8 @@ impl Interface {
     fn forget_counters(&self, new: &InterfacePlan) {
         let Some(old) = &self.plan else { return };
         let wanted = &new.wanted;
-        let before = old.wanted.answer.keys().chain(old.wanted.hand_over.difference(&wanted.hand_over));
+        let ended = old.wanted.hand_over.changed(&wanted.hand_over).filter(|it| !wanted.hand_over.contains(it));
+        let before = old.wanted.answer.changed(&wanted.answer).chain(ended);
         self.metrics.forget(before.filter(|address| !wanted.answer.contains_key(address)));
     }
 

@@ -164,13 +164,7 @@ async fn client(handle: &Handle, index: u32) -> PacketSocket {
 
 fn own(index: u32, addresses: &[&str]) -> InterfacePlan {
     let answer = addresses.iter().map(|address| (address.parse::<IpAddr>().unwrap(), Take::AtOnce)).collect();
-    InterfacePlan {
-        index,
-        mac: US,
-        carrier: true,
-        death_notices: 0,
-        wanted: Wanted { answer, hand_over: Arc::default() },
-    }
+    InterfacePlan { index, mac: US, carrier: true, death_notices: 0, wanted: Wanted { answer, ..Wanted::default() } }
 }
 
 /// Gives the other end its IPv6 address.

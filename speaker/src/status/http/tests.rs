@@ -36,8 +36,9 @@ fn an_address_of_bgp_has_a_line_with_its_peers() {
         services: [ServiceName::new("web", "shop")].into(),
         peers: Ok(["left".to_owned(), "right".to_owned()].into()),
         has_other_node: true,
+        has_layer2: false,
         is_leading: true,
     };
-    let report = Report { addresses: vec![decision], ..Report::default() };
+    let report = Report { addresses: [(decision.address, decision)].into(), ..Report::default() };
     assert_eq!(bgp_rows(&report), "192.0.2.1\tAnnounced (BGP)\t-\tleft,right\tweb/shop\n");
 }

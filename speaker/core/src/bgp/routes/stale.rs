@@ -12,7 +12,7 @@ use crate::view::{NodeName, View};
 pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(35);
 
 /// The nodes that are down or have just returned, each with the time at which its sessions count again.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StaleSessions(BTreeMap<NodeName, Option<Instant>>);
 
 impl StaleSessions {

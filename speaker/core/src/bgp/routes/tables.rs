@@ -9,11 +9,12 @@ use ipnet::IpNet;
 use super::med::Outbid;
 use crate::bgp::table::{Attributes, RouteTable};
 use crate::eligibility::Holding;
+use crate::incremental::SharedMap;
 use crate::view::BgpAdvertisement;
 
 /// An address that this node announces.
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct Route {
-    address: IpAddr,
     /// The indices of the advertisements that announce it from this node.
     advertisements: Arc<[usize]>,
     /// The number of endpoints on this node, if a Service is `Local`.
@@ -24,88 +25,81 @@ impl Route {
     pub(super) fn new(holding: &Holding<'_>, advertisements: Arc<[usize]>) -> Self {
         let address = holding.address;
         let counts = holding.local().map(|service| service.endpoints_for(address).ready_here().max(1));
-        Self { address, advertisements, local_endpoints: counts.min() }
+        Self { advertisements, local_endpoints: counts.min() }
     }
 }
 
-/// Builds one table for each distinct set of advertisements, and one copy of each distinct set of attributes.
-pub(super) struct Tables<'a> {
-    advertisements: &'a [BgpAdvertisement],
-    routes: &'a [Route],
+/// The advertisements that announce a prefix, by index, each with its weight.
+type Sources = BTreeSet<(usize, Option<u32>)>;
+
+/// Keeps one table for each distinct set of advertisements, and one copy of each distinct set of attributes. It holds
+/// for one configuration, phase and MED.
+#[derive(Debug, Default)]
+pub(super) struct Tables {
     graceful_shutdown: bool,
     outbid: Option<Outbid>,
-    tables: BTreeMap<Vec<bool>, RouteTable>,
-    /// By advertisement and weight.
-    attributes: BTreeMap<(usize, Option<u32>), Arc<Attributes>>,
-    merged: BTreeSet<Arc<Attributes>>,
+    /// By whether each advertisement applies. Each table comes with the routes that it was last updated for.
+    tables: BTreeMap<Vec<bool>, (RouteTable, SharedMap<IpAddr, Route>)>,
+    attributes: BTreeMap<Sources, Option<Arc<Attributes>>>,
 }
 
-impl<'a> Tables<'a> {
-    pub(super) fn new(
-        advertisements: &'a [BgpAdvertisement],
-        routes: &'a [Route],
-        graceful_shutdown: bool,
-        outbid: Option<Outbid>,
-    ) -> Self {
-        let (tables, attributes, merged) = Default::default();
-        Self { advertisements, routes, graceful_shutdown, outbid, tables, attributes, merged }
+impl Tables {
+    pub(super) fn new(graceful_shutdown: bool, outbid: Option<Outbid>) -> Self {
+        Self { graceful_shutdown, outbid, ..Self::default() }
     }
 
-    pub(super) fn for_peer(&mut self, name: &str) -> RouteTable {
-        let applies: Vec<bool> = self.advertisements.iter().map(|it| it.is_for(name)).collect();
-        if let Some(table) = self.tables.get(&applies) {
-            return table.clone();
+    pub(super) fn for_peer(
+        &mut self,
+        name: &str,
+        advertisements: &[BgpAdvertisement],
+        routes: &SharedMap<IpAddr, Route>,
+    ) -> RouteTable {
+        let applies: Vec<bool> = advertisements.iter().map(|it| it.is_for(name)).collect();
+        let (table, seen) = self.tables.entry(applies.clone()).or_default();
+        let prefixes = |address: IpAddr| {
+            advertisements.iter().filter_map(move |it| aggregate(it, address)).chain([IpNet::from(address)])
+        };
+        for prefix in BTreeSet::from_iter(seen.follow(routes).into_iter().flat_map(prefixes)) {
+            let mut sources = sources(prefix, advertisements, routes);
+            sources.retain(|(index, _)| applies[*index]);
+            let attributes = self.attributes.entry(sources).or_insert_with_key(|sources| {
+                let each = sources.iter().map(|(index, weight)| attributes(&advertisements[*index], *weight));
+                let merged = each.reduce(|left, right| merge(&left, &right))?;
+                let med = self.outbid.as_ref().map(|outbid| outbid.med(merged.med)).or(merged.med);
+                Some(Arc::new(Attributes { med, graceful_shutdown: self.graceful_shutdown, ..merged }))
+            });
+            table.set(prefix, attributes.clone());
         }
-        let mut prefixes = BTreeMap::new();
-        for route in self.routes {
-            for index in route.advertisements.iter().filter(|index| applies[**index]) {
-                self.add(&mut prefixes, route, *index);
-            }
-        }
-        if let Some(outbid) = &mut self.outbid {
-            prefixes.values_mut().for_each(|attributes| outbid.apply(attributes));
-        }
-        self.tables.entry(applies).or_insert(prefixes.into_iter().collect()).clone()
+        table.clone()
     }
+}
 
-    fn add(&mut self, prefixes: &mut BTreeMap<IpNet, Arc<Attributes>>, route: &Route, index: usize) {
-        let advertisement = &self.advertisements[index];
-        let host = IpNet::from(route.address);
-        let aggregate = aggregate(advertisement, route.address).filter(|prefix| *prefix != host);
-        let weight = route.local_endpoints.filter(|_| advertisement.weight_by_endpoints);
+fn sources(prefix: IpNet, advertisements: &[BgpAdvertisement], routes: &SharedMap<IpAddr, Route>) -> Sources {
+    let mut sources = Sources::new();
+    for (address, route) in routes.iter_from(&prefix.addr()).take_while(|(address, _)| prefix.contains(*address)) {
+        let host = IpNet::from(*address);
         // Another Service can make a node without this one's pods announce the aggregate. The longer host route keeps
         // the traffic of a `Local` Service on the nodes that have its pods.
-        let needs_host_route = aggregate.is_none() || route.local_endpoints.is_some();
-        let wanted = [aggregate.map(|prefix| (prefix, None)), needs_host_route.then_some((host, weight))];
-        for (prefix, weight) in wanted.into_iter().flatten() {
-            let new = self.attributes(index, weight);
-            let present = prefixes.entry(prefix).or_insert_with(|| Arc::clone(&new));
-            if *present != new {
-                *present = self.share(merge(present, &new));
+        let local_endpoints = route.local_endpoints.filter(|_| prefix == host);
+        for &index in &*route.advertisements {
+            let advertisement = &advertisements[index];
+            if local_endpoints.is_some() || aggregate(advertisement, *address).unwrap_or(host) == prefix {
+                sources.insert((index, local_endpoints.filter(|_| advertisement.weight_by_endpoints)));
             }
         }
     }
+    sources
+}
 
-    fn attributes(&mut self, index: usize, link_bandwidth: Option<u32>) -> Arc<Attributes> {
-        let advertisement = &self.advertisements[index];
-        let attributes = self.attributes.entry((index, link_bandwidth)).or_insert_with(|| {
-            Arc::new(Attributes {
-                local_pref: advertisement.local_pref,
-                med: advertisement.med,
-                prepend: advertisement.as_path_prepend,
-                communities: advertisement.communities.clone(),
-                large_communities: advertisement.large_communities.clone(),
-                link_bandwidth,
-                graceful_shutdown: self.graceful_shutdown,
-            })
-        });
-        Arc::clone(attributes)
-    }
-
-    fn share(&mut self, attributes: Attributes) -> Arc<Attributes> {
-        let shared = self.merged.get(&attributes).cloned().unwrap_or_else(|| Arc::new(attributes));
-        self.merged.insert(Arc::clone(&shared));
-        shared
+fn attributes(advertisement: &BgpAdvertisement, link_bandwidth: Option<u32>) -> Attributes {
+    Attributes {
+        local_pref: advertisement.local_pref,
+        med: advertisement.med,
+        prepend: advertisement.as_path_prepend,
+        communities: advertisement.communities.clone(),
+        large_communities: advertisement.large_communities.clone(),
+        link_bandwidth,
+        graceful_shutdown: false,
     }
 }
 

@@ -102,18 +102,21 @@ impl World {
         self.stale.borrow_mut().handle_view(&view, self.now);
         let stale = &self.stale.borrow();
         let is_api_server_failing = self.api_servers_not_ready.contains("a");
-        let routes = routes(&Input {
+        let routes = Selection::default().routes(&Input {
             view: &view,
             stale,
             is_api_server_failing,
             phase: self.phase,
             med_counter: self.med_counter,
         });
-        (routes.peers.into_iter().map(|(peer, table)| (peer.config.name.clone(), table)).collect(), routes.addresses)
+        (
+            routes.peers.into_iter().map(|(peer, table)| (peer.config.name.clone(), table)).collect(),
+            routes.addresses.values().cloned().collect(),
+        )
     }
 
     fn prefixes(&self, peer: &str) -> Vec<String> {
-        self.compute().0[peer].routes().iter().map(|(prefix, _)| prefix.to_string()).collect()
+        self.compute().0[peer].routes().map(|(prefix, _)| prefix.to_string()).collect()
     }
 
     fn attributes(&self, prefix: &str) -> Attributes {
@@ -162,7 +165,7 @@ fn peers_with_equal_routes_share_one_table_of_host_routes() {
     world.services.push(service("six", "2001:db8::1", TrafficPolicy::Cluster, &["b"]));
     assert_eq!(world.prefixes("left"), [HOST, "2001:db8::1/128"]);
     let (tables, _) = world.compute();
-    assert!(std::ptr::eq(tables["left"].routes(), tables["right"].routes()));
+    assert!(tables["left"].routes().zip(tables["right"].routes()).all(|(left, right)| std::ptr::eq(left.0, right.0)));
 }
 
 #[test]
@@ -482,4 +485,13 @@ fn closed_gossip_port_does_not_disturb_a_rolling_update() {
     let mut world = rolling_update("b", "a");
     world.member("b").liveness = Liveness::Lost;
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
+}
+
+#[test]
+fn decision_says_whether_layer_2_covers_the_address_too() {
+    let mut world = World::new();
+    assert!(!world.compute().1[0].has_layer2);
+    let pools = world.configuration.bgp_advertisements[0].pools.clone();
+    world.configuration.l2_advertisements.push(crate::view::L2Advertisement { pools, ..Default::default() });
+    assert!(world.compute().1[0].has_layer2);
 }

@@ -2,8 +2,8 @@ use super::*;
 use crate::testing::epoch;
 use crate::view::{EndpointConditions, Labels};
 
-fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> [Arc<Service>; 1] {
-    [Arc::new(Service {
+fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> Services {
+    Services::from_iter([Service {
         name: ServiceName::new("web", "shop"),
         labels: Labels::default(),
         addresses: [].into(),
@@ -17,7 +17,7 @@ fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> [Arc<Service>; 1] {
         skips_relay: false,
         probing: Default::default(),
         health_check_port: Some(30_000),
-    })]
+    }])
 }
 
 fn arriving(arrivals: &Arrivals) -> Vec<String> {
@@ -59,7 +59,7 @@ fn overlap_makes_other_nodes_arrive_later_than_this_one() {
     arrivals.handle_services(&services, start);
     arrivals.handle_services(&services, start + PROGRAMMING_TIME);
     assert_eq!(arriving(&arrivals).len(), 0);
-    assert_eq!(arrivals.nodes_for_routes(&"b".into())[&services[0].name], ["c".into()]);
+    assert_eq!(arrivals.nodes_for_routes(&"b".into())[&ServiceName::new("web", "shop")], ["c".into()]);
     assert_eq!(arrivals.poll_timeout(), Some(start + PROGRAMMING_TIME + ROUTE_OVERLAP));
 }
 
@@ -77,7 +77,7 @@ fn new_for(addresses: &[&str], answers: &[(u64, Health)]) -> Duration {
     let (mut arrivals, start) = (Arrivals::default(), epoch());
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), start);
     let mut services = service(TrafficPolicy::Local, &["a", "b"]);
-    Arc::make_mut(&mut services[0]).addresses = addresses.iter().map(|address| address.parse().unwrap()).collect();
+    services.edit(|it| it.addresses = addresses.iter().map(|address| address.parse().unwrap()).collect());
     arrivals.handle_services(&services, start);
     for (millis, health) in answers {
         let now = start + Duration::from_millis(*millis);
@@ -111,8 +111,7 @@ fn node_departs_only_during_an_arrival_and_only_briefly() {
             )
         };
         let mut services = service(TrafficPolicy::Local, &[]);
-        Arc::make_mut(&mut services[0]).endpoints =
-            Endpoints::new(ready.chars().chain(terminating.chars()).map(endpoint));
+        services.edit(|it| it.endpoints = Endpoints::new(ready.chars().chain(terminating.chars()).map(endpoint)));
         arrivals.handle_services(&services, now);
         Vec::from_iter(arrivals.checks()).iter().for_each(|check| arrivals.handle_health(check, Health::Pending, now));
         arrivals.departing().values().flatten().map(ToString::to_string).collect::<String>()
@@ -127,7 +126,7 @@ fn node_departs_only_during_an_arrival_and_only_briefly() {
 fn endpoint_of_the_second_family_is_new_although_the_first_came_earlier() {
     let (mut arrivals, start) = (Arrivals::default(), epoch());
     let mut only_ipv4 = service(TrafficPolicy::Local, &["a", "b"]);
-    Arc::make_mut(&mut only_ipv4[0]).endpoints_v6 = Some([NodeName::from("a")].into_iter().collect());
+    only_ipv4.edit(|it| it.endpoints_v6 = Some([NodeName::from("a")].into_iter().collect()));
     arrivals.handle_services(&only_ipv4, start);
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a", "b"]), start + PROGRAMMING_TIME);
     assert_eq!(arriving(&arrivals), ["b"]);
@@ -137,7 +136,7 @@ fn endpoint_of_the_second_family_is_new_although_the_first_came_earlier() {
 fn pod_that_replaces_a_terminating_one_is_new() {
     let (mut arrivals, mut terminating) = (Arrivals::default(), service(TrafficPolicy::Local, &[]));
     let conditions = EndpointConditions { ready: Some(false), serving: Some(true) };
-    Arc::make_mut(&mut terminating[0]).endpoints = Endpoints::new([(Some("a".into()), conditions)]);
+    terminating.edit(|it| it.endpoints = Endpoints::new([(Some("a".into()), conditions)]));
     arrivals.handle_services(&terminating, epoch());
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), epoch());
     assert_eq!(arriving(&arrivals), ["a"]);

@@ -5,13 +5,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::links::Link;
+use crate::incremental::AddressSet;
 use crate::layer2::election::Announcements;
 use crate::layer2::ownership::Ownership;
 use crate::layer2::responder::{Members, Take, Wanted};
 use crate::mac::Mac;
 use crate::membership::MembershipState;
 use crate::membership::segments::segment;
-use crate::view::{InterfaceName, SegmentId};
+use crate::view::{Interface, InterfaceName, SegmentId};
 
 /// The desired state of all responders.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -50,68 +51,66 @@ pub struct Takeover {
     pub example: IpAddr,
 }
 
-/// Assigns this node's addresses to links. A link without carrier, or on a segment where membership forbids answering,
-/// stops at once and hands nothing over.
-pub(super) fn interfaces<'a>(
-    links: impl Iterator<Item = &'a Link>,
-    elected: &Announcements,
-    membership: &MembershipState,
-    silent_on: &BTreeSet<SegmentId>,
-) -> BTreeMap<InterfaceName, InterfacePlan> {
-    let (mut wanted, hand_over) = (elected.wanted(), elected.handed_over());
-    let plan = |link: &Link| {
-        let (interface, index, segment) = (&link.interface, link.index, segment(&link.interface));
-        let wanted = if interface.carrier && segment.is_none_or(|segment| !silent_on.contains(&segment)) {
-            let idle = || Wanted { answer: BTreeMap::new(), hand_over: Arc::clone(&hand_over) };
-            wanted.remove(&interface.name).unwrap_or_else(idle)
-        } else {
-            Wanted::default()
+/// Assigns this node's addresses to links.
+pub(super) struct Assignment<'a> {
+    /// The links that get a responder.
+    pub(super) links: Vec<&'a Link>,
+    pub(super) all_links: &'a [Link],
+    pub(super) previous: &'a Plan,
+    pub(super) elected: &'a Announcements,
+    pub(super) hand_over: &'a AddressSet,
+    pub(super) ownership: &'a Ownership,
+    pub(super) silent_on: &'a BTreeSet<SegmentId>,
+}
+
+impl Assignment<'_> {
+    /// The plan of each link. Only these addresses can differ from the previous plan.
+    pub(super) fn interfaces(
+        &self,
+        addresses: &[IpAddr],
+        membership: &MembershipState,
+    ) -> BTreeMap<InterfaceName, InterfacePlan> {
+        let plan = |link: &&Link| {
+            let Interface { ref name, mac, carrier, .. } = link.interface;
+            let death_notices = segment(&link.interface).map_or(0, |segment| membership.death_notices_on(segment));
+            let wanted = if self.may_answer(link) { self.wanted(link, addresses) } else { Wanted::default() };
+            (name.clone(), InterfacePlan { index: link.index, mac, carrier, death_notices, wanted })
         };
-        let death_notices = segment.map_or(0, |segment| membership.death_notices_on(segment));
-        let plan = InterfacePlan { index, mac: interface.mac, carrier: interface.carrier, death_notices, wanted };
-        (interface.name.clone(), plan)
-    };
-    links.map(plan).collect()
+        self.links.iter().map(plan).collect()
+    }
+
+    /// A link without carrier, or on a segment where membership forbids answering, stops at once and hands nothing over.
+    fn may_answer(&self, link: &Link) -> bool {
+        link.interface.carrier && segment(&link.interface).is_none_or(|segment| !self.silent_on.contains(&segment))
+    }
+
+    fn wanted(&self, link: &Link, addresses: &[IpAddr]) -> Wanted {
+        let (name, own_segment) = (&link.interface.name, segment(&link.interface));
+        let is_sibling = |other: &&Link| own_segment.is_some() && segment(&other.interface) == own_segment;
+        let siblings = Vec::from_iter(self.all_links.iter().filter(is_sibling).map(|it| (it, self.may_answer(it))));
+        let mut answer = self.previous.interfaces.get(name).map(|it| it.wanted.answer.clone()).unwrap_or_default();
+        for &address in addresses {
+            let elected = self.elected.interfaces(address);
+            let loses = |(from, may_answer): &(&Link, bool)| {
+                let keeps = *may_answer && self.links.contains(from) && elected.contains(&from.interface.name);
+                self.previous.has(&from.interface.name, address) && !keeps
+            };
+            let is_moving = || !self.previous.has(name, address) && siblings.iter().any(loses);
+            answer.set(address, elected.contains(name).then(|| self.ownership.take(address, is_moving)));
+        }
+        Wanted { answer, hand_over: self.hand_over.clone() }
+    }
 }
 
 impl Plan {
-    /// The addresses of all interfaces.
-    pub(super) fn addresses(&self) -> impl Iterator<Item = (IpAddr, Take)> {
-        self.interfaces.values().flat_map(|plan| &plan.wanted.answer).map(|(address, take)| (*address, *take))
+    /// How the interfaces take the address; `None` if none has it.
+    pub(super) fn take(&self, address: IpAddr) -> Option<Take> {
+        self.interfaces.values().rev().find_map(|plan| plan.wanted.answer.get(&address).copied())
     }
 
-    /// Whether any interface has the address.
-    pub(super) fn answers(&self, address: IpAddr) -> bool {
-        self.interfaces.values().any(|plan| plan.wanted.answer.contains_key(&address))
-    }
-
-    /// Marks the addresses that need a probe before they are answered.
-    pub(super) fn add_probes(&mut self, ownership: &Ownership, previous: &Self, links: &[Link]) {
-        let segment =
-            |name: &InterfaceName| segment(&links.iter().find(|link| link.interface.name == *name)?.interface);
-        let mut probes = Vec::new();
-        for (name, plan) in &self.interfaces {
-            let is_sibling = |other: &&InterfaceName| segment(other).is_some_and(|it| Some(it) == segment(name));
-            let siblings: Vec<_> = previous.interfaces.keys().filter(is_sibling).collect();
-            let is_moving = |address: IpAddr| {
-                let loses = |from: &&InterfaceName| previous.has(from, address) && !self.has(from, address);
-                !previous.has(name, address) && siblings.iter().any(loses)
-            };
-            let needs_probe = |address: &IpAddr| ownership.take(*address, || is_moving(*address)) == Take::IfSilent;
-            probes.push(plan.wanted.answer.keys().copied().filter(needs_probe).collect::<Vec<_>>());
-        }
-        for (plan, addresses) in self.interfaces.values_mut().zip(probes) {
-            plan.wanted.answer.extend(addresses.into_iter().map(|address| (address, Take::IfSilent)));
-        }
-    }
-
-    /// The addresses that this plan adds. A leaving node takes nothing over.
-    pub(super) fn takeover(&self, previous: &Self) -> Option<Takeover> {
-        let mut added = BTreeSet::new();
-        for (name, plan) in self.interfaces.iter().filter(|_| !self.leaving) {
-            added.extend(plan.wanted.answer.keys().copied().filter(|address| !previous.has(name, *address)));
-        }
-        Some(Takeover { addresses: added.len(), example: *added.first()? })
+    /// Whether this plan gives the address to an interface that did not have it.
+    pub(super) fn adds(&self, previous: &Self, address: IpAddr) -> bool {
+        self.interfaces.keys().any(|name| self.has(name, address) && !previous.has(name, address))
     }
 
     fn has(&self, interface: &InterfaceName, address: IpAddr) -> bool {

@@ -48,7 +48,9 @@ pub(super) fn count(
     view: &View,
 ) -> BTreeMap<TakeoverCause, u64> {
     let mut counts = BTreeMap::new();
-    for address in current.announced().filter(|address| previous.is_none_or(|it| !it.announces(*address))) {
+    let before = previous.cloned().unwrap_or_default();
+    let changed = current.addresses.changed(&before.addresses).copied();
+    for address in changed.filter(|address| current.announces(*address) && !before.announces(*address)) {
         let cause = previous.map_or(TakeoverCause::Start, |it| TakeoverCause::of(it.addresses.get(&address), view));
         *counts.entry(cause).or_default() += 1;
     }

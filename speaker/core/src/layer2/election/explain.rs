@@ -6,14 +6,18 @@ use std::sync::Arc;
 
 use super::Announcements;
 use crate::eligibility::{Pools, Withheld, explain_node_address};
+use crate::incremental::SharedMap;
 use crate::view::{Interface, L2Advertisement, Pool, View, any_matches};
 
 /// Specific messages for addresses that no node answers for. Addresses without an entry have their reason's message.
-#[must_use]
-pub fn explain(view: &View, announcements: &Announcements) -> BTreeMap<IpAddr, Arc<str>> {
+pub type Explanations = SharedMap<IpAddr, Arc<str>>;
+
+/// Updates the messages of these addresses.
+pub(crate) fn explain(messages: &mut Explanations, view: &View, announcements: &Announcements, addresses: &[IpAddr]) {
     let pools = Pools::new(&view.configuration);
     let mut by_pool = BTreeMap::new();
-    let explained = announcements.addresses.iter().filter_map(|(address, decision)| {
+    let mut message = |address: &IpAddr| {
+        let decision = announcements.addresses.get(address)?;
         let reason = decision.unanswered()?;
         let message = if reason == Withheld::NoInterface {
             let pool = pools.announcing(*address).ok()?;
@@ -28,9 +32,9 @@ pub fn explain(view: &View, announcements: &Announcements) -> BTreeMap<IpAddr, A
             let owner = view.node_addresses.get(address).filter(|_| reason == Withheld::AddressInUse)?;
             explain_node_address(owner).into()
         };
-        Some((*address, message))
-    });
-    explained.collect()
+        Some(message)
+    };
+    addresses.iter().for_each(|address| _ = messages.set(*address, message(address)));
 }
 
 fn no_interface(view: &View, pool: &Pool) -> String {

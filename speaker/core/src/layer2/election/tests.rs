@@ -122,8 +122,7 @@ fn a_service_of_two_families_is_announced_in_both_each_by_its_own_election() {
     let owner = facts.owner_of("2001:db8::1").expect("a node answers");
     assert_eq!(facts.answers_on("2001:db8::1", &owner), Some((vec!["eth0".into()], false)));
     assert_eq!(facts.decision_for("2001:db8::1", "c").outcome.withheld(), Some(Withheld::NoInterface));
-    let wanted = facts.announce(&owner).wanted();
-    assert_eq!(wanted["eth0"].answer.get(&ip("2001:db8::1")), Some(&Take::AtOnce));
+    assert_eq!(facts.announce(&owner).interfaces(ip("2001:db8::1")), ["eth0".into()]);
 }
 
 #[test]
@@ -282,14 +281,14 @@ fn no_node_answers_for_a_gateway_and_the_message_names_it() {
     let announcements = elect(&view);
     let decision = &announcements.addresses[&ip(ADDRESS)];
     assert_eq!((&decision.owner, decision.outcome.withheld()), (&None, Some(Withheld::AddressInUse)));
-    assert!(explain(&view, &announcements)[&ip(ADDRESS)].starts_with("the address is the gateway of node a on eth0"));
+    assert!(explanation(&view, &announcements).starts_with("the address is the gateway of node a on eth0"));
 }
 
 #[test]
 fn no_interface_names_the_interfaces_wanted_and_present() {
     let mut facts = Facts::new(&["a"]);
     facts.advertisement().interfaces = resolved::InterfaceSelector::named(["ens18"]);
-    let message = &explain(&facts.view("a"), &facts.announce("a"))[&ip(ADDRESS)];
+    let message = &explanation(&facts.view("a"), &facts.announce("a"));
     let expected = "L2Advertisement lan needs interface ens18, but node a has eth0 (192.0.2.0/24)";
     assert!(message.starts_with(expected), "{message}");
 }
@@ -335,7 +334,7 @@ fn a_draining_node_leaves_the_address_to_another() {
     facts.set_availability(FIRST, Availability::Draining);
     assert_ne!(facts.owner().as_deref(), Some(FIRST));
     assert_eq!(facts.withheld(FIRST), Some(Withheld::Draining));
-    assert!(facts.announce(FIRST).handed_over().contains(&ip(ADDRESS)));
+    assert!(facts.announce(FIRST).hands_over(ip(ADDRESS)));
 }
 
 #[test]
@@ -391,18 +390,16 @@ fn duplicate_service_in_the_view_counts_once() {
 }
 
 #[test]
-fn wanted_addresses_are_grouped_by_interface_and_include_the_hand_over() {
+fn each_address_is_answered_on_its_interface_or_handed_over() {
     let mut facts = Facts::new(&["a", "b", "c"]);
     let addresses: Vec<_> = (10..40).map(|last| format!("192.0.2.{last}")).collect();
     let addresses: Vec<_> = addresses.iter().map(String::as_str).collect();
     facts.services = vec![service("web/shop", &addresses, TrafficPolicy::Cluster, &["a"])];
     let announcements = facts.announce("a");
-    let wanted = announcements.wanted();
-    assert_eq!(wanted.keys().map(InterfaceName::as_str).collect::<Vec<_>>(), ["eth0"]);
-    let eth0 = wanted.get("eth0").unwrap();
-    assert!(!eth0.answer.is_empty() && eth0.answer.keys().all(|address| !eth0.hand_over.contains(address)));
-    assert_eq!(eth0.answer.len() + eth0.hand_over.len(), addresses.len());
-    assert_eq!(announcements.withheld_counts(), BTreeMap::from([(Withheld::NotOwner, eth0.hand_over.len())]));
+    let (others, own): (Vec<_>, Vec<_>) = addresses.into_iter().map(ip).partition(|it| announcements.hands_over(*it));
+    assert!(!own.is_empty() && own.iter().all(|address| announcements.interfaces(*address) == ["eth0".into()]));
+    assert!(others.iter().all(|address| announcements.interfaces(*address).is_empty()));
+    assert_eq!(announcements.withheld_counts(), BTreeMap::from([(Withheld::NotOwner, others.len())]));
 }
 
 #[test]
@@ -410,8 +407,8 @@ fn an_address_that_nobody_may_announce_is_not_handed_over() {
     let mut facts = Facts::new(&["a", "b"]);
     facts.configuration.pools[0].advertise = false;
     for node in ["a", "b"] {
-        assert!(facts.announce(node).handed_over().is_empty());
-        assert!(facts.announce(node).wanted().is_empty());
+        assert!(!facts.announce(node).hands_over(ip(ADDRESS)));
+        assert!(facts.announce(node).interfaces(ip(ADDRESS)).is_empty());
     }
 }
 
@@ -444,4 +441,10 @@ fn ten_thousand_services_on_a_hundred_nodes_all_get_an_owner() {
     let announcements = elect(&view);
     assert_eq!(announcements.addresses.len(), 10_000);
     assert!(announcements.addresses.values().all(|decision| decision.owner.is_some()));
+}
+
+fn explanation(view: &View, announcements: &Announcements) -> Arc<str> {
+    let mut messages = Explanations::default();
+    explain(&mut messages, view, announcements, &[ip(ADDRESS)]);
+    Arc::clone(&messages[&ip(ADDRESS)])
 }

@@ -6,7 +6,8 @@
 use std::net::IpAddr;
 
 use super::Announcements;
-use crate::eligibility::{Needs, Pools, holdings};
+use crate::eligibility::{Holding, Needs, Pools};
+use crate::incremental::SharedMap;
 use crate::view::{NodeName, Service, ServiceName, View};
 
 /// A Service that gets no traffic on one of its addresses.
@@ -33,40 +34,37 @@ pub enum Cause {
     NoReadyEndpoints,
 }
 
-/// The unserved Services, by address and name. An address without any served Service is withheld, and is left out.
-/// The Services with [`Cause::NoReadyEndpoints`] follow, also those on such an address.
-#[must_use]
-pub fn unserved(view: &View, elected: &Announcements) -> Vec<Unserved> {
+/// The unserved Services of each address that has any.
+pub type UnservedByAddress = SharedMap<IpAddr, Box<[Unserved]>>;
+
+/// Updates the entries of these addresses.
+pub(crate) fn find_unserved(all: &mut UnservedByAddress, view: &View, elected: &Announcements, addresses: &[IpAddr]) {
     let pools = Pools::new(&view.configuration);
-    let is_down = |node: &NodeName| view.node_state(node).is_down();
-    let (mut found, mut unready) = (Vec::new(), Vec::new());
-    for holding in holdings(&view.services) {
-        let address = holding.address;
-        for service in holding.services() {
-            let endpoints = service.endpoints_for(address);
-            if !endpoints.is_empty() && !endpoints.any_usable() && !service.needs_no_endpoints() {
-                unready.push(Unserved { service: service.name.clone(), address, cause: Cause::NoReadyEndpoints });
-            }
-        }
+    for &address in addresses {
         let needs = if elected.addresses.contains_key(&address) { Needs::AnyEndpoint } else { Needs::UsableEndpoint };
-        if holding.served(needs).next().is_none() {
-            continue;
-        }
-        let bound = pools.node_with(address, &view.node_addresses);
-        let cause = |service: &Service| {
-            let endpoints = service.endpoints_for(address);
-            if !needs.is_met(service, address) {
-                Some(Cause::NoEndpoints)
-            } else if bound.is_some_and(|bound| !service.is_served_on(&bound.node, address)) {
-                Some(Cause::NoLocalEndpoints)
-            } else {
-                endpoints.are_all_on(is_down).then(|| Cause::EndpointsDown(endpoints.nodes().to_vec()))
-            }
-        };
-        let entry =
-            |service: &Service| Some(Unserved { cause: cause(service)?, service: service.name.clone(), address });
-        found.extend(holding.services().filter_map(entry));
+        let found = view.services.holding(address).map(|holding| unserved(view, &pools, &holding, needs));
+        all.set(address, found.filter(|found| !found.is_empty()));
     }
-    found.extend(unready);
-    found
+}
+
+/// An address without any served Service is withheld, so its Services can only have [`Cause::NoReadyEndpoints`].
+fn unserved(view: &View, pools: &Pools<'_>, holding: &Holding<'_>, needs: Needs) -> Box<[Unserved]> {
+    let address = holding.address;
+    let is_announced = holding.served(needs).next().is_some();
+    let is_down = |node: &NodeName| view.node_state(node).is_down();
+    let bound = pools.node_with(address, &view.node_addresses);
+    let causes = |service: &Service| {
+        let endpoints = service.endpoints_for(address);
+        let is_unready = !endpoints.is_empty() && !endpoints.any_usable() && !service.needs_no_endpoints();
+        let cause = if !needs.is_met(service, address) {
+            Some(Cause::NoEndpoints)
+        } else if bound.is_some_and(|bound| !service.is_served_on(&bound.node, address)) {
+            Some(Cause::NoLocalEndpoints)
+        } else {
+            endpoints.are_all_on(is_down).then(|| Cause::EndpointsDown(endpoints.nodes().to_vec()))
+        };
+        cause.filter(|_| is_announced).into_iter().chain(is_unready.then_some(Cause::NoReadyEndpoints))
+    };
+    let services = holding.services();
+    services.flat_map(|it| causes(it).map(|cause| Unserved { service: it.name.clone(), address, cause })).collect()
 }

@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use crate::layer2::election::Announcements;
-use crate::view::View;
+use super::Election;
 
 /// After owning an address for this long, another node has probed for it and reported the result many times over.
 pub(super) const SETTLE_TIME: Duration = Duration::from_secs(10);
@@ -23,37 +22,31 @@ pub(super) struct NewAddresses {
 }
 
 impl NewAddresses {
-    pub(super) fn handle_election(
-        &mut self,
-        view: &View,
-        elected: &Announcements,
-        reported: &Announcements,
-        now: Instant,
-    ) {
-        let seen = self.last_allocation;
-        for service in view.services.iter().filter(|service| service.allocation > seen) {
-            self.last_allocation = self.last_allocation.max(service.allocation);
+    pub(super) fn handle_election(&mut self, election: &Election<'_>, now: Instant) {
+        let (Election { view, addresses, elected, reported, .. }, seen) = (*election, self.last_allocation);
+        for address in addresses {
+            let allocation = view.services.holders(*address).iter().map(|it| it.allocation).max().unwrap_or(0);
+            self.last_allocation = self.last_allocation.max(allocation);
             // An address that another Service already held is shared, not new.
-            for address in service.addresses.iter().filter(|address| !reported.addresses.contains_key(address)) {
+            if allocation > seen && !reported.addresses.contains_key(address) {
                 self.addresses.entry(*address).or_default();
             }
-        }
-        self.addresses.retain(|address, elsewhere_since| {
-            let Some(decision) = elected.addresses.get(address) else { return false };
-            match &decision.owner {
-                None => *elsewhere_since = None,
-                Some(owner) if *owner == view.node => {}
-                Some(_) => _ = elsewhere_since.get_or_insert(now),
+            let Some(elsewhere_since) = self.addresses.get_mut(address) else { continue };
+            match elected.addresses.get(address).map(|decision| &decision.owner) {
+                None => self.remove(*address),
+                Some(None) => *elsewhere_since = None,
+                Some(Some(owner)) if *owner == view.node => {}
+                Some(Some(_)) => _ = elsewhere_since.get_or_insert(now),
             }
-            elsewhere_since.is_none_or(|since| now < since + SETTLE_TIME)
-        });
+        }
+        self.addresses.retain(|_, elsewhere_since| elsewhere_since.is_none_or(|since| now < since + SETTLE_TIME));
     }
 
     pub(super) fn remove(&mut self, address: IpAddr) {
         self.addresses.remove(&address);
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = IpAddr> {
-        self.addresses.keys().copied()
+    pub(super) fn contains(&self, address: IpAddr) -> bool {
+        self.addresses.contains_key(&address)
     }
 }

@@ -332,7 +332,7 @@ fn wanted(answer: &[Ipv4Addr], hand_over: &[Ipv4Addr]) -> Wanted {
 fn want(answer: &[IpAddr], hand_over: &[IpAddr]) -> Wanted {
     Wanted {
         answer: answer.iter().map(|address| (*address, Take::AtOnce)).collect(),
-        hand_over: Arc::new(hand_over.iter().copied().collect()),
+        hand_over: hand_over.iter().copied().collect(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! For each address, the nodes that may have connections to it: those that announce it, or did so within the last hour.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::MAX_HOPS;
 use crate::cluster::{Cluster, connected};
-use crate::eligibility::{Holding, holdings};
-use crate::layer2::election::Announcements;
+use crate::eligibility::Holding;
+use crate::incremental::{SharedMap, Tracker};
+use crate::layer2::election::{AddressDecision, Announcements};
 use crate::view::{NodeName, View};
 
 /// How long a node stays in a list after its last announcement.
@@ -35,6 +36,10 @@ impl List {
         Self(nodes)
     }
 
+    fn expiry(&self) -> Option<Instant> {
+        self.0.values().copied().flatten().min()
+    }
+
     /// A speaker without a predecessor has seen no earlier move, so it lists every node, if a segment can visit them all.
     fn assumed(view: &View) -> Self {
         let can_visit_all = view.members.keys().filter(|node| **node != view.node).count() <= MAX_HOPS.into();
@@ -45,14 +50,19 @@ impl List {
 /// The lists of all addresses. A clone is cheap.
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
-    /// Ascending by address; `None` while nothing is known. Equal lists share one allocation.
-    entries: Option<Arc<[Entry]>>,
-    next_expiry: Option<Instant>,
+    pub(super) entries: Entries,
+    /// Each list with the number of its addresses, so that equal lists share one allocation. The list with the earliest
+    /// expiry comes first, after those without any.
+    distinct: SharedMap<(Option<Instant>, Arc<List>), usize>,
+    /// Whether a pass or a predecessor has filled the lists.
+    is_known: bool,
+    tracker: Tracker<()>,
+    layer2: SharedMap<IpAddr, AddressDecision>,
     /// Until then, any draining node may have had an address unseen. Only a speaker that could assume nothing needs this.
     uninformed_until: Option<Instant>,
 }
 
-type Entry = (IpAddr, Arc<List>);
+pub(super) type Entries = SharedMap<IpAddr, Arc<List>>;
 
 /// A list as the next speaker of this node gets it. Other releases read this format.
 #[derive(Debug, Serialize, Deserialize)]
@@ -65,18 +75,19 @@ pub struct SavedList {
 impl Lists {
     /// Adds the nodes that announce now, and removes those whose hour is over.
     pub fn handle_cluster(&mut self, view: &View, layer2: &Announcements, now: Instant) {
-        let cluster = Cluster::new(view);
-        let first = Arc::new(if self.entries.is_none() { List::assumed(view) } else { List::default() });
-        if self.entries.is_none() && first.0.is_empty() {
+        let (addresses, cluster) = (self.changed(view, layer2, now), Cluster::new(view));
+        let first = Arc::new(if self.is_known { List::default() } else { List::assumed(view) });
+        if !std::mem::replace(&mut self.is_known, true) && first.0.is_empty() {
             self.uninformed_until = Some(now + RETENTION);
         }
+        let is_uninformed = self.uninformed_until > Some(now);
         let draining = cluster.nodes.iter().filter(|it| it.is_draining());
-        let draining = draining.filter(|_| self.uninformed_until > Some(now)).map(|node| node.name);
-        let (mut updated, mut distinct) = (BTreeMap::new(), BTreeSet::new());
-        let entries = holdings(&view.services).filter(|holding| is_relayed(view, holding)).filter_map(|holding| {
-            let address = holding.address;
+        let draining = draining.filter(|_| is_uninformed).map(|node| node.name);
+        let (entries, mut updated) = (self.entries.clone(), BTreeMap::new());
+        let mut list = |address: IpAddr| {
+            let holding = view.services.holding(address).filter(|holding| is_relayed(view, holding))?;
             let paths = cluster.paths(&holding, cluster.pools.announcing(address).ok()?, holding.services());
-            let before = self.get(address).unwrap_or(&first);
+            let before = entries.get(&address).unwrap_or(&first);
             let owner = layer2.addresses.get(&address).and_then(|it| it.owner.as_ref());
             let local = Vec::from_iter(holding.local().map(|service| service.endpoints_for(address)));
             // Most addresses have the same nodes, so the cost does not grow with the product of both.
@@ -87,57 +98,82 @@ impl Lists {
                 // every node into every list.
                 let unseen =
                     draining.clone().filter(|_| owner == Some(&view.node) && before.0.get(&view.node) != Some(&None));
-                let list = before.update(routed.map(|(node, _)| node.name).chain(owner).chain(unseen), now);
-                let list = distinct.get(&list).map_or_else(|| Arc::new(list), Arc::clone);
-                distinct.insert(Arc::clone(&list));
-                list
+                Arc::new(before.update(routed.map(|(node, _)| node.name).chain(owner).chain(unseen), now))
             });
-            Some((address, Arc::clone(list)))
-        });
-        self.entries = Some(entries.collect());
-        self.next_expiry = distinct.iter().flat_map(|list| list.0.values().copied().flatten()).min();
+            Some(Arc::clone(list))
+        };
+        self.set(addresses.into_iter().map(|address| (address, list(address))).collect());
+    }
+
+    fn changed(&mut self, view: &View, layer2: &Announcements, now: Instant) -> Vec<IpAddr> {
+        let changes = self.tracker.changes(view, ()).and(self.layer2.follow(&layer2.addresses));
+        let (is_full, is_over) = (changes.is_full, |expiry: Option<Instant>| expiry.is_some_and(|at| at <= now));
+        if !is_full && !is_over(self.poll_timeout()) {
+            return changes.addresses;
+        }
+        // A predecessor may have listed addresses that no Service holds any more.
+        let due = self.entries.iter().filter(|(_, list)| is_full || is_over(list.expiry()));
+        changes.and(due.map(|(address, _)| *address)).addresses
+    }
+
+    /// Counts by pointer first, because a list can name every node and is then slow to compare.
+    fn set(&mut self, lists: BTreeMap<IpAddr, Option<Arc<List>>>) {
+        let tally = |lists: &mut dyn Iterator<Item = &Arc<List>>| {
+            let mut counts = BTreeMap::new();
+            lists.for_each(|list| counts.entry(Arc::as_ptr(list)).or_insert_with(|| (Arc::clone(list), 0)).1 += 1);
+            counts
+        };
+        let added = tally(&mut lists.values().flatten()).into_iter();
+        let shared = BTreeMap::from_iter(added.map(|(pointer, (list, count))| (pointer, self.count(list, count))));
+        let removed = tally(&mut lists.keys().filter_map(|address| self.entries.get(address)));
+        removed.into_values().for_each(|(list, count)| _ = self.count(list, -count));
+        for (address, list) in lists {
+            self.entries.set(address, list.and_then(|list| shared.get(&Arc::as_ptr(&list)).cloned()));
+        }
+    }
+
+    /// Changes the number of a list's addresses, and returns its shared copy.
+    fn count(&mut self, list: Arc<List>, change: isize) -> Arc<List> {
+        let key = (list.expiry(), list);
+        let known = self.distinct.iter_from(&key).next().filter(|(known, _)| **known == key);
+        let (key, count) = known.map_or((key, 0), |(known, count)| (known.clone(), *count));
+        self.distinct.set(key.clone(), count.checked_add_signed(change).filter(|count| *count > 0));
+        key.1
     }
 
     /// When to call [`Lists::handle_cluster`] again, if nothing changes before.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.next_expiry
+        self.distinct.keys().find_map(|(expiry, _)| *expiry)
     }
 
     /// Whether the connections to this address are kept.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
-        self.get(address).is_some()
+        self.entries.contains_key(&address)
     }
 
     /// The lists for the next speaker of this node; `None` while nothing is known.
     #[must_use]
     pub fn save(&self, now: Instant) -> Option<Vec<SavedList>> {
         let mut addresses = BTreeMap::<_, Vec<_>>::new();
-        self.entries.as_ref()?.iter().for_each(|(address, list)| addresses.entry(list).or_default().push(*address));
+        self.entries.iter().for_each(|(address, list)| addresses.entry(list).or_default().push(*address));
         let seconds = |until: Option<Instant>| until.map_or(RETENTION, |until| until - now).as_secs();
         let nodes = |list: &List| list.0.iter().map(|(node, until)| (node.to_string(), seconds(*until))).collect();
-        Some(addresses.into_iter().map(|(list, addresses)| SavedList { nodes: nodes(list), addresses }).collect())
+        let saved = addresses.into_iter().map(|(list, addresses)| SavedList { nodes: nodes(list), addresses });
+        self.is_known.then(|| saved.collect())
     }
 
     /// The lists that the previous speaker of this node has saved.
     #[must_use]
     pub fn restore(saved: Vec<SavedList>, now: Instant) -> Self {
         let until = |seconds| Some(now + Duration::from_secs(seconds).min(RETENTION));
-        let entries = BTreeMap::from_iter(saved.into_iter().flat_map(|SavedList { nodes, addresses }| {
+        let mut lists = Self { is_known: true, ..Self::default() };
+        for SavedList { nodes, addresses } in saved {
             let list = Arc::new(List(nodes.into_iter().map(|(node, seconds)| (node.into(), until(seconds))).collect()));
-            addresses.into_iter().map(move |address| (address, Arc::clone(&list)))
-        }));
-        Self { entries: Some(entries.into_iter().collect()), ..Self::default() }
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, &List)> {
-        self.entries.as_deref().unwrap_or_default().iter().map(|(address, list)| (*address, &**list))
-    }
-
-    fn get(&self, address: IpAddr) -> Option<&Arc<List>> {
-        let entries = self.entries.as_ref()?;
-        entries.binary_search_by_key(&address, |entry| entry.0).ok().map(|index| &entries[index].1)
+            lists.set(addresses.into_iter().map(|address| (address, Some(Arc::clone(&list)))).collect());
+        }
+        lists
     }
 }
 

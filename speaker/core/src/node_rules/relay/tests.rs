@@ -1,5 +1,6 @@
 //! Sends segments through the tables of a whole cluster.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
     AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Liveness, Member,
-    MemberRecord, Node, NodeAddress, Pool, Service, ServiceName, Sessions, TrafficPolicy,
+    MemberRecord, Node, NodeAddress, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
 };
 
 const ADDRESS: u8 = 200;
@@ -73,7 +74,7 @@ impl World {
     }
 
     fn move_to(&mut self, nodes: &[u8]) -> &mut Self {
-        self.view.services = vec![Arc::new(Service {
+        self.view.services = Services::from_iter([Service {
             name: ServiceName::new("shop", "web"),
             addresses: [ip(ADDRESS)].into(),
             traffic_policy: TrafficPolicy::Local,
@@ -87,7 +88,7 @@ impl World {
             in_use: false,
             always_announce: false,
             has_source_ranges: false,
-        })];
+        }]);
         self.observe()
     }
 
@@ -95,7 +96,7 @@ impl World {
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
             lists.handle_cluster(view, &elect(view), self.now);
-            *rules = table(view, lists, &[link(*node)], Family::V4);
+            [*rules, _] = Relay::default().tables(view, lists, &[link(*node)]);
         }
         self
     }
@@ -190,8 +191,8 @@ fn last_node_resets_the_connection_if_it_has_no_pod() {
 #[test]
 fn annotation_and_the_api_server_get_no_rule() {
     let changes: [fn(&mut View); 2] = [
-        |view| Arc::make_mut(&mut view.services[0]).skips_relay = true,
-        |view| Arc::make_mut(&mut view.configuration).settings.api_server = Some(view.services[0].name.clone()),
+        |view| view.services.edit(|it| it.skips_relay = true),
+        |view| Arc::make_mut(&mut view.configuration).settings.api_server = Some(ServiceName::new("shop", "web")),
     ];
     for change in changes {
         let mut world = World::new(3);

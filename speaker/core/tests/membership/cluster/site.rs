@@ -10,7 +10,7 @@ use speaker_core::membership::crypto::{Key, Keyring};
 use speaker_core::membership::gossip::ClusterId;
 use speaker_core::view::{
     AddressRange, Configuration, EndpointConditions, Endpoints, Interface, InterfaceName, KubeProxy, L2Advertisement,
-    Labels, MemberRecord, Node, NodeName, Pool, PoolName, Service, ServiceName, SpeakerEndpoint, Speakers,
+    Labels, MemberRecord, Node, NodeName, Pool, PoolName, Service, ServiceName, Services, SpeakerEndpoint, Speakers,
     TrafficPolicy, View,
 };
 
@@ -29,7 +29,7 @@ pub(super) struct Site {
     pub(super) keyring: Keyring,
     nodes: BTreeMap<NodeName, Node>,
     configuration: Arc<Configuration>,
-    service: Arc<Service>,
+    services: Services,
     /// While true, announcers ignore membership. Otherwise hundreds of starting nodes would each run an election for
     /// each of hundreds of changes.
     pub(super) is_starting: bool,
@@ -79,7 +79,7 @@ impl Site {
             keyring: Keyring::new(vec![Key::parse(&KEY).expect("32 bytes")]).expect("one key"),
             nodes: names.iter().map(|name| (name.clone(), Node::default())).collect(),
             configuration: Arc::new(configuration),
-            service: Arc::new(service),
+            services: Services::from_iter([service]),
             names,
             is_starting: false,
         }
@@ -90,7 +90,7 @@ impl Site {
         View {
             node: node.clone(),
             configuration: Arc::clone(&self.configuration),
-            services: vec![Arc::clone(&self.service)],
+            services: self.services.clone(),
             nodes: self.nodes.clone(),
             ..View::default()
         }

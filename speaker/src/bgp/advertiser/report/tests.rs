@@ -1,10 +1,6 @@
 use crds::speaker::BFDState;
-use serde_json::json;
-use speaker_core::view::L2Advertisement;
 
 use super::*;
-use crate::cluster::observe;
-use crate::testing::{bgp_document, link, service};
 
 const IPV4: &str = "192.0.2.100";
 const IPV6: &str = "2001:db8::100";
@@ -22,19 +18,25 @@ fn established(peer: &str, families: &[AddressFamily], error: Option<&str>) -> S
 
 /// The report if all sessions should have a route to each address.
 fn report(addresses: &[&str], sessions: &[SessionStatus]) -> Report {
+    Report::new(facts(addresses, sessions))
+}
+
+fn facts(addresses: &[&str], sessions: &[SessionStatus]) -> Facts {
     let decision = |address: &&str| Decision {
         address: address.parse().unwrap(),
         services: [].into(),
         peers: Ok(sessions.iter().map(|session| session.peer.clone()).collect()),
         has_other_node: false,
         is_leading: true,
+        has_layer2: false,
     };
     let reports = sessions.iter().map(|status| SessionReport { status: status.clone(), ..SessionReport::default() });
-    Report::new(1, addresses.iter().map(decision).collect(), &NodeAddresses::new(), reports.collect(), BTreeMap::new())
+    let addresses = addresses.iter().map(decision).map(|it| (it.address, it)).collect();
+    Facts { configuration: 1, addresses, sessions: reports.collect(), ..Facts::default() }
 }
 
 fn withheld(report: &Report) -> Vec<Option<Reason>> {
-    report.addresses.iter().map(|decision| decision.peers.clone().err()).collect()
+    report.addresses.values().map(|decision| decision.peers.clone().err()).collect()
 }
 
 fn warned(report: &Report) -> Vec<(&str, Option<&str>)> {
@@ -69,15 +71,14 @@ fn only_an_error_of_an_established_session_is_a_warning() {
 
 #[test]
 fn routed_address_in_the_nodes_subnet_needs_layer_2() {
-    let document = bgp_document(&json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.254"}));
-    let mut configuration = Configuration::clone(&observe::configuration(&document).unwrap().facts);
-    let check = |configuration: &Configuration, link| {
-        let report = report(&[IPV4], &[established("tor", &[AddressFamily::IPv4], None)]);
-        report.check_subnets(configuration, &[service("web", IPV4).service], &[link]).warnings
+    let check = |subnet: &str, has_layer2| {
+        let facts = facts(&[IPV4], &[established("tor", &[AddressFamily::IPv4], None)]);
+        let addresses =
+            facts.addresses.values().map(|it| (it.address, Decision { has_layer2, ..it.clone() })).collect();
+        Report::new(Facts { addresses, subnets: vec![subnet.parse().unwrap()], ..facts }).warnings
     };
-    let found = check(&configuration, link(1));
+    let found = check("192.0.2.0/24", false);
     assert_eq!((found[0].reason.as_str(), found[0].addresses.as_deref()), ("OnLinkWithoutLayer2", Some(IPV4)));
-    assert_eq!(check(&configuration, Link { subnets: vec!["10.0.0.0/24".parse().unwrap()], ..link(1) }), []);
-    configuration.l2_advertisements.push(L2Advertisement { pools: vec!["lan".into()], ..L2Advertisement::default() });
-    assert_eq!(check(&configuration, link(1)), []);
+    assert_eq!(check("10.0.0.0/24", false), []);
+    assert_eq!(check("192.0.2.0/24", true), []);
 }

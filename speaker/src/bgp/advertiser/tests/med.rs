@@ -11,7 +11,7 @@ fn outbidding() -> Snapshot {
 }
 
 fn meds(world: &World) -> Vec<Option<u32>> {
-    world.peer().unwrap().routes.routes().iter().map(|(_, attributes)| attributes.med).collect()
+    world.peer().unwrap().routes.routes().map(|(_, attributes)| attributes.med).collect()
 }
 
 #[tokio::test(start_paused = true)]

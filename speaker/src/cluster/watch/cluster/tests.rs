@@ -69,7 +69,7 @@ fn unchanged_parts_are_shared_between_snapshots() {
     let first = cluster.snapshot();
     cluster.endpoints_changed(true, Instant::now());
     let second = cluster.snapshot();
-    assert!(Arc::ptr_eq(&first.services, &second.services));
+    assert!(Arc::ptr_eq(&first.speakers, &second.speakers));
     assert!(Arc::ptr_eq(&first.nodes, &second.nodes));
     assert!(!Arc::ptr_eq(&first.endpoints, &second.endpoints));
 }

@@ -39,7 +39,7 @@ fn a_service_that_lost_its_address_is_gone_and_its_slices_wait() {
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     services.put_service(&name("x"), facts("192.0.2.1"));
     assert!(services.put_service(&name("x"), None));
-    assert!(services.snapshot().is_empty());
+    assert!(all(&services).is_empty());
     services.put_service(&name("x"), facts("192.0.2.1"));
     assert_eq!(nodes(&services, "x"), ["a"]);
 }
@@ -50,9 +50,8 @@ fn each_family_has_the_endpoints_of_its_own_slices() {
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-4", on(&["a", "b"]));
     services.put_slice(&name("x"), "x-6", on(&["b"]).for_ipv6());
-    let on = |services: &Services, address: &str| {
-        services.snapshot()[0].service.endpoints_for(address.parse().unwrap()).nodes().to_vec()
-    };
+    let on =
+        |services: &Services, address: &str| all(services)[0].endpoints_for(address.parse().unwrap()).nodes().to_vec();
     assert_eq!(on(&services, "192.0.2.1"), ["a".into(), "b".into()]);
     assert_eq!(on(&services, "2001:db8::1"), ["b".into()]);
     assert!(services.put_slice(&name("x"), "x-6", Endpoints::default().for_ipv6()));
@@ -95,7 +94,7 @@ fn address_from_an_event_is_a_new_allocation_but_one_from_a_list_is_not() {
     let mut services = Services::default();
     let number = |services: &Services, name: &str| {
         let all = services.snapshot();
-        all.iter().find(|held| held.service.name.name() == name).unwrap().service.allocation
+        all.iter().find(|held| held.name.name() == name).unwrap().allocation
     };
     services.begin_services();
     services.put_service(&name("x"), facts("192.0.2.1"));
@@ -120,8 +119,8 @@ fn an_endpoint_outside_the_cluster_keeps_a_service_alive_across_two_slices() {
     let outside = Endpoints::new([(None, EndpointConditions::default())]);
     services.put_slice(&name("x"), "x-1", outside);
     services.put_slice(&name("x"), "x-2", Endpoints::default());
-    let held = services.snapshot();
-    assert!(held[0].service.endpoints.any_usable() && held[0].service.endpoints.nodes().is_empty());
+    let held = all(&services);
+    assert!(held[0].endpoints.any_usable() && held[0].endpoints.nodes().is_empty());
 }
 
 #[test]
@@ -131,8 +130,8 @@ fn last_endpoint_turning_unready_is_a_change_and_still_counts_as_an_endpoint() {
     services.put_slice(&name("x"), "x-1", on(&["a"]));
     let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
     assert!(services.put_slice(&name("x"), "x-1", Endpoints::new([(Some("a".into()), unready)])));
-    let held = services.snapshot();
-    assert!(!held[0].service.endpoints.is_empty() && !held[0].service.endpoints.any_usable());
+    let held = all(&services);
+    assert!(!held[0].endpoints.is_empty() && !held[0].endpoints.any_usable());
 }
 
 #[test]
@@ -140,10 +139,28 @@ fn names_are_shared_between_services_and_slices() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]));
-    let held = services.snapshot();
+    let held = all(&services);
     let (key, _) = services.slices.iter().next().unwrap();
-    assert!(std::ptr::eq(held[0].service.name.as_str(), key.0.as_str()), "one text for both");
+    assert!(std::ptr::eq(held[0].name.as_str(), key.0.as_str()), "one text for both");
     assert!(std::ptr::eq(services.intern("a").as_str(), services.intern("a").as_str()));
+}
+
+#[test]
+fn only_services_of_our_class_and_of_the_stacks_class_count() {
+    let mut services = Services::default();
+    let ours = crds::names::LOAD_BALANCER_CLASS;
+    for (service, class) in [("none", None), ("ours", Some(ours)), ("stack", Some("example.com/lan"))] {
+        let facts = facts("192.0.2.1").map(|it| ServiceFacts { class: class.map(Into::into), ..it });
+        assert_eq!(services.put_service(&name(service), facts), service != "stack");
+    }
+    for (class, expected) in [("", ["none", "ours"]), ("example.com/lan", ["ours", "stack"]), ("", ["none", "ours"])] {
+        services.serve_class(class);
+        assert_eq!(Vec::from_iter(all(&services).iter().map(|it| it.name.name())), expected);
+    }
+}
+
+fn all(services: &Services) -> Vec<&Service> {
+    services.ours.iter().collect()
 }
 
 fn name(name: &str) -> ServiceName {
@@ -172,8 +189,8 @@ fn on(nodes: &[&str]) -> Endpoints {
 
 fn nodes(services: &Services, name: &str) -> Vec<String> {
     let all = services.snapshot();
-    let held = all.iter().find(|held| held.service.name.name() == name).unwrap();
-    held.service.endpoints.nodes().iter().map(ToString::to_string).collect()
+    let held = all.iter().find(|held| held.name.name() == name).unwrap();
+    held.endpoints.nodes().iter().map(ToString::to_string).collect()
 }
 
 #[test]
@@ -193,7 +210,7 @@ fn a_listed_address_that_was_never_announced_counts_as_newly_allocated() {
     services.begin_services();
     services.put_service(&name("x"), facts("192.0.2.1").map(|facts| ServiceFacts { in_service: false, ..facts }));
     services.finish_services();
-    assert_eq!(services.snapshot()[0].service.allocation, 1);
+    assert_eq!(all(&services)[0].allocation, 1);
 }
 
 #[test]
@@ -202,5 +219,5 @@ fn ready_endpoints_on_this_node_are_summed_over_slices() {
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_slice(&name("x"), "x-1", on(&["a"]).with_ready_here(2));
     assert!(services.put_slice(&name("x"), "x-2", on(&["a"]).with_ready_here(1)));
-    assert_eq!(services.snapshot()[0].service.endpoints.ready_here(), 3);
+    assert_eq!(all(&services)[0].endpoints.ready_here(), 3);
 }

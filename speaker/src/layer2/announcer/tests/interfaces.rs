@@ -35,8 +35,8 @@ async fn taken_on(second: &str) -> Option<Take> {
 /// The snapshot after this node has published these links.
 fn published(links: &[Link]) -> Snapshot {
     let mut held = service("s", "192.0.2.100");
-    Arc::make_mut(&mut held.service).in_use = true;
-    let mut seen = Snapshot { services: [held].into(), ..snapshot(&["a"]) };
+    held.in_use = true;
+    let mut seen = Snapshot { services: [held].into_iter().collect(), ..snapshot(&["a"]) };
     let published = Arc::make_mut(&mut seen.speakers).get_mut(&NodeName::from("a")).unwrap();
     let record = Arc::make_mut(Arc::make_mut(published).record.as_mut().unwrap());
     (record.interfaces, record.kube_proxy) = (links.iter().map(observe::interface).collect(), KubeProxy::Healthy);

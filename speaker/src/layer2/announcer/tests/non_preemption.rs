@@ -1,7 +1,5 @@
 //! With preemption off: the election picks node `a`, but node `b` answers.
 
-use std::collections::BTreeMap;
-
 use speaker_core::layer2::ownership::{OWNER_TIMEOUT, RESTART_GRACE};
 
 use super::*;
@@ -120,7 +118,7 @@ async fn owned_by_member() -> (World, IpAddr) {
     (world, address)
 }
 
-fn answer(plan: &Plan) -> &BTreeMap<IpAddr, Take> {
+fn answer(plan: &Plan) -> &speaker_core::incremental::SharedMap<IpAddr, Take> {
     &plan.interfaces[&InterfaceName::from("eth0")].wanted.answer
 }
 

@@ -68,7 +68,7 @@ async fn speaker_with_a_restored_view_probes_for_every_address() {
 async fn speaker_probes_for_a_while_after_link_up() {
     let mut world = World::start();
     let wanted = |plan: Arc<Plan>| plan.interfaces[&InterfaceName::from("eth0")].wanted.clone();
-    let takes = |plan| wanted(plan).answer.into_values().collect::<BTreeSet<_>>();
+    let takes = |plan| wanted(plan).answer.values().copied().collect::<BTreeSet<_>>();
     world.see(two_nodes());
     assert_eq!(takes(world.plan().await), [Take::AtOnce].into());
     world.links.send_replace([Link { carrier: false, ..link(1) }].into());

@@ -47,7 +47,7 @@ fn announced() -> Announcements {
 fn reported(owner: Option<&str>, outcome: Outcome) -> Announcements {
     let services = [ServiceName::new("web", "shop")].into();
     let decision = AddressDecision { services, owner: owner.map(Into::into), outcome };
-    Announcements { addresses: [("192.0.2.1".parse::<IpAddr>().unwrap(), decision)].into(), own: Vec::new() }
+    Announcements { addresses: [("192.0.2.1".parse::<IpAddr>().unwrap(), decision)].into(), ..Announcements::default() }
 }
 
 /// A view in which node `b` has this state.

@@ -99,7 +99,7 @@ impl Facts {
     }
 
     pub(super) fn decision_for(&self, address: &str, from: &str) -> AddressDecision {
-        self.announce(from).addresses.remove(&ip(address)).expect("a Service holds the address")
+        self.announce(from).addresses[&ip(address)].clone()
     }
 
     /// The reason why a node does not answer for [`ADDRESS`]; `None` if it does.

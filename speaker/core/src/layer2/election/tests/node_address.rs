@@ -56,9 +56,6 @@ fn service_without_a_local_endpoint_does_not_affect_its_partners() {
     assert_eq!(reason(&facts, "a", UP), Some(Withheld::NodeAddress));
     let mut view = facts.view("b");
     view.node_addresses.insert(ip(ADDRESS), NodeAddress { node: "a".into(), interface: "eth0".into(), role: UP });
-    let causes = |view: &View| {
-        Vec::from_iter(unserved(view, &elect(view)).into_iter().map(|it| (it.service.to_string(), it.cause)))
-    };
     let expected = [("web/far".to_owned(), Cause::NoLocalEndpoints), ("web/idle".to_owned(), Cause::NoEndpoints)];
     assert_eq!(causes(&view), expected);
     view.members.get_mut("b").unwrap().liveness = crate::view::Liveness::Dead;
@@ -72,7 +69,11 @@ fn unready_pods_are_reported_even_if_the_address_is_withheld_and_missing_pods_ar
     facts.services = ["web/dead", "web/idle"].map(|name| service(name, &[ADDRESS], TrafficPolicy::Local, &[])).into();
     let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
     facts.services[0].endpoints = Endpoints::new([(Some("b".into()), unready)]);
-    let view = facts.view("b");
-    let found = unserved(&view, &elect(&view)).into_iter().map(|it| (it.service.to_string(), it.cause));
-    assert_eq!(Vec::from_iter(found), [("web/dead".to_owned(), Cause::NoReadyEndpoints)]);
+    assert_eq!(causes(&facts.view("b")), [("web/dead".to_owned(), Cause::NoReadyEndpoints)]);
+}
+
+fn causes(view: &View) -> Vec<(String, Cause)> {
+    let mut found = UnservedByAddress::default();
+    find_unserved(&mut found, view, &elect(view), &[ip(ADDRESS)]);
+    found.values().flatten().map(|it| (it.service.to_string(), it.cause.clone())).collect()
 }

@@ -38,9 +38,9 @@ proptest! {
         for dying in NODES {
             let mut left = facts.clone();
             left.members.get_mut(dying).unwrap().liveness = Liveness::Dead;
-            for (address, decision) in facts.announce("a").addresses {
+            for (address, decision) in facts.announce("a").addresses.iter() {
                 let after = left.decision_for(&address.to_string(), "a");
-                let owner = decision.owner.filter(|owner| owner.as_str() != dying);
+                let owner = decision.owner.clone().filter(|owner| owner.as_str() != dying);
                 if let Some(owner) = owner {
                     prop_assert_eq!(after.owner, Some(owner), "{} after the death of {}", address, dying);
                 }

@@ -3,28 +3,11 @@
 use super::cluster::interface;
 use super::*;
 use crate::hash;
+use crate::testing::Dice;
 use crate::view::{Interface, InterfaceSelector, Return};
 
 const NODES: [&str; 4] = ["a", "b", "c", "d"];
 const ADDRESSES: [&str; 4] = [ADDRESS, "192.0.2.200", "198.51.100.7", "2001:db8::7"];
-
-/// Unlike a library's generator, this one gives the same numbers in every version.
-struct Dice(u64);
-
-impl Dice {
-    fn pick<T: Clone>(&mut self, among: &[T]) -> T {
-        self.0 += 1;
-        among[usize::try_from(hash::mix(self.0) >> 40).unwrap() % among.len()].clone()
-    }
-
-    fn rarely(&mut self) -> bool {
-        self.pick(&[true, false, false, false])
-    }
-
-    fn nodes(&mut self) -> Vec<NodeName> {
-        NODES.into_iter().filter(|_| self.pick(&[true, false])).map(NodeName::from).collect()
-    }
-}
 
 fn draw_node(facts: &mut Facts, node: &str, dice: &mut Dice) {
     let subnets: [&[&str]; 5] =
@@ -53,7 +36,7 @@ fn draw(dice: &mut Dice) -> Facts {
     let base = facts.advertisement().clone();
     facts.configuration.l2_advertisements = Vec::from_iter((0..2).map(|_| L2Advertisement {
         interfaces: dice.pick(&selectors),
-        node_selectors: dice.nodes().iter().map(|node| hostname(node.as_str())).collect(),
+        node_selectors: dice.some(&NODES).iter().map(|node| hostname(node.as_str())).collect(),
         preferred_nodes: vec![PreferredNodes { weight: 1, preference: hostname(dice.pick(&["a", "b", "none"])) }],
         ..base.clone()
     }));
@@ -63,8 +46,8 @@ fn draw(dice: &mut Dice) -> Facts {
         let mut service = service(&format!("web/{number}"), &[address], policy, &[]);
         let mut conditions = || EndpointConditions { ready: Some(!dice.rarely()), serving: Some(!dice.rarely()) };
         service.endpoints = Endpoints::new(NODES.map(|node| (Some(node.into()), conditions())));
-        facts.arriving.insert(service.name.clone(), dice.nodes());
-        facts.departing.insert(service.name.clone(), dice.nodes());
+        facts.arriving.insert(service.name.clone(), dice.some(&NODES));
+        facts.departing.insert(service.name.clone(), dice.some(&NODES));
         facts.answering.insert(ip(address), dice.pick(&NODES).into());
         facts.configuration.settings.api_server = Some(service.name.clone());
         facts.services.push(service);

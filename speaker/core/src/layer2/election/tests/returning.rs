@@ -10,8 +10,8 @@ fn returned_node_gets_its_addresses_back_gradually_and_no_others_move() {
     let held: Vec<_> = addresses.iter().map(String::as_str).collect();
     facts.services = vec![service("web/shop", &held, TrafficPolicy::Cluster, &["a"])];
     let owners = |facts: &Facts| -> Vec<_> {
-        let decisions = facts.announce("a").addresses.into_values();
-        decisions.map(|decision| decision.owner.unwrap().to_string()).collect()
+        let decisions = facts.announce("a").addresses;
+        decisions.values().map(|decision| decision.owner.as_ref().unwrap().to_string()).collect()
     };
     let at_last = owners(&facts);
     facts.set_availability("b", Availability::HoldDown);

@@ -29,7 +29,7 @@ fn address_taken_here_is_owned_locally_while_it_is_wanted() {
         assert_eq!(owner(&ownership).as_deref(), known, "{take:?}");
         ownership.reacts_to(&Output::Taken { address: X }, epoch());
         ownership.want(&[(X, Take::IfSilent)].into(), epoch());
-        assert_eq!(ownership.owned().collect::<Vec<_>>(), [X]);
+        assert_eq!(ownership.states.owned.to_vec(), [X]);
         ownership.want(&BTreeMap::new(), epoch());
         assert_eq!(ownership.take_new(X), Take::IfSilent, "it stopped answering");
     }
@@ -47,7 +47,7 @@ fn node_that_stopped_answering_stays_the_owner_until_the_timeout_and_probes_firs
     taken.want(&[(X, Take::IfSilent)].into(), epoch());
     taken.reacts_to(&Output::Taken { address: X }, epoch());
     assert_eq!(
-        (taken.owned().count(), taken.take_new(X)),
+        (taken.states.owned.len(), taken.take_new(X)),
         (1, Take::IfSilent),
         "another interface may still probe for it"
     );
@@ -120,7 +120,7 @@ fn owned_by_b(heard: Instant) -> Ownership {
 
 /// The node that answers for [`X`].
 fn owner(ownership: &Ownership) -> Option<String> {
-    ownership.current_owners(&view()).get(&X).map(|node| node.as_str().to_owned())
+    ownership.current_owners(&view(), &[X]).get(&X).map(|node| node.as_str().to_owned())
 }
 
 fn view() -> View {
@@ -134,6 +134,6 @@ fn view() -> View {
 
 impl Ownership {
     fn want(&mut self, wanted: &BTreeMap<IpAddr, Take>, now: Instant) {
-        self.handle_wanted(&view(), wanted.clone(), false, now);
+        self.handle_wanted(&view(), [(X, wanted.get(&X).copied())], false, now);
     }
 }

@@ -12,12 +12,12 @@ fn inherited_addresses_wait_for_the_configuration_and_are_passed_on_only_without
     for (stay, known) in [(false, 0), (true, 1)] {
         let view = empty_view(stay);
         ownership.handle_view(&view, None, epoch());
-        assert_eq!(ownership.current_owners(&view).len(), known, "stay: {stay}");
-        ownership.handle_wanted(&view, [], false, epoch());
+        assert_eq!(ownership.current_owners(&view, &[ADDRESS]).len(), known, "stay: {stay}");
+        ownership.handle_wanted(&view, [(ADDRESS, None)], false, epoch());
     }
     ownership.handle_inherited([ADDRESS].into());
     ownership.handle_view(&empty_view(true), None, epoch());
-    assert!(ownership.handle_wanted(&empty_view(false), [], false, epoch()).unwrap().is_empty());
+    assert!(ownership.handle_wanted(&empty_view(false), [(ADDRESS, None)], false, epoch()).unwrap().is_empty());
 }
 
 /// A process joins membership a moment after it starts, and wants nothing until then.
@@ -27,7 +27,7 @@ fn inherited_addresses_are_kept_until_the_process_may_answer() {
     ownership.handle_inherited([ADDRESS].into());
     ownership.handle_view(&view, None, epoch());
     for (silent, take) in [(true, Take::AtOnce), (false, Take::IfSilent), (true, Take::IfSilent)] {
-        ownership.handle_wanted(&view, [], silent, epoch());
+        ownership.handle_wanted(&view, [(ADDRESS, None)], silent, epoch());
         assert_eq!(ownership.take_new(ADDRESS), take, "silent: {silent}");
     }
 }

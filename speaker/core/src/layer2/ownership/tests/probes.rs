@@ -210,7 +210,7 @@ struct World {
     ownership: Ownership,
     services: Vec<Arc<Service>>,
     elected: Announcements,
-    reported: Arc<Announcements>,
+    reported: Announcements,
     now: Instant,
     stay: bool,
     answering: BTreeMap<IpAddr, NodeName>,
@@ -222,7 +222,7 @@ impl Default for World {
             ownership: Ownership::default(),
             services: Vec::new(),
             elected: Announcements::default(),
-            reported: Arc::default(),
+            reported: Announcements::default(),
             stay: false,
             answering: BTreeMap::new(),
             now: epoch(),
@@ -274,9 +274,14 @@ impl World {
     }
 
     fn update(&mut self) {
-        let view = View { services: self.services.clone(), answering: self.answering.clone(), ..empty_view(self.stay) };
-        let elected = &Arc::new(self.elected.clone());
-        let election = Election { view: &view, elected, reported: &self.reported, owners_unverified: false };
+        let view = View {
+            services: self.services.iter().cloned().collect(),
+            answering: self.answering.clone(),
+            ..empty_view(self.stay)
+        };
+        let (elected, held) = (&self.elected, self.elected.addresses.keys().copied());
+        let addresses = &Vec::from_iter(BTreeSet::from_iter(held.chain(self.ownership.take_due(true, self.now))));
+        let election = Election { view: &view, addresses, elected, reported: &self.reported, owners_unverified: false };
         self.ownership.handle_election(&election, self.now);
         self.reported = self.ownership.report(&view, elected, &self.reported);
     }

@@ -248,7 +248,7 @@ fn probing(address: IpAddr) -> (Responder, Instant) {
 
 fn if_silent(addresses: &[IpAddr]) -> Wanted {
     let answer = addresses.iter().map(|address| (*address, Take::IfSilent)).collect();
-    Wanted { answer, hand_over: Arc::default() }
+    Wanted { answer, ..Wanted::default() }
 }
 
 /// Collects the outputs of this period.

@@ -218,7 +218,7 @@ fn both_elect_themselves(segment: &mut Segment, address: IpAddr) {
 }
 
 fn if_silent(address: IpAddr) -> Wanted {
-    Wanted { answer: BTreeMap::from([(address, Take::IfSilent)]), hand_over: Arc::default() }
+    Wanted { answer: SharedMap::from([(address, Take::IfSilent)]), ..Wanted::default() }
 }
 
 /// The stations that answer once probing has finished.

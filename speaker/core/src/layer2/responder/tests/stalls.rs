@@ -58,7 +58,7 @@ fn replies_queued_during_a_stall_prevent_taking_a_probed_address() {
         let (mut segment, _) = segment(23, 2);
         segment.act(0, |responder, now| responder.handle_wanted(&want(&[one], &[]), now));
         segment.run_for(10 * SECOND);
-        let asked = Wanted { answer: BTreeMap::from([(one, Take::IfSilent)]), ..Wanted::default() };
+        let asked = Wanted { answer: SharedMap::from([(one, Take::IfSilent)]), ..Wanted::default() };
         segment.act(1, |responder, now| responder.handle_wanted(&asked, now));
         segment.stop(1);
         segment.run_for(SECOND);

@@ -13,7 +13,7 @@ use operator_core::stack::input::manifests::Stack;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
-use speaker_core::bgp::routes::{Input, Phase, routes};
+use speaker_core::bgp::routes::{Input, Phase, Selection};
 use speaker_core::layer2::election::elect;
 use speaker_core::view::{self, Member, MemberRecord, NodeName, View};
 use speaker_core::{Mac, testing};
@@ -164,20 +164,20 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
         let view = View {
             node: name(node),
             configuration: Arc::clone(&accepted.facts),
-            services: SERVICES.map(service).into(),
+            services: SERVICES.map(service).into_iter().collect(),
             nodes: nodes.iter().map(|node| (name(node), facts(node))).collect(),
             members: speakers.iter().map(|node| (name(node), member(node))).collect(),
             ..View::default()
         };
         announced.extend(elect(&view).announced().map(|address| (address, Way::Layer2.to_string())));
-        let routes = routes(&Input {
+        let routes = Selection::default().routes(&Input {
             view: &view,
             is_api_server_failing: false,
             stale: &stale,
             phase: Phase::Serving,
             med_counter: view::MedCounter::default(),
         });
-        for route in &routes.addresses {
+        for route in routes.addresses.values() {
             let peers = route.peers.iter().flat_map(|peers| peers.iter());
             announced.extend(peers.map(|peer| (route.address, Way::Peer(peer).to_string())));
         }

@@ -121,7 +121,7 @@ impl Announced {
     /// The nodes that want to send a route to the address, each with the peer that gets it.
     pub(super) fn senders(&self, address: IpAddr) -> impl Iterator<Item = (usize, &PeerConfig)> {
         let all = self.peers.iter().flat_map(|(node, peers)| peers.iter().map(|(peer, table)| (*node, peer, table)));
-        let sending = all.filter(move |(.., table)| table.routes().iter().any(|(prefix, _)| prefix.contains(&address)));
+        let sending = all.filter(move |(.., table)| table.routes().any(|(prefix, _)| prefix.contains(&address)));
         sending.map(|(node, peer, _)| (node, peer))
     }
 }

@@ -110,9 +110,9 @@ impl Link {
     }
 
     /// The routes to an address that the session sends.
-    fn routes(&self, address: IpAddr) -> impl Iterator<Item = &(IpNet, Arc<Attributes>)> {
+    fn routes(&self, address: IpAddr) -> impl Iterator<Item = (&IpNet, &Arc<Attributes>)> {
         let sends = self.session.sends(Family::of(address));
-        self.peer.routes.routes().iter().filter(move |(prefix, _)| sends && prefix.contains(&address))
+        self.peer.routes.routes().filter(move |(prefix, _)| sends && prefix.contains(&address))
     }
 }
 
@@ -188,7 +188,7 @@ impl<'a> Network<'a> {
     }
 
     /// A router's filter passes the prefix lengths of the installed routes, if they have their communities.
-    fn passes_filter(&self, router: &Target, (prefix, attributes): &(IpNet, Arc<Attributes>)) -> bool {
+    fn passes_filter(&self, router: &Target, (prefix, attributes): (&IpNet, &Arc<Attributes>)) -> bool {
         let sessions = self.installed.announced.peers.values().flatten().filter(|(peer, _)| peer.target == *router);
         sessions.flat_map(|(_, table)| table.routes()).any(|(known, required)| {
             known.prefix_len() == prefix.prefix_len() && required.communities.is_subset(&attributes.communities)
@@ -221,7 +221,7 @@ impl<'a> Network<'a> {
         match sent[..] {
             [] if wants(&desired.with_endpoints) && !wants(&desired.announced) => Some(Loss::Endpoints(address)),
             [] => Some(Loss::Route(address, format!("{router:?}"))),
-            _ => sent.iter().all(|route| !self.passes_filter(router, route)).then_some(Loss::Filtered(address)),
+            _ => sent.iter().all(|route| !self.passes_filter(router, *route)).then_some(Loss::Filtered(address)),
         }
     }
 
