@@ -70,7 +70,7 @@ impl Lab {
     /// A component does not start. The error names the program and its log.
     pub fn start(sandbox: Sandbox, options: &LabOptions) -> Result<Self> {
         let started = Instant::now();
-        let site = Arc::new(Site::new(sandbox, options.proxy_sync_period)?);
+        let site = Arc::new(Site::new(sandbox, options.proxy_sync_period, options.api_server_flags)?);
         // The lab's directory disappears with the lab, so copy the logs of a failed start elsewhere.
         start::build(started, &site, options).map_err(|error| {
             let directory = repository().join("target/lab/start");

@@ -17,6 +17,8 @@ pub struct LabOptions {
     /// kube-proxy's `minSyncPeriod`. The default of one second would dominate most measurements, but with thousands of
     /// Services a shorter period starves the other processes.
     pub proxy_sync_period: Duration,
+    /// Further flags of the API server.
+    pub api_server_flags: &'static [&'static str],
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
     /// A set's argument follows an equals sign.
     pub tool_sets: &'static [&'static str],
@@ -26,7 +28,13 @@ impl Default for LabOptions {
     /// Three workers, `a`, `b` and `c`.
     fn default() -> Self {
         let nodes = ["a", "b", "c"].map(NodeOptions::worker).to_vec();
-        Self { nodes, grace: Grace::default(), proxy_sync_period: Duration::from_millis(100), tool_sets: &[] }
+        Self {
+            nodes,
+            grace: Grace::default(),
+            proxy_sync_period: Duration::from_millis(100),
+            api_server_flags: &[],
+            tool_sets: &[],
+        }
     }
 }
 

@@ -28,6 +28,8 @@ pub struct Site {
     pub authority: Authority,
     /// kube-proxy's `minSyncPeriod`.
     pub proxy_sync_period: Duration,
+    /// Further flags of the API server.
+    pub api_server_flags: &'static [&'static str],
 }
 
 impl Site {
@@ -35,14 +37,18 @@ impl Site {
     ///
     /// # Errors
     /// A directory or certificate cannot be made.
-    pub fn new(sandbox: Sandbox, proxy_sync_period: Duration) -> Result<Self> {
+    pub fn new(
+        sandbox: Sandbox,
+        proxy_sync_period: Duration,
+        api_server_flags: &'static [&'static str],
+    ) -> Result<Self> {
         let Sandbox { id, directory, tools } = sandbox;
         for name in ["log", "pki", "kubeconfig", "nodes", "images", "tmp"] {
             let path = directory.join(name);
             fs::create_dir_all(&path).with_context(|| format!("make {}", path.display()))?;
         }
         let authority = Authority::create(&directory.join("pki"))?;
-        Ok(Self { id, directory, tools, authority, proxy_sync_period })
+        Ok(Self { id, directory, tools, authority, proxy_sync_period, api_server_flags })
     }
 
     /// A command that finds the lab's programs and leaves its temporary files in the lab's directory.

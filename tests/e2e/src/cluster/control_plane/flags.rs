@@ -58,7 +58,7 @@ pub(super) fn api_server(site: &Site, name: &str, addresses: &[IpAddr]) -> Resul
     let kubelet =
         site.authority.client(&format!("{name}-kubelet"), "kube-apiserver-kubelet-client", "system:masters")?;
     let tokens = site.authority.service_accounts();
-    Ok(vec![
+    let mut flags = vec![
         format!("--etcd-servers={ETCD}"),
         // Listen on all addresses, because tests also use the bridge's IPv6 address.
         "--bind-address=::".into(),
@@ -88,7 +88,9 @@ pub(super) fn api_server(site: &Site, name: &str, addresses: &[IpAddr]) -> Resul
         "--delete-collection-workers=16".into(),
         "--profiling=false".into(),
         "--v=1".into(),
-    ])
+    ];
+    flags.extend(site.api_server_flags.iter().map(ToString::to_string));
+    Ok(flags)
 }
 
 pub(super) fn controller_manager(site: &Site, kubeconfig: &Path, grace: Grace) -> Vec<String> {
