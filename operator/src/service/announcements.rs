@@ -9,7 +9,7 @@ use crds::reachability::ReachableReason;
 use operator_core::address::status::announced::{AnnouncedCondition, announced_condition};
 use operator_core::address::status::debounce::{Debounce, Due, first_probe_deadline};
 use operator_core::address::status::reachable::DesiredReachability;
-use operator_core::address::{Allocation, Announcements, ServiceKey};
+use operator_core::address::{Allocation, Allocator, Announcements, ServiceKey};
 use operator_core::cluster::ByName;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,6 +30,13 @@ pub(super) struct AnnouncementTracker {
     /// The reports of the live speakers as of the last [`Self::refresh`].
     pub(super) current: Announcements,
     pub(super) scan_at: Wake,
+    /// The Services that the next scan evaluates: they or their reports have changed, or they wait for a timer. `None`
+    /// stands for all.
+    pending: Option<BTreeSet<ServiceKey>>,
+    /// The times of the last allocation and of the one before.
+    allocations: [Option<Instant>; 2],
+    #[cfg(test)]
+    pub(super) evaluated: usize,
 }
 
 impl AnnouncementTracker {
@@ -41,9 +48,30 @@ impl AnnouncementTracker {
     }
 
     /// Combines the reports of the live speakers.
-    pub(super) fn refresh(&mut self) {
+    pub(super) fn refresh(&mut self, allocator: &Allocator) {
         let speakers = self.statuses.iter().map(|(node, status)| (node.as_str(), &**status));
-        self.current = Announcements::of_cluster(speakers, |node| self.serving.contains(node), &self.pools);
+        let latest = Announcements::of_cluster(speakers, |node| self.serving.contains(node), &self.pools);
+        match (latest.changed_since(&self.current), &mut self.pending) {
+            (Some(changed), Some(pending)) => {
+                pending.extend(changed.into_iter().flat_map(|range| allocator.holders_in(range)).cloned());
+            }
+            (None, _) | (_, None) => self.include_all(),
+        }
+        self.current = latest;
+    }
+
+    /// Includes a Service in the next scan.
+    pub(super) fn include(&mut self, key: &ServiceKey) {
+        self.pending.iter_mut().for_each(|pending| _ = pending.insert(key.clone()));
+    }
+
+    pub(super) fn include_all(&mut self) {
+        self.pending = None;
+    }
+
+    /// Notes that a Service has got other addresses.
+    pub(super) fn handle_allocation(&mut self, now: Instant) {
+        self.allocations = [Some(now), self.allocations[0]];
     }
 
     /// Schedules a scan after the batching delay.
@@ -51,67 +79,77 @@ impl AnnouncementTracker {
         self.scan_at.at((Instant::now() + BATCH_DELAY).max(not_before));
     }
 
-    /// Updates the desired condition of every Service, and adds those that need a write to `due`. A burst postpones it.
+    /// Evaluates the pending Services, and adds those that need a write to `due`. A burst postpones it.
     pub(super) fn scan(&mut self, records: &mut Records, due: &mut BTreeSet<ServiceKey>, is_burst: bool, now: Instant) {
         if is_burst {
             self.scan_at.at(now + burst::WINDOW);
             return;
         }
-        // Without any result so far, the speakers may be of a release that sends no probes.
-        let has_probers = self.statuses.values().any(|status| !status.probes.is_empty());
-        let latest = records.values().filter_map(|record| record.allocated_at).max().filter(|_| has_probers);
-        for (key, record) in records {
-            // Without a configuration the allocator leaves a Service alone, but its condition must not outlive the speakers.
-            let is_stale = !self.current.has_speakers()
-                && record.observed.announced.as_ref().is_some_and(|it| it.status == "True");
-            let allocated = record.allocation.as_ref().and_then(Allocation::addresses);
-            let addresses =
-                allocated.or_else(|| is_stale.then(|| record.observed.addresses.clone())).unwrap_or_default();
-            // Speakers cannot announce an address before it is in the status.
-            let desired = announced_condition(&self.current, key, &addresses);
-            let Some(desired) = desired.filter(|_| addresses == record.observed.addresses) else {
-                record.debounce = Debounce::default();
-                continue;
-            };
-            if let Some(until) = latest.and_then(|latest| self.awaits_first_probe(record, &desired, latest, now)) {
-                self.scan_at.at(until);
-                continue;
+        let pending = self.pending.replace(BTreeSet::new());
+        for key in pending.unwrap_or_else(|| records.keys().cloned().collect()) {
+            #[cfg(test)]
+            {
+                self.evaluated += 1;
             }
-            match record.debounce.due(record.observed.announced.as_ref(), &desired, now.into_std()) {
-                Due::Unchanged => record.announced = Some(desired),
-                Due::Now => {
-                    record.announced = Some(desired);
-                    due.insert(key.clone());
-                }
-                Due::At(at) => self.scan_at.at(Instant::from_std(at)),
-            }
-            self.update_reachability(record, now);
-            if !record.reachable.is_met_by(record.observed.reachable.as_ref()) {
-                due.insert(key.clone());
+            if let Some(again) = records.get_mut(&key).and_then(|record| self.evaluate(&key, record, due, now)) {
+                self.scan_at.at(again);
+                self.include(&key);
             }
         }
     }
 
-    fn awaits_first_probe(
+    /// Updates the desired conditions of a Service. Returns when they can change without another event.
+    fn evaluate(
         &self,
-        record: &Record,
-        desired: &AnnouncedCondition,
-        latest: Instant,
+        key: &ServiceKey,
+        record: &mut Record,
+        due: &mut BTreeSet<ServiceKey>,
         now: Instant,
     ) -> Option<Instant> {
+        // Without a configuration the allocator leaves a Service alone, but its condition must not outlive the speakers.
+        let is_stale =
+            !self.current.has_speakers() && record.observed.announced.as_ref().is_some_and(|it| it.status == "True");
+        let allocated = record.allocation.as_ref().and_then(Allocation::addresses);
+        let addresses = allocated.or_else(|| is_stale.then(|| record.observed.addresses.clone())).unwrap_or_default();
+        // Speakers cannot announce an address before it is in the status.
+        let desired = announced_condition(&self.current, key, &addresses);
+        let Some(desired) = desired.filter(|_| addresses == record.observed.addresses) else {
+            record.debounce = Debounce::default();
+            return None;
+        };
+        if let Some(until) = self.awaits_first_probe(record, &desired, now) {
+            return Some(until);
+        }
+        let mut again = Wake::default();
+        match record.debounce.due(record.observed.announced.as_ref(), &desired, now.into_std()) {
+            Due::Unchanged => record.announced = Some(desired),
+            Due::Now => {
+                record.announced = Some(desired);
+                due.insert(key.clone());
+            }
+            Due::At(at) => again.at(Instant::from_std(at)),
+        }
+        if let Some(announced) = &record.announced {
+            record.reachable = self.reachability(record, announced, now);
+        }
+        if let DesiredReachability::KeptUntil(until, _) = record.reachable {
+            again.at(Instant::from_std(until));
+        }
+        if !record.reachable.is_met_by(record.observed.reachable.as_ref()) {
+            due.insert(key.clone());
+        }
+        again.0
+    }
+
+    fn awaits_first_probe(&self, record: &Record, desired: &AnnouncedCondition, now: Instant) -> Option<Instant> {
         let (observed, allocated) = (record.observed.announced.as_ref(), record.allocated_at?);
+        let latest = self.allocations[usize::from(self.allocations[0] == Some(allocated))]?;
         let until =
             Instant::from_std(first_probe_deadline(observed, desired, allocated.into_std(), latest.into_std())?);
         let not_probed = DesiredReachability::Is(ReachableReason::NotProbed.into());
-        (now < until && self.reachability(record, desired, now) == not_probed).then_some(until)
-    }
-
-    fn update_reachability(&mut self, record: &mut Record, now: Instant) {
-        let Some(announced) = &record.announced else { return };
-        record.reachable = self.reachability(record, announced, now);
-        if let DesiredReachability::KeptUntil(until, _) = record.reachable {
-            self.scan_at.at(Instant::from_std(until));
-        }
+        // Without any result so far, the speakers may be of a release that sends no probes.
+        let has_probers = self.statuses.values().any(|status| !status.probes.is_empty());
+        (now < until && has_probers && self.reachability(record, desired, now) == not_probed).then_some(until)
     }
 
     fn reachability(&self, record: &Record, announced: &AnnouncedCondition, now: Instant) -> DesiredReachability {

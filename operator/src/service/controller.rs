@@ -95,6 +95,7 @@ impl Controller {
         self.problems.class.clone_from(&configuration.content.load_balancer_class);
         self.announcements.skips_probes = configuration.content.skips_probes;
         self.announcements.pools.clone_from(&configuration.content.pools);
+        self.announcements.include_all();
         self.announcements.schedule(self.next_scan);
         // Addresses allocated since the last snapshot may be in a range that was just removed. They keep draining only
         // if the stack controller knows of them. The pool counts in the stack's status also come from the snapshot.
@@ -183,10 +184,12 @@ impl Controller {
             replaces_waiting = previous.allocation.is_some_and(|allocation| allocation.waits_for().is_some());
         }
         record.version = version;
-        record.observed = view.observed_status();
-        if std::mem::replace(&mut record.probed_ports, view.probed_ports()) != record.probed_ports
-            && record.announced.is_some()
-        {
+        let previous = std::mem::replace(&mut record.observed, view.observed_status());
+        let has_other_ports = std::mem::replace(&mut record.probed_ports, view.probed_ports()) != record.probed_ports;
+        if !record.observed.addresses.is_empty() {
+            self.announcements.include(&key);
+        }
+        if previous.addresses != record.observed.addresses || (has_other_ports && record.announced.is_some()) {
             self.announcements.schedule(self.next_scan);
         }
         let facts = view.facts();
@@ -269,7 +272,7 @@ impl Controller {
         }
         if self.announcements.scan_at.take_due(now) {
             if self.sync.has_speakers() {
-                self.announcements.refresh();
+                self.announcements.refresh(&self.allocator);
                 self.schedule_holdings();
                 self.announcements.scan(&mut self.records, &mut self.due, is_burst, now);
             }
@@ -305,7 +308,7 @@ impl Controller {
             tracing::info!(services = self.records.len(), "initial sync complete; allocating addresses");
             self.allocator.suppose_subnets();
             // Without the announcements, the first snapshot would show a working cluster as broken.
-            self.announcements.refresh();
+            self.announcements.refresh(&self.allocator);
             self.holdings.schedule_now();
         }
         let has_stack = self.links.has_stack.load(Ordering::Acquire);
@@ -360,11 +363,14 @@ impl Driver for Controller {
         record.reminded = waits_for.map(|_| record.reminded.unwrap_or_else(Instant::now));
         let addresses_changed = record.allocation.as_ref().and_then(Allocation::addresses) != allocation.addresses();
         let reason_changed = record.allocation.as_ref().and_then(Allocation::waits_for) != waits_for;
+        let has_addresses = allocation.addresses().is_some_and(|addresses| !addresses.is_empty());
         record.allocation = Some(allocation);
         if addresses_changed {
             // The conditions described the previous addresses.
             (record.announced, record.reachable) = Default::default();
-            record.allocated_at = Some(Instant::now());
+            record.allocated_at = has_addresses.then(Instant::now);
+            record.allocated_at.inspect(|at| self.announcements.handle_allocation(*at));
+            self.announcements.include(&key);
             self.announcements.schedule(self.next_scan);
         }
         self.due.insert(key);

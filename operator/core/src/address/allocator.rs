@@ -26,6 +26,7 @@ use k8s_openapi::jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::time::Instant;
 
 mod choice;
@@ -321,6 +322,11 @@ impl Allocator {
     /// The current addresses of a Service, in the order of its families.
     pub fn held(&self, key: &ServiceKey) -> impl Iterator<Item = IpAddr> {
         self.registry.records.get(key).into_iter().flat_map(|record| record.held.iter().map(|held| held.address))
+    }
+
+    /// The Services that hold an address in this range.
+    pub fn holders_in(&self, range: RangeInclusive<IpAddr>) -> impl Iterator<Item = &ServiceKey> {
+        self.registry.addresses.holders.range(range).flat_map(|(_, holders)| holders)
     }
 }
 

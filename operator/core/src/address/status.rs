@@ -7,6 +7,7 @@
 
 pub mod allocation;
 pub mod announced;
+mod changes;
 pub mod debounce;
 pub mod forwarding;
 pub mod holdings;

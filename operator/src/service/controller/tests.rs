@@ -15,6 +15,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
+mod costs;
 mod events;
 mod moving;
 mod publishing;

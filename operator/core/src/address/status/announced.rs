@@ -5,6 +5,7 @@
 //! should announce it and lbstack fails to. A Service may still get no traffic on an announced address, which its own
 //! condition then says. Messages are stable while nothing changes.
 
+use super::changes::differing;
 use super::liveness::Liveness;
 use super::reachable::{Evidence, Probes, Reachability};
 use super::warnings::{self, Warning};
@@ -106,6 +107,27 @@ impl Announcements {
         all.void = dead.flat_map(|(node, status)| groups(node, status)).collect();
         all.warnings.extend(warnings::of_pools(pools, speakers.map(|(_, status)| status)));
         Self { liveness, ..all }
+    }
+
+    /// The addresses whose Services may have other conditions than with the `earlier` reports; `None` for all.
+    #[must_use]
+    pub fn changed_since(&self, earlier: &Self) -> Option<Vec<RangeInclusive<IpAddr>>> {
+        if (self.is_incomplete, self.has_speakers()) != (earlier.is_incomplete, earlier.has_speakers()) {
+            return None;
+        }
+        let sides = [earlier, self];
+        let mut changed = differing(sides.map(|side| {
+            let groups = side.groups.iter().map(|it| (true, it)).chain(side.void.iter().map(|it| (false, it)));
+            groups.map(|(is_live, it)| ((is_live, &it.node, it.protocol, &it.withheld), &it.ranges[..]))
+        }));
+        let warnings =
+            sides.map(|side| side.warnings.iter().map(|it| ((&it.reason, &it.message, &it.fix), &it.addresses[..])));
+        changed.extend(differing(warnings));
+        changed.extend(differing(sides.map(|side| side.probes.statements())));
+        let unserved = sides.into_iter().flat_map(|side| side.unserved.keys());
+        let unserved = unserved.filter(|key| self.unserved.get(key) != earlier.unserved.get(key));
+        changed.extend(unserved.map(|(_, address)| *address..=*address));
+        Some(changed)
     }
 
     /// Whose reports count.

@@ -1,7 +1,7 @@
 //! Decides when a Service's `Announced` condition is written.
 //!
 //! A successful announcement is written immediately. A failure is debounced, so that a speaker restart or a handover
-//! causes no write. Only a new Service's first announcement waits, to share a write with the result of its first probe.
+//! causes no write. While several Services arrive, each first announcement waits to share a write with its first probe.
 
 use super::announced::AnnouncedCondition;
 use crds::announcement::AnnouncementReason;
@@ -19,7 +19,8 @@ const FIRST_PROBE: Duration = Duration::from_secs(5);
 const FIRST_PROBE_IN_BURST: Duration = Duration::from_secs(15);
 
 /// Until when `desired` waits for the first probe of a Service that got its addresses at `allocated`. `latest` is the time
-/// of any Service's last allocation. Every service proxy gets each write to a Service, so the saving grows with the cluster.
+/// of the last allocation to another Service, so a lone Service does not wait. Every service proxy gets each write to a
+/// Service, so the saving grows with the cluster.
 #[must_use]
 pub fn first_probe_deadline(
     observed: Option<&Condition>,

@@ -91,6 +91,14 @@ impl Probes {
         Self(by_port)
     }
 
+    /// Each result, with its addresses.
+    pub(super) fn statements(&self) -> impl Iterator<Item = (impl Ord, &[RangeInclusive<IpAddr>])> {
+        let all = self.0.iter().flat_map(|(port, probes)| probes.iter().map(move |probe| (port, probe)));
+        all.map(|(port, Probe { prober, node, reason, accuses, is_pinned, ranges })| {
+            ((port, prober, node, reason, accuses, is_pinned), &ranges[..])
+        })
+    }
+
     /// The nodes through which nothing answers on a path that is known to work, even if no other node answers now.
     pub(super) fn silent_nodes(&self) -> BTreeSet<String> {
         let accusing = self.0.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);

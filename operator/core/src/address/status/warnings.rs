@@ -85,7 +85,7 @@ fn conflicts(status: &SpeakerStatus) -> impl Iterator<Item = speaker::Warning> {
     })
 }
 
-fn disjoint(mut ranges: Vec<RangeInclusive<IpAddr>>) -> Vec<RangeInclusive<IpAddr>> {
+pub(super) fn disjoint(mut ranges: Vec<RangeInclusive<IpAddr>>) -> Vec<RangeInclusive<IpAddr>> {
     ranges.sort_by_key(|range| *range.start());
     ranges.dedup_by(|next, kept| {
         let overlaps = next.start() <= kept.end();

@@ -166,3 +166,23 @@ async fn cluster_ip_service_causes_a_scan_only_if_it_blocks_an_address() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_service_among_other_new_ones_waits_for_its_first_probe() {
+    for (names, waits) in [(&["new"][..], false), (&["new", "other"], true)] {
+        let mut world = idle().await;
+        for name in names {
+            world.create(name, "");
+            world.server().edit(name, |it| it["spec"]["ports"] = json!([{"port": 80, "protocol": "TCP"}]));
+            world.see_service(name);
+        }
+        world.run().await;
+        let answered = crds::reachability::ReachableReason::Answered;
+        let probes = [crds::reachability::ProbeResult::new("n", "80/TCP", answered, &[[192, 0, 2, 3].into()])];
+        let announcing = json!([{"address": world.addresses("new")[0]}]);
+        world.speak("n", &[]);
+        world.report("n", json!({"announcingCount": 1, "announcing": announcing, "probes": probes}));
+        world.run().await;
+        assert_eq!(world.view("new").observed_status().announced.is_none(), waits, "{names:?}");
+    }
+}

@@ -58,9 +58,13 @@ impl World {
 
     /// Activates a pool of eight addresses.
     pub(super) fn configure(&mut self) {
+        self.configure_pool("192.0.2.0/29");
+    }
+
+    pub(super) fn configure_pool(&mut self, range: &str) {
         let pool = AcceptedPool {
             name: "a".into(),
-            spec: IPAddressPoolSpec { addresses: vec!["192.0.2.0/29".into()], ..IPAddressPoolSpec::default() },
+            spec: IPAddressPoolSpec { addresses: vec![range.into()], ..IPAddressPoolSpec::default() },
             ..AcceptedPool::default()
         };
         let content = Content { pools: vec![pool], ..Content::default() };
@@ -199,6 +203,9 @@ impl Server {
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             self.events.push((text(&body["regarding"]["name"]), text(&body["reason"])));
             return Some((200, body.clone()));
+        }
+        if path.contains("/configmaps") || path.contains("/customresourcedefinitions") {
+            return Some((200, json!({"metadata": {"name": "ledger-or-its-owner", "uid": "1"}})));
         }
         if self.hang > 0 {
             self.hang -= 1;
