@@ -26,9 +26,13 @@ PART ?=
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
-BENCH_AREAS := plan allocator latency addresses layer2 cilium bgp connections failover control-plane api-server many backlog large simulation
+# `bench --help` also lists the areas that run only on request.
+BENCH_AREAS := many layer2 large allocation bgp connections failover control-plane plan allocator
 # The areas and parts that measure the README's rows.
-HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts latency:address many:relists
+HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts allocation:address many:resources
+# With the image's flags and package, the benchmarks share most compiled dependencies with it.
+STATIC_CARGO = RUSTFLAGS="-C target-feature=+crt-static" $(CARGO)
+BENCH_PACKAGES = $(LOCKED) --target $(TRIPLE) -p lbstack -p e2e -p operator-core
 BENCH = $(RELEASE_IMAGE) target/$(TRIPLE)/release/bench
 # All builds select the whole workspace and then targets within it: dependencies are compiled once, with one set of features.
 # Selecting an example also enables the features that tests add, so programs and tests share their dependencies.
@@ -272,7 +276,7 @@ else
 endif
 
 # An area that fails does not stop the others. After `make bench AREA=NAME` for it, `make bench-page` completes the run.
-bench-all: bench-programs ## Measure every row of docs/performance.md; takes hours
+bench-all: bench-programs ## Measure the rows of docs/performance.md
 	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
 	@$(MAKE) bench-page
 
@@ -288,18 +292,18 @@ bench-page: ## Update the rows of docs/performance.md that have samples in targe
 
 bench-programs: setup tools image
 	@tests/e2e/tools/setup keepalived:keepalived
-	@RUSTFLAGS="-C target-feature=+crt-static" $(CARGO) build $(LOCKED) --release --target $(TRIPLE) -p lbstack -p e2e --bin bench
+	@$(STATIC_CARGO) build --release $(BENCH_PACKAGES) --bin bench --bench allocator
 
-measure-allocator measure-simulation: measure-%:
-	@$(CARGO) bench $(LOCKED) --quiet --bench $*
-	@$(BENCH) show $*
+measure-allocator:
+	@$(STATIC_CARGO) bench $(BENCH_PACKAGES) --quiet --bench allocator
+	@$(BENCH) show allocator
 
 measure-plan:
 	@programs=$(LAB_PROGRAMS); PATH=$$programs:$$PATH $(BENCH) plan $(BINARY)
 	@$(BENCH) show plan
 
-# From 1.33 on, the API server counts all cluster IPs for each new Service, and 10,000 take a quarter of an hour to create.
-measure-many measure-backlog compare-many compare-backlog: export LBSTACK_KUBERNETES ?= 1.32.3
+# From 1.33 on, the API server counts all cluster IPs for each new Service, which slows thousands of creates down.
+measure-allocation compare-allocation: export LBSTACK_KUBERNETES ?= 1.32.3
 measure-cilium: export LBSTACK_NETWORK = cilium
 measure-%:
 	@$(BENCH) $* $(PART)

@@ -53,10 +53,11 @@ pub(crate) fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1e3
 }
 
-/// The workspace's `target/bench`, from any working directory. Every package with a benchmark is two levels deep.
+/// `LBSTACK_SAMPLES`, or else the workspace's `target/bench`. Every package with a benchmark is two levels deep.
 pub(crate) fn directory() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-    target.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target")).join("bench")
+    let target = target.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target"));
+    std::env::var_os("LBSTACK_SAMPLES").map_or_else(|| target.join("bench"), PathBuf::from)
 }
 
 /// The commit that is checked out, with a `+` if anything but the manual differs from it.

@@ -38,7 +38,7 @@ pub const MAX_NODES: u8 = 150;
 /// The number of the router that the speakers peer with in BGP.
 pub const ROUTER: u8 = 2;
 /// In layer 2, the nodes also have an address in the pool's /16.
-const POOL: &str = "172.30.16.0/20";
+pub const POOL: &str = "172.30.192.0/18";
 
 /// A lab without nodes of its own, whose controller manager misses no kubelet's heartbeat.
 #[must_use]
@@ -60,7 +60,9 @@ pub struct Cluster<'lab> {
     /// How many nodes there have been. Names are never used twice.
     created: u32,
     configured: u8,
-    _operator: Process,
+    has_node_rules: bool,
+    /// The operator.
+    pub operator: Process,
 }
 
 impl<'lab> Cluster<'lab> {
@@ -76,9 +78,19 @@ impl<'lab> Cluster<'lab> {
         let token = lab.kubectl(&["create", "token", "-n", NAMESPACE, "lbstack-operator", "--duration=24h"])?;
         let mut command = lab.site().command(&binary.to_string_lossy());
         command.args(["operator", "--namespace", NAMESPACE, "--listen=127.0.0.1:8080"]);
-        let _operator = lab.spawn("operator", command.env("KUBECONFIG", kubeconfig(lab, "operator", token.trim())?))?;
+        let operator = lab.spawn("operator", command.env("KUBECONFIG", kubeconfig(lab, "operator", token.trim())?))?;
         let (protocol, free) = (Protocol::Layer2, (1..=MAX_NODES).collect());
-        let mut cluster = Self { lab, nodes: Vec::new(), protocol, binary, free, created: 0, configured: 0, _operator };
+        let mut cluster = Self {
+            lab,
+            nodes: Vec::new(),
+            protocol,
+            binary,
+            free,
+            created: 0,
+            configured: 0,
+            has_node_rules: false,
+            operator,
+        };
         cluster.configure()?;
         cluster.write_membership_keys()?;
         Ok(cluster)
@@ -100,6 +112,17 @@ impl<'lab> Cluster<'lab> {
         self.configure()
     }
 
+    /// Turns `nodeRules` on. Only the speakers that start afterwards apply them.
+    ///
+    /// # Errors
+    /// A request fails.
+    pub fn use_node_rules(&mut self) -> Result<()> {
+        let component = repository().join("kustomize/components/node-rules");
+        self.lab.kubectl(&["apply", "--server-side", "-k", &component.to_string_lossy()])?;
+        self.has_node_rules = true;
+        self.configure()
+    }
+
     /// Applies the stack. Its unused pool differs each time, so it is a new configuration that moves nothing.
     ///
     /// # Errors
@@ -108,6 +131,9 @@ impl<'lab> Cluster<'lab> {
         self.configured = (self.configured + 1) % 100;
         let spare = json!({"name": "spare", "addresses": [format!("172.30.{}.0/24", 100 + self.configured)], "autoAssign": false});
         let mut spec = json!({"pools": [{"name": "main", "addresses": [POOL]}, spare]});
+        if self.has_node_rules {
+            spec["nodeRules"] = json!(true);
+        }
         if self.protocol == Protocol::Bgp {
             let router = network::Host::router(ROUTER)?.ipv4();
             spec["bfdProfiles"] =

@@ -309,7 +309,7 @@ pub fn resident_mebibytes(component: &str) -> Result<Vec<u64>> {
 ///
 /// # Errors
 /// The processes cannot be listed.
-pub fn memory_kibibytes(component: &str, field: &str) -> Result<Vec<u64>> {
+fn memory_kibibytes(component: &str, field: &str) -> Result<Vec<u64>> {
     let mut sizes = Vec::new();
     for entry in fs::read_dir("/proc").context("list processes")?.flatten() {
         let Ok(line) = fs::read_to_string(entry.path().join("cmdline")) else { continue };

@@ -3,6 +3,7 @@
 //! Each component has its own identity, so the audit log shows which one made a request. etcd keeps the state across a
 //! restart of the API server.
 
+pub mod etcd;
 mod flags;
 pub mod on_nodes;
 

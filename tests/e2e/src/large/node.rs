@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 
 use super::{Cluster, MAX_NODES, POOL, kubeconfig};
 use crate::lab::Lab;
+use crate::network::netns::Netns;
 use crate::network::{self, Host, Plug, responder};
 use crate::platform::NAMESPACE;
 use crate::system::command;
@@ -66,6 +67,18 @@ impl Node {
     #[must_use]
     pub fn host(&self) -> &Host {
         self.plug.host()
+    }
+
+    /// Its network namespace.
+    #[must_use]
+    pub fn netns(&self) -> &Netns {
+        self.plug.netns()
+    }
+
+    /// The process of its speaker.
+    #[must_use]
+    pub fn speaker(&self) -> &Process {
+        &self.speaker.process
     }
 
     /// Stops the speaker with SIGSTOP. Like a power cut, that is silent, and it takes no time even for many nodes.
@@ -119,7 +132,7 @@ impl Speaker {
         let mut command = lab.site().command("chrt");
         command.args(["--fifo", "1"]).arg(&cluster.binary).args(arguments);
         command.arg("--probe-socket").arg(&probe_socket).arg("--state-dir").arg(&directory);
-        command.env("KUBECONFIG", kubeconfig);
+        command.args(cluster.has_node_rules.then_some("--node-rules")).env("KUBECONFIG", kubeconfig);
         plug.netns().enter(&mut command);
         let process = lab.spawn(&pod, &mut command)?;
         PUNCTUAL_THREADS.iter().try_for_each(|thread| give_priority(&process, thread))?;

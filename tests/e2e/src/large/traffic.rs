@@ -111,6 +111,14 @@ impl Cluster<'_> {
     /// # Errors
     /// The writes do not end.
     pub fn settle(&self) -> Result<()> {
+        self.settle_for(QUIET)
+    }
+
+    /// Waits until nobody has written for the time `quiet`.
+    ///
+    /// # Errors
+    /// The writes do not end.
+    pub fn settle_for(&self, quiet: Duration) -> Result<()> {
         let audit = self.lab.observers().audit();
         let (mut mark, mut written_at, mut last) = (audit.mark()?, Instant::now(), String::new());
         until("the writes to end", DEFAULT_TIMEOUT, || {
@@ -119,7 +127,7 @@ impl Cluster<'_> {
             if let Some(write) = entries.iter().rfind(|entry| entry.is_write() && !entry.is_lease()) {
                 (written_at, last) = (Instant::now(), write.to_string());
             }
-            ensure!(written_at.elapsed() >= QUIET, "the last was {last}");
+            ensure!(written_at.elapsed() >= quiet, "the last was {last}");
             Ok(())
         })
     }

@@ -44,10 +44,15 @@ fn cut_power(platform: &Platform<'_>, served: &Served<'_>, owner: &str) -> Resul
     let (probe, since) = (served.probe()?, served.mark()?);
     platform.lab.node(owner)?.power_off()?;
     let successor = wait_takeover(platform, served, &[owner], since)?;
+    let taken_over = jiff::Timestamp::now();
     served.answers()?;
+    std::thread::sleep(Duration::from_secs(1));
     let report = probe.stop()?;
     platform.lab.log(format_args!("power cut of {owner}: {} ms; {report}", report.longest_outage().as_millis()));
     ensure!(report.longest_outage() < SOON, "an outage of {:?}: {report}", report.longest_outage());
+    let late = report.iter().flat_map(|(_, report)| report.attempts()).filter(|attempt| attempt.at > taken_over);
+    let late = Vec::from_iter(late.map(|attempt| attempt.outcome.is_ok()));
+    ensure!(!late.is_empty() && !late.contains(&false), "a connection that began after the takeover failed: {report}");
     ensure!(report.iter().all(|(_, report)| report.failed() > 0), "no probe failed when {owner} died: {report}");
     Ok(successor)
 }

@@ -28,7 +28,6 @@ pub(crate) const AREA: Area =
 /// The thousands of Services come last, because they stay until the lab ends.
 const PARTS: &[Part] = &[
     Part { name: "endpoints", what: "an endpoint changes → the router's route changes", measure: endpoints },
-    Part { name: "rollouts", what: "speakers are rolled out with BFD on", measure: rollouts },
     Part { name: "drains", what: "a node is drained while a client connects", measure: drains },
     Part { name: "power-cuts", what: "a node loses its power, with BFD at 50 ms x 3", measure: power_cuts },
     Part { name: "scale", what: "10,000 prefixes: to FRR beside BIRD, then to 16 peers", measure: scale::ten_thousand },
@@ -116,21 +115,6 @@ fn endpoints(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Res
             platform.lab.apply(&slice(endpoints).to_string())?;
             report.sample("endpoint_to_route_ms", time_to_route(&router, &address, nodes, since)?);
         }
-    }
-    Ok(())
-}
-
-/// The router has no graceful restart with the speakers. A withdrawal is a change to a route that lacks a node.
-fn rollouts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
-    let (router, address) = served_through_frr(platform, 300)?;
-    for _ in 0..rounds {
-        let since = Timestamp::now();
-        platform.roll_out_speakers()?;
-        // BFD needs 0.9 s to notice a session that the last speaker dropped.
-        sleep(Duration::from_secs(2));
-        let changes = router.route_changes(&address, since)?;
-        report.sample("bgp_rollout_withdrawals", count(changes.iter().filter(|(_, nodes)| nodes != NODES).count()));
-        wait_all_paths(&router, &address, 300)?;
     }
     Ok(())
 }

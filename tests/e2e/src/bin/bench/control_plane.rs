@@ -7,26 +7,39 @@ use e2e::platform::Platform;
 use crate::options::{Area, Part};
 use crate::report::Report;
 
+mod api_server;
 mod worker;
 
 pub(crate) const AREA: Area = Area {
     name: "control-plane",
     parts: &[
         Part { name: "power-cuts", what: "the node that leads everything loses its power", measure: power_cuts },
-        // These come last, because their worker stays in the lab.
         Part {
-            name: "worker",
-            what: "the API server of the owner's kube-proxy loses its power",
-            measure: worker::with_defaults,
-        },
-        Part {
-            name: "worker-pings",
-            what: "the same, with HTTP/2 timeouts of 2 s on that kube-proxy",
-            measure: worker::with_early_pings,
+            name: "address",
+            what: "the owner of the API server's address fails",
+            measure: api_server::kills_and_power_cuts,
         },
     ],
     lab: LabOptions::control_plane_only,
     tools: &[],
+};
+
+/// Runs only on request, because each sample waits for kube-proxy's timeouts.
+pub(crate) const WORKER: Area = Area {
+    name: "worker",
+    parts: &[
+        Part {
+            name: "defaults",
+            what: "the API server of the owner's kube-proxy loses its power",
+            measure: worker::with_defaults,
+        },
+        Part {
+            name: "pings",
+            what: "the same, with HTTP/2 timeouts of 2 s on that kube-proxy",
+            measure: worker::with_early_pings,
+        },
+    ],
+    ..AREA
 };
 
 fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {

@@ -1,6 +1,4 @@
 //! `bench failover`: what a node's failure costs with each switch of `spec.fastFailover`.
-//!
-//! A series with the prefix `off_` is that of the same run without the switch.
 
 mod paths;
 mod pods;

@@ -1,4 +1,4 @@
-//! `bench large`: what each kind of change costs in clusters of 10, 30 and 100 nodes with 1,000 Services.
+//! `bench large`: what each kind of change costs in a cluster of 30 nodes, or of other sizes, with 1,000 Services.
 //!
 //! One lab serves all sizes, because the cluster only grows. Counts come from the API server's metrics and need no idle
 //! machine; times do. A series is called `PROTOCOL_NODES_NAME`.
@@ -16,7 +16,7 @@ use e2e::system::sandbox;
 use e2e::system::tools::repository;
 use e2e::wait::DEFAULT_TIMEOUT;
 
-use crate::report::Report;
+use crate::report::{Report, millis};
 
 mod deaths;
 mod options;
@@ -26,6 +26,9 @@ pub(crate) use options::{Options, USAGE};
 
 /// The Services of a burst.
 const BURST: usize = 200;
+
+/// A speaker holds the results of its first probes back for less than this.
+const PROBES_REPORTED: Duration = Duration::from_secs(12);
 
 /// One measurement. Each call of `measure` takes one sample, and leaves the cluster at rest.
 pub(crate) struct Part {
@@ -67,10 +70,15 @@ impl Bench<'_, '_> {
 }
 
 pub(crate) fn run(options: &Options) -> Result<()> {
+    in_lab(|lab| measure(lab, options))
+}
+
+/// Runs a measurement in a lab without kubelets, and writes a dump if it fails.
+pub(crate) fn in_lab(measure: impl FnOnce(&Lab) -> Result<()>) -> Result<()> {
     let lab = Lab::start(sandbox::enter(router::TOOLS)?, &large::lab_options())?;
     let mark = lab.observers().begin()?;
     // The lab would ask every node for every address, over and over.
-    let measured = lab.observers().without_solicitations(|| measure(&lab, options));
+    let measured = lab.observers().without_solicitations(|| measure(&lab));
     if measured.is_err() {
         let directory = repository().join("target/lab/bench");
         lab.dump(&directory, mark).context("writing the dump")?;
@@ -89,10 +97,9 @@ fn measure(lab: &Lab, options: &Options) -> Result<()> {
         for &nodes in &options.nodes {
             cluster.grow_to(nodes)?;
             if !std::mem::replace(&mut has_services, true) {
-                cluster.create_services("web", options.services)?;
+                crate::many::store_services(&cluster, 0..options.services)?;
             }
-            cluster.wait_recorded("web")?;
-            cluster.settle()?;
+            cluster.settle_for(PROBES_REPORTED)?;
             let router = router.as_ref().map(|router| &router.daemon);
             for part in &options.parts {
                 lab.log(format_args!("— {}, {nodes} nodes: {}", protocol.as_str(), part.what));
@@ -145,12 +152,13 @@ fn service(bench: &mut Bench<'_, '_>, round: usize) -> Result<()> {
 fn burst(bench: &mut Bench<'_, '_>, _round: usize) -> Result<()> {
     let cluster = &*bench.cluster;
     let (before, began) = (cluster.traffic()?, Instant::now());
-    let took = cluster.create_services("burst", BURST)?;
+    let (used, took) = crate::idle::cpu_times(cluster, || cluster.create_services("burst", BURST))?;
     let writes = cluster.traffic()?.since(&before).speaker_writes();
     let rate = writes / began.elapsed().as_secs_f64();
     cluster.delete_services("burst")?;
     cluster.settle()?;
     cluster.lab.log(format_args!("burst: {took:.1?}, {writes} writes by speakers"));
+    bench.sample("burst_cpu_ms", millis(used.iter().sum()) / (used.len() * BURST) as f64);
     bench.sample("burst_s", took.as_secs_f64());
     bench.sample("burst_speaker_writes_per_second", rate);
     Ok(())

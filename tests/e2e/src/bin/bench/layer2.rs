@@ -7,7 +7,6 @@ mod answers;
 mod cilium;
 mod faults;
 mod keepalived;
-mod load;
 mod moves;
 mod planned;
 mod power;
@@ -35,14 +34,12 @@ pub(crate) const ON_CILIUM: Area = Area {
 
 /// Ordered from least to most disruptive.
 const PARTS: &[Part] = &[
-    Part { name: "rest", what: "idle speakers", measure: planned::when_idle },
     Part {
         name: "answers",
         what: "reply latency under other traffic, paired with the kernel's",
         measure: answers::beside_other_traffic,
     },
     Part { name: "rollouts", what: "speakers rolled out in place", measure: planned::rollouts },
-    Part { name: "drains", what: "the owner is drained", measure: planned::drains },
     Part { name: "moves", what: "repeated drains while a client requests the address", measure: moves::back_and_forth },
     Part {
         name: "faults",
@@ -52,5 +49,4 @@ const PARTS: &[Part] = &[
     Part { name: "crashes", what: "the owner's speaker is killed while its node runs", measure: planned::crashes },
     Part { name: "power-cuts", what: "the owner loses power, beside keepalived", measure: power::beside_keepalived },
     Part { name: "two-deaths", what: "two of three nodes lose their power at once", measure: power::two_at_once },
-    Part { name: "load", what: "many users, and nodes that die one by one", measure: load::while_nodes_die },
 ];

@@ -16,9 +16,7 @@ use e2e::system::tools::repository;
 use e2e::system::{command, sandbox};
 use serde_json::{Value, json};
 
-mod addresses;
-mod api_server;
-mod backlog;
+mod allocation;
 mod bgp;
 mod connections;
 mod control_plane;
@@ -26,7 +24,6 @@ mod cut_off;
 mod fast_failover;
 mod idle;
 mod large;
-mod latency;
 mod layer2;
 mod many;
 mod options;
@@ -65,6 +62,7 @@ fn run() -> Result<()> {
         ["page"] => page::write()?,
         ["show", area] => page::show(area)?,
         ["plan", binary] => plan::run(binary)?,
+        ["many", ref parts @ ..] => many::run(parts)?,
         ["large", ..] => large::run(&large::Options::read(arguments[1..].iter().cloned())?)?,
         ref words => run_in_lab(&Options::read(words)?)?,
     }

@@ -2,40 +2,27 @@
 //!
 //! Without a part, all parts of the area run. Parts always run in the order of their table.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, bail};
 use e2e::lab::LabOptions;
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{
-    addresses, api_server, backlog, bgp, connections, control_plane, cut_off, fast_failover, large, latency, layer2,
-    many,
-};
+use crate::{allocation, bgp, connections, control_plane, cut_off, fast_failover, large, layer2, many};
 
 /// The rounds of a run whose figures are published.
-pub(crate) const ROUNDS: usize = 5;
+pub(crate) const ROUNDS: usize = 3;
 
-const AREAS: [&Area; 12] = [
-    &latency::AREA,
-    &addresses::AREA,
-    &backlog::AREA,
+const AREAS: [&Area; 9] = [
+    &allocation::AREA,
     &layer2::AREA,
     &layer2::ON_CILIUM,
-    &many::AREA,
     &bgp::AREA,
     &connections::AREA,
     &fast_failover::AREA,
-    &api_server::AREA,
     &control_plane::AREA,
+    &control_plane::WORKER,
     &cut_off::AREA,
 ];
-
-/// A lab for thousands of Services. Three kube-proxies that program them every second would use all CPU time.
-pub(crate) fn with_slow_proxies() -> LabOptions {
-    LabOptions { proxy_sync_period: Duration::from_secs(20), ..LabOptions::default() }
-}
 
 /// Parts that share a lab.
 pub(crate) struct Area {
@@ -106,6 +93,7 @@ bench AREA [PART…] [--quick | --rounds N]
         help += &format!("\n{}\n", area.name);
         help.extend(area.parts.iter().map(|part| format!("  {:<12} {}\n", part.name, part.what)));
     }
+    help += many::USAGE;
     help += &format!("\n{}\n", large::USAGE);
     help.extend(large::PARTS.iter().map(|part| format!("  {:<12} {}\n", part.name, part.what)));
     help
@@ -121,8 +109,8 @@ mod tests {
     }
 
     #[test]
-    fn area_alone_selects_all_its_parts_and_five_rounds() {
-        assert_eq!(read("many").unwrap(), (vec!["lost", "relists"], 5));
+    fn area_alone_selects_all_its_parts_and_three_rounds() {
+        assert_eq!(read("worker").unwrap(), (vec!["defaults", "pings"], 3));
     }
 
     #[test]
@@ -134,7 +122,7 @@ mod tests {
     fn wrong_area_part_or_number_is_named() {
         let error = |line| read(line).unwrap_err().to_string();
         assert!(error("layer3").starts_with("there is no area layer3"));
-        assert_eq!(error("many scale"), "the parts of many are lost, relists, not scale");
-        assert_eq!(error("many --rounds 0"), "--rounds needs a number above 0, not \"0\"");
+        assert_eq!(error("worker scale"), "the parts of worker are defaults, pings, not scale");
+        assert_eq!(error("worker --rounds 0"), "--rounds needs a number above 0, not \"0\"");
     }
 }

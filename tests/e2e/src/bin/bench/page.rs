@@ -37,9 +37,7 @@ pub(crate) fn write() -> Result<()> {
         let rows = rows.iter().map(|row| (is_measured(row.1), cells(&results, row)));
         replace(PAGE, name, |old| merge(old, &HEADER, rows))?;
     }
-    for (name, table) in large::table::all(&results) {
-        replace(PAGE, &name, |old| table.unwrap_or_else(|| old.to_owned()))?;
-    }
+    replace(PAGE, "large", |old| large::table::by_protocol(&results).unwrap_or_else(|| old.to_owned()))?;
     let page = fs::read_to_string(repository().join(PAGE))?;
     let (all, headline) = (summary(&page, &SUMMARY)?, summary(&page, &SUMMARY[..HEADLINE])?);
     replace(PAGE, "summary", |_| all)?;
@@ -100,9 +98,7 @@ mod tests {
     #[test]
     fn page_has_a_place_for_every_table() {
         let page = fs::read_to_string(repository().join(PAGE)).unwrap();
-        let results = Results::default();
-        let large = large::table::all(&results).map(|(name, _)| name);
-        for name in TABLES.iter().map(|(name, _)| (*name).to_owned()).chain(large) {
+        for name in TABLES.iter().map(|(name, _)| *name).chain(["large"]) {
             assert!(page.contains(&format!("<!-- generated: {name} -->\n")), "{PAGE} has no table {name}");
         }
     }
@@ -119,6 +115,11 @@ mod tests {
         for (name, rows) in TABLES {
             assert_eq!(std::collections::BTreeSet::from_iter(rows.iter().map(|row| row.0)).len(), rows.len(), "{name}");
         }
+    }
+
+    #[test]
+    fn every_row_of_the_page_has_a_figure() {
+        assert!(!fs::read_to_string(repository().join(PAGE)).unwrap().contains("| not measured |"));
     }
 
     #[test]

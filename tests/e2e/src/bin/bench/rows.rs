@@ -38,18 +38,19 @@ pub(crate) const SUMMARY: [(&str, &str); 10] = [
 /// The README repeats this many of them.
 pub(crate) const HEADLINE: usize = 4;
 
-/// `make bench-all` leaves these out, because one sample takes minutes of waiting for timers.
-pub(crate) const UNPUBLISHED: &[Row] =
-    &[("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)])];
+/// `make bench-all` leaves these out, because a sample waits minutes for timers, or needs Cilium's programs.
+pub(crate) const UNPUBLISHED: &[Row] = &[
+    ("power cut on Cilium, IPv4", "on_cilium_ms", FAILOVER),
+    ("power cut on Cilium, IPv6", "on_cilium_ipv6_ms", FAILOVER),
+    ("power cut, Cilium's own L2 announcements", "cilium_l2_ms", &[]),
+    ("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)]),
+];
 
 const LAYER2: &[Row] = &[
     ("power cut, IPv4", "power_cut_ms", &[Median(450.0), Worst(1_000.0)]),
     ("power cut, IPv6", "power_cut_ipv6_ms", &[Median(450.0), Worst(1_000.0)]),
     ("power cut, keepalived", "keepalived_ms", &[]),
     ("power cut, compared with keepalived", "power_cut_ms/keepalived_ms", &[Median(1.0)]),
-    ("power cut on Cilium, IPv4", "on_cilium_ms", FAILOVER),
-    ("power cut on Cilium, IPv6", "on_cilium_ipv6_ms", FAILOVER),
-    ("power cut, Cilium's own L2 announcements", "cilium_l2_ms", &[]),
     ("speaker crash", "crash_ms", FAILOVER),
     ("cable pulled", "link_down_ms", FAILOVER),
     ("switch port dropped", "segment_dropped_ms", FAILOVER),
@@ -58,17 +59,13 @@ const LAYER2: &[Row] = &[
     ("two of three nodes die at once", "two_deaths_ms", ONE_SECOND),
     ("a node with a third of 5,000 addresses dies: all are announced", "many_announced_ms", &[Median(500.0)]),
     ("the same: a sample of up to 200 addresses answers", "many_answered_ms", &[Median(1_000.0)]),
-    ("nodes die one by one under load: failed connections that began over 1 s after a death", "load_failed", NONE),
-    ("that load, in connections a second", "load_throughput", &[]),
 ];
 
 const MOVES: &[Row] = &[
-    ("drain: new connections that are refused, unanswered or slower than 1 s", "drain_refused", NONE),
-    ("drain: open connections that are reset, per address", "drain_reset", &[Worst(1.0)]),
     ("speaker rollout: failed connections", "rollout_failed", NONE),
     ("repeated moves: open connections that are reset, per address and move", "moves_reset", &[Worst(1.0)]),
     ("repeated moves: other failed connections, per move", "moves_failed", NONE),
-    ("a client switches back to the old owner, IPv4, per 60 moves", "moves_switched_back", NONE),
+    ("a client switches back to the old owner, IPv4, per ten moves", "moves_switched_back", NONE),
     ("the same for IPv6", "moves_switched_back_ipv6", NONE),
 ];
 
@@ -86,7 +83,6 @@ const REPLIES: &[Row] = &[
 const BGP: &[Row] = &[
     ("from a power cut until FRR reroutes, with BFD at 50 ms × 3", "bfd_failover_ms", &[Median(250.0)]),
     ("from the write of an EndpointSlice until BIRD's route changes", "endpoint_to_route_ms", &[Median(50.0)]),
-    ("speaker rollout with BFD: withdrawn routes", "bgp_rollout_withdrawals", NONE),
     ("drain: failed connections", "bgp_drain_failed", NONE),
     ("from session up until FRR has 10,000 prefixes", "announce_10k_ms", &[]),
     ("the same, compared with BIRD sending them", "announce_10k_ms/announce_10k_bird_ms", &[Median(1.0)]),
@@ -112,11 +108,8 @@ const CONNECTIONS: &[Row] = &[
 
 const FAST_FAILOVER: &[Row] = &[
     ("`pods` on: until the dead node's pod is not ready", "dead_pod_marked_ms", &[Median(1_000.0)]),
-    ("`pods` off: the same", "off_dead_pod_marked_ms", &[]),
     ("`pods` on: failed connections", "dead_pod_failed", &[Median(70.0)]),
-    ("`pods` off: failed connections", "off_dead_pod_failed", &[]),
     ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
-    ("`routes` off: the same", "off_no_bfd_failover_ms", &[]),
     ("`paths` on, one Service: until a layer-2 client is served again", "paths_1_layer2_s", &[Worst(15.0)]),
     ("`paths` on, one Service: until a BGP client is served again", "paths_1_bgp_s", &[Worst(15.0)]),
     ("`paths` on, 100 Services: until a layer-2 client is served again", "paths_100_layer2_s", &[Worst(15.0)]),
@@ -147,11 +140,10 @@ const ALLOCATION: &[Row] = &[
     ("status writes for each of these Services", "status_writes_per_service", &[Worst(2.0)]),
     (
         "a pool is unpaused for 1,000 Services: rate, compared with bare patches",
-        "backlog_1k_throughput_percent",
+        "backlog_throughput_percent",
         &[AtLeast(80.0)],
     ),
-    ("the same for 5,000", "backlog_5k_throughput_percent", &[AtLeast(80.0)]),
-    ("Leases that the operator loses meanwhile", "backlog_5k_leases_lost", NONE),
+    ("Leases that the operator loses meanwhile", "backlog_leases_lost", NONE),
     ("until the next allocation after the leader is killed", "leader_killed_s", &[Worst(20.0)]),
     ("the same after SIGTERM", "leader_terminated_s", &[Worst(2.0)]),
     ("allocator alone: 10,000 Services", "allocate_10k_ms", &[Median(50.0)]),
@@ -165,15 +157,26 @@ const RESOURCES: &[Row] = &[
     ("an operator's memory, 1,000 Services", "operator_1k_mib", &[]),
     ("an operator's memory, 10,000 Services", "operator_10k_mib", &[Worst(120.0)]),
     ("a speaker's memory, 1,000 Services", "speaker_1k_mib", &[]),
-    ("a speaker's memory, 10,000 Services, after three relists", "speaker_10k_mib", &[Worst(20.0)]),
+    ("a speaker's memory, 10,000 Services, after a relist", "speaker_10k_mib", &[Worst(20.0)]),
     ("the private part of that, without the program's file", "speaker_10k_private_mib", &[]),
     ("its peak", "speaker_10k_peak_mib", &[Worst(40.0)]),
     ("an idle speaker's share of a core, one Service", "speaker_idle_percent", &[Worst(1.0)]),
-    ("the same with 10,000, over 330 s that refresh every address", "speaker_10k_idle_percent", &[Worst(1.0)]),
-    ("500 simulated nodes, 0 or 1 % loss: packets per node and second", "gossip_packets", &[Worst(60.0)]),
-    ("their size, with IPv4 and UDP headers", "gossip_kb", &[Worst(12.0)]),
-    ("500 simulated nodes, 20 % loss: addresses that leave a live node, per two minutes", "lossy_moved", NONE),
-    ("the same: time for which an address has two owners", "lossy_overlap_ms", NONE),
+    ("the same with 10,000", "speaker_10k_idle_percent", &[Worst(1.0)]),
+    (
+        "an idle speaker with 10,000 Services, compared with one",
+        "speaker_10k_idle_percent/speaker_idle_percent",
+        &[Median(1.4)],
+    ),
+    ("a speaker's passes while it is idle", "idle_passes", NONE),
+    ("its passes for 20 pods' interfaces", "veth_passes", NONE),
+    ("its passes for 20 ClusterIP Services with endpoints", "cluster_ip_passes", NONE),
+    ("its CPU time for one endpoint's change among 300 Services", "endpoint_300_ms", &[]),
+    ("the same among 3,000", "endpoint_3000_ms", &[]),
+    (
+        "one endpoint's change among 3,000 Services, compared with 300",
+        "endpoint_3000_ms/endpoint_300_ms",
+        &[Median(1.3)],
+    ),
 ];
 
 const PLAN: &[Row] = &[

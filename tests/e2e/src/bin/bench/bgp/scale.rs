@@ -77,6 +77,8 @@ fn spec(routers: RangeInclusive<u8>) -> Value {
     let advertisement = |length| json!({"name": format!("length-{length}"), "aggregationLength": length});
     json!({
         "pools": [{"name": "scale", "addresses": ["172.16.0.0/13"]}],
+        // The Services have no pods, so their failed probes would cause writes for minutes.
+        "reachabilityProbes": false,
         "bgpPeers": routers.map(peer).collect::<Vec<_>>(),
         "bgpAdvertisements": LENGTHS.map(advertisement).collect::<Vec<_>>(),
     })

@@ -24,25 +24,23 @@ const AFTER: Duration = Duration::from_secs(4);
 pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     // The address returns to this node after each cut.
     let node = Served::shared(platform)?.wait_owner()?;
-    for (is_on, prefix) in [(true, ""), (false, "off_")] {
-        platform.permit_marking(is_on)?;
-        platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": is_on}}))?;
-        for _ in 0..rounds {
-            let (failed, marked) = power_cut(platform, &node, is_on)?;
-            platform.lab.log(format_args!("pods: {is_on}: {failed} connections failed; not ready after {marked:.0?}"));
-            report.sample(format!("{prefix}dead_pod_failed"), failed as f64);
-            report.sample(format!("{prefix}dead_pod_marked_ms"), millis(marked));
-            platform.lab.node(&node)?.power_on()?;
-            platform.lab.wait_node(&node, true, DEFAULT_TIMEOUT)?;
-            platform.wait_marking_possible()?;
-            platform.wait_operators()?;
-        }
+    platform.permit_marking(true)?;
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": true}}))?;
+    for _ in 0..rounds {
+        let (failed, marked) = power_cut(platform, &node)?;
+        platform.lab.log(format_args!("{failed} connections failed; not ready after {marked:.0?}"));
+        report.sample("dead_pod_failed", failed as f64);
+        report.sample("dead_pod_marked_ms", millis(marked));
+        platform.lab.node(&node)?.power_on()?;
+        platform.lab.wait_node(&node, true, DEFAULT_TIMEOUT)?;
+        platform.wait_marking_possible()?;
+        platform.wait_operators()?;
     }
     platform.lab.remove_namespace(NAMESPACE)
 }
 
 /// Returns the failed connections, and the time from just before the cut until a watch shows the pod as not ready.
-fn power_cut(platform: &Platform<'_>, node: &str, is_on: bool) -> Result<(usize, Duration)> {
+fn power_cut(platform: &Platform<'_>, node: &str) -> Result<(usize, Duration)> {
     let (lab, served) = (platform.lab, Served::shared(platform)?);
     served.wait_owner_is(node, DEFAULT_TIMEOUT)?;
     let pod = platform.pod_on((NAMESPACE, "web"), node)?;
@@ -52,7 +50,7 @@ fn power_cut(platform: &Platform<'_>, node: &str, is_on: bool) -> Result<(usize,
     let cut = Instant::now();
     lab.node(node)?.power_off()?;
     let (at, reason) = lab.block_on(not_ready)??;
-    ensure!(at > cut && (reason == REASON) == is_on, "{pod} was not ready too early, or for the reason {reason:?}");
+    ensure!(at > cut && reason == REASON, "{pod} was not ready too early, or for the reason {reason:?}");
     sleep(AFTER);
     let seen = probe.stop()?;
     served.answers()?;

@@ -26,26 +26,24 @@ const PAUSE: Duration = Duration::from_secs(2);
 pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let router = Router::<Frr>::start(platform.lab, 2, FRR)?;
     let node = platform.lab.node(VICTIM)?;
-    for (is_on, series) in [(true, "no_bfd_failover_ms"), (false, "off_no_bfd_failover_ms")] {
-        platform.replace_spec_and_wait(&json!({
-            "pools": [{"name": "routed", "addresses": ["192.168.32.0/24"]}],
-            "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2"}],
-            "bgpAdvertisements": [{"name": "all"}],
-            "fastFailover": {"routes": is_on},
-        }))?;
-        let address = deploy_web(platform)?;
+    platform.replace_spec_and_wait(&json!({
+        "pools": [{"name": "routed", "addresses": ["192.168.32.0/24"]}],
+        "bgpPeers": [{"name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2"}],
+        "bgpAdvertisements": [{"name": "all"}],
+        "fastFailover": {"routes": true},
+    }))?;
+    let address = deploy_web(platform)?;
+    router.wait_route(&address, NODES)?;
+    for _ in 0..rounds {
+        sleep(PAUSE);
+        let since = Timestamp::now();
+        node.power_off()?;
+        let took = time_to_route(&router, &address, &["a", "b"], since)?;
+        platform.lab.log(format_args!("the path was gone after {took:.0} ms"));
+        report.sample("no_bfd_failover_ms", took);
+        node.power_on()?;
         router.wait_route(&address, NODES)?;
-        for _ in 0..rounds {
-            sleep(PAUSE);
-            let since = Timestamp::now();
-            node.power_off()?;
-            let took = time_to_route(&router, &address, &["a", "b"], since)?;
-            platform.lab.log(format_args!("{series}: the path was gone after {took:.0} ms"));
-            report.sample(series, took);
-            node.power_on()?;
-            router.wait_route(&address, NODES)?;
-            platform.lab.wait_node(VICTIM, true, DEFAULT_TIMEOUT)?;
-        }
+        platform.lab.wait_node(VICTIM, true, DEFAULT_TIMEOUT)?;
     }
     platform.lab.remove_namespace(NAMESPACE)
 }

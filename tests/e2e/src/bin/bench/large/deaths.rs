@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use super::Bench;
 
 /// The route that the router is asked about. Every node announces it.
-const PREFIX: &str = "172.30.16.1/32";
+const PREFIX: &str = "172.30.192.1/32";
 
 struct Failover {
     took: Duration,

@@ -5,15 +5,14 @@ use crds::speaker::Protocol;
 use e2e::large::MAX_NODES;
 
 use super::{PARTS, Part};
-use crate::options::ROUNDS;
 
-pub(crate) const USAGE: &str = "bench large [layer2|bgp] [PART…] [--nodes N]… [--services N] [--quick | --rounds N]";
+pub(crate) const USAGE: &str = "bench large [layer2|bgp] [PART…] [--nodes N]… [--services N] [--rounds N]";
 /// With fewer nodes, a quarter would be none.
 const MIN_NODES: usize = 4;
 /// The pool has room for these and a burst.
 const MAX_SERVICES: usize = 3_000;
 
-/// What to measure. A list that the command line leaves empty has all values.
+/// What to measure. By default, that is one round of all protocols and parts at 30 nodes.
 pub(crate) struct Options {
     pub(crate) protocols: Vec<Protocol>,
     /// The sizes of the cluster, ascending.
@@ -27,7 +26,7 @@ pub(crate) struct Options {
 impl Options {
     /// Parses the arguments after `large`.
     pub(crate) fn read(mut arguments: impl Iterator<Item = String>) -> Result<Self> {
-        let (mut words, mut nodes, mut services, mut rounds) = (Vec::new(), Vec::new(), 1_000, ROUNDS);
+        let (mut words, mut nodes, mut services, mut rounds) = (Vec::new(), Vec::new(), 1_000, 1);
         let all_protocols = [Protocol::Layer2, Protocol::Bgp];
         let known: Vec<_> = all_protocols.iter().map(|it| it.as_str()).chain(PARTS.iter().map(|it| it.name)).collect();
         while let Some(argument) = arguments.next() {
@@ -40,7 +39,6 @@ impl Options {
                 "--nodes" => nodes.push(number(MIN_NODES, MAX_NODES.into())?),
                 "--services" => services = number(50, MAX_SERVICES)?,
                 "--rounds" => rounds = number(1, 100)?,
-                "--quick" => rounds = 1,
                 word if known.contains(&word) => words.push(argument),
                 other => bail!("usage: {USAGE}; the words are {}, not {other}", known.join(", ")),
             }
@@ -49,7 +47,7 @@ impl Options {
         nodes.dedup();
         Ok(Self {
             protocols: selected(&all_protocols, |it| it.as_str(), &words).into_iter().copied().collect(),
-            nodes: if nodes.is_empty() { vec![10, 30, 100] } else { nodes },
+            nodes: if nodes.is_empty() { vec![30] } else { nodes },
             services,
             parts: selected(PARTS, |it| it.name, &words),
             rounds,
@@ -74,8 +72,8 @@ mod tests {
     #[test]
     fn each_list_is_complete_unless_the_command_line_narrows_it() {
         let all = read("").unwrap();
-        assert_eq!((all.protocols.len(), all.nodes, all.parts.len(), all.rounds), (2, vec![10, 30, 100], 6, 5));
-        let some = read("--nodes 60 bgp --nodes 12 --quick").unwrap();
+        assert_eq!((all.protocols.len(), all.nodes, all.parts.len(), all.rounds), (2, vec![30], 6, 1));
+        let some = read("--nodes 60 bgp --nodes 12").unwrap();
         assert_eq!((some.protocols, some.nodes, some.parts.len()), (vec![Protocol::Bgp], vec![12, 60], 6));
     }
 

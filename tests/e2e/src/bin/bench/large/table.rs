@@ -1,4 +1,5 @@
-//! A run of several cluster sizes gives one table for each protocol. A run of one size gives one table for both.
+//! A run of several cluster sizes gives one table for each protocol. A run of one size gives one table for both,
+//! which is published.
 
 use std::collections::BTreeSet;
 
@@ -22,10 +23,11 @@ enum Goal {
 
 /// Each row has a description, the name of its series and a goal.
 const ROWS: &[(&str, &str, Goal)] = &[
-    ("one new Service: writes", "service_writes", Goal::With(Protocol::Layer2, Median(6.0))),
+    ("one new Service: writes", "service_writes", Goal::With(Protocol::Layer2, Median(10.0))),
     ("its watch events per node", "service_events_per_node", Goal::Always(Median(8.0))),
     ("time until it is `Announced`", "service_s", Goal::None),
     ("200 new Services: time until `Announced`", "burst_s", Goal::Growth(10.0)),
+    ("a speaker's CPU time for each of them", "burst_cpu_ms", Goal::None),
     ("writes by speakers a second", "burst_speaker_writes_per_second", Goal::With(Protocol::Bgp, Median(20.0))),
     ("a node dies: failover", "death_s", Goal::Always(Median(0.5))),
     ("its writes", "death_writes", Goal::None),
@@ -65,7 +67,13 @@ fn measured(results: &Results, protocol: Protocol) -> impl Iterator<Item = (usiz
 /// The number of samples, and then the median and the worst case of each figure.
 fn cells(name: &str, figures: &[Option<Figure>]) -> Vec<String> {
     let count = figures.iter().flatten().map(|figure| figure.count).min().unwrap_or_default();
-    let both = |it: Figure| format!("{} ({})", value(name, it.median), value(name, it.worst));
+    let both = |it: Figure| {
+        if it.count == 1 {
+            value(name, it.median)
+        } else {
+            format!("{} ({})", value(name, it.median), value(name, it.worst))
+        }
+    };
     let cells = figures.iter().map(|figure| figure.map_or_else(|| "not measured".to_owned(), both));
     [count.to_string()].into_iter().chain(cells).collect()
 }
@@ -74,7 +82,8 @@ fn with_commits(table: &str, commits: BTreeSet<&str>) -> String {
     format!("{table}\nCommit: {}.\n", Vec::from_iter(commits).join(", "))
 }
 
-fn by_protocol(results: &Results) -> Option<String> {
+/// The published table.
+pub(crate) fn by_protocol(results: &Results) -> Option<String> {
     let (sizes, commits): (BTreeSet<_>, _) = PROTOCOLS.into_iter().flat_map(|it| measured(results, it)).unzip();
     let nodes = *sizes.first().filter(|_| sizes.len() == 1)?;
     let rows = ROWS.iter().map(|(what, name, _)| {

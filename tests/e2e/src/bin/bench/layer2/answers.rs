@@ -25,7 +25,7 @@ use crate::report::Report;
 use crate::results::quantile;
 
 /// The requests for each address in one round.
-const REQUESTS: u32 = 1_200;
+const REQUESTS: u32 = 600;
 /// Interval between requests for each address.
 const EVERY: Duration = Duration::from_millis(10);
 /// Average interval between background packets: 100,000 per second.

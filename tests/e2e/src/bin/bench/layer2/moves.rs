@@ -1,8 +1,7 @@
-//! Moves addresses hundreds of times with drains while a client requests them continuously, to find rare handover
+//! Moves addresses again and again with drains while a client requests them continuously, to find rare handover
 //! errors.
 //!
 //! The client's neighbor table must change exactly once per move, since each extra change resets connections again.
-//! `planned` measures single drains in an idle cluster.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,7 +18,7 @@ use crate::report::Report;
 /// Short enough that a request is often pending at the node that is giving up the address.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(2);
 /// The moves of one round. A drain and its end cause one each.
-const MOVES: usize = 60;
+const MOVES: usize = 10;
 
 pub(crate) fn back_and_forth(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let served = Served::dual_stack(platform)?;

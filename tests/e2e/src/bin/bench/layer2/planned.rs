@@ -1,9 +1,8 @@
-//! Speakers on running nodes: idle load, rollouts, drains and crashes.
+//! Speakers on running nodes: rollouts and crashes.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::thread::sleep;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use e2e::observers::probe::report::Failure;
@@ -15,21 +14,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
 use super::target::AFTERWARDS;
-use crate::idle;
 use crate::report::{Report, millis};
-
-/// The cluster counts as idle after this long without a write. Announcements are debounced for 10 s.
-const QUIET_PERIOD: Duration = Duration::from_secs(11);
-/// A slower response counts as a failure.
-const SLOW: Duration = Duration::from_secs(1);
-
-/// Measures the CPU usage of idle speakers. Each of the three gives one sample in a window.
-pub(crate) fn when_idle(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
-    let _served = Served::dual_stack(platform)?;
-    platform.wait_idle(QUIET_PERIOD)?;
-    (0..rounds.div_ceil(3))
-        .try_for_each(|_| idle::speakers(platform, "speaker_idle_percent", idle::SHORT_WINDOW, report))
-}
 
 pub(crate) fn rollouts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     for _ in 0..rounds {
@@ -40,27 +25,6 @@ pub(crate) fn rollouts(platform: &Platform<'_>, rounds: usize, report: &mut Repo
         let seen = probe.stop()?;
         platform.lab.log(format_args!("rollout: {seen}"));
         report.sample("rollout_failed", count(seen.failed()));
-    }
-    Ok(())
-}
-
-pub(crate) fn drains(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
-    for _ in 0..rounds {
-        let served = Served::dual_stack(platform)?;
-        let owner = served.wait_owner()?;
-        let probe = served.probe()?;
-        platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain=true", "--overwrite"])?;
-        served.wait_other_owner(&owner)?;
-        sleep(AFTERWARDS);
-        let seen = probe.stop()?;
-        let claims = served.claims(seen.started())?;
-        platform.lab.log(format_args!("drain of {owner}: {seen}; claimed: {claims:?}"));
-        let reset = cut_in_flight(&claims, &seen);
-        // The target applies to each address that moves.
-        reset.iter().for_each(|reset| report.sample("drain_reset", count(*reset)));
-        report.sample("drain_refused", count(seen.failed() - reset.iter().sum::<usize>() + slow(&seen)));
-        platform.lab.kubectl(&["annotate", "node", &owner, "lbstack.dev/drain-"])?;
-        platform.wait_idle(QUIET_PERIOD)?;
     }
     Ok(())
 }
@@ -77,12 +41,6 @@ pub(super) fn cut_in_flight(claims: &BTreeMap<IpAddr, Vec<(Timestamp, String)>>,
         cut.count()
     });
     cut.collect()
-}
-
-/// Counts the responses that took longer than [`SLOW`].
-fn slow(seen: &Reports) -> usize {
-    let attempts = seen.iter().flat_map(|(_, seen)| seen.attempts());
-    attempts.filter(|attempt| attempt.outcome.is_ok() && attempt.latency > SLOW).count()
 }
 
 /// Kills the owner's speaker and measures the gap in replies to requests sent every 20 ms.
@@ -110,7 +68,7 @@ pub(crate) fn crashes(platform: &Platform<'_>, rounds: usize, report: &mut Repor
         // A new pod avoids the kubelet's crash loop backoff.
         lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &pod, "--timeout=300s"])?;
         platform.wait_speakers()?;
-        platform.wait_idle(QUIET_PERIOD)?;
+        platform.end_hold_downs()?;
     }
     Ok(())
 }

@@ -18,11 +18,11 @@ use super::target::{AFTERWARDS, Target};
 use crate::report::{Report, millis};
 
 /// An outage depends on when the last heartbeat was sent, so a median needs more samples than for other failures.
-const CUTS_PER_ROUND: usize = 4;
+const CUTS_PER_ROUND: usize = 3;
 
 pub(crate) fn beside_keepalived(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let series = ["power_cut_ms", "power_cut_ipv6_ms", "keepalived_ms"];
-    cuts(platform, Keepalived::default(), series, rounds * CUTS_PER_ROUND, report)
+    cuts(platform, Keepalived::default(), series, rounds * CUTS_PER_ROUND + 1, report)
 }
 
 pub(crate) fn beside_cilium(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {

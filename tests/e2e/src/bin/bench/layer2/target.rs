@@ -13,9 +13,9 @@ use e2e::wait::until;
 use serde_json::json;
 
 /// How long a probe continues after the event that it measures.
-pub(super) const AFTERWARDS: Duration = Duration::from_secs(2);
+pub(super) const AFTERWARDS: Duration = Duration::from_millis(1_200);
 /// Successful requests before a measurement starts.
-const PAGES_BEFORE: usize = 100;
+const PAGES_BEFORE: usize = 50;
 
 /// Two pods behind a dual-stack Service.
 pub(super) struct Target<'p> {

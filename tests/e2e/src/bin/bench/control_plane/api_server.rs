@@ -1,4 +1,4 @@
-//! `bench api-server`: how long the API server's address is away when its layer-2 owner fails.
+//! How long the API server's address is away when its layer-2 owner fails.
 //!
 //! A client requests `/readyz` on a new TLS connection at a fixed interval. A sample is the time from just before the
 //! fault until the first answer after which no request fails.
@@ -9,31 +9,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use e2e::cluster::control_plane::on_nodes::LAYER2_ADDRESS as ADDRESS;
 use e2e::cluster::node::Node;
-use e2e::lab::LabOptions;
 use e2e::platform::api_server::layer2_spec;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use jiff::Timestamp;
 
-use crate::options::{Area, Part};
 use crate::report::{Report, millis};
-
-const POWER_CUT: &str = "api_server_power_cut_ms";
-const KILLED: &str = "api_server_killed_ms";
-
-pub(crate) const AREA: Area = Area { name: "api-server", parts: PARTS, lab: LabOptions::with_api_servers, tools: &[] };
-
-const PARTS: &[Part] = &[
-    Part {
-        name: "kills",
-        what: "the API server of the address's owner is killed",
-        measure: |platform, rounds, report| measure(platform, rounds, report, KILLED, Node::kill_api_server),
-    },
-    Part {
-        name: "power-cuts",
-        what: "the owner of the API server's address loses its power",
-        measure: |platform, rounds, report| measure(platform, rounds, report, POWER_CUT, Node::power_off),
-    },
-];
 
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Time for a returned node's record and check to reach all members.
@@ -43,8 +23,13 @@ const MARGIN: Duration = Duration::from_secs(2);
 
 type Fault = fn(&Node) -> Result<()>;
 
-fn measure(platform: &Platform<'_>, rounds: usize, report: &mut Report, series: &str, fault: Fault) -> Result<()> {
+pub(super) fn kills_and_power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     platform.replace_spec_and_wait(&layer2_spec(ADDRESS))?;
+    measure(platform, rounds, report, "api_server_killed_ms", Node::kill_api_server)?;
+    measure(platform, rounds, report, "api_server_power_cut_ms", Node::power_off)
+}
+
+fn measure(platform: &Platform<'_>, rounds: usize, report: &mut Report, series: &str, fault: Fault) -> Result<()> {
     for _ in 0..rounds {
         sleep(PAUSE);
         platform.wait_kubectl_through(&platform.lab.client(), ADDRESS)?;

@@ -6,24 +6,25 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use e2e::cluster::control_plane::etcd;
 use e2e::platform::plain::{create_assigned, create_bare, of_pool};
-use e2e::platform::{Platform, workload};
+use e2e::platform::{Platform, resident_mebibytes, workload};
+use nix::sys::signal::Signal;
 
-use super::CONCURRENCY;
+use super::{CONCURRENCY, QUIET_PERIOD};
 use crate::POOL;
-use crate::idle::largest_resident;
 use crate::report::Report;
 use crate::shown::{Took, created_and_shown};
 
 const SERVICES: u16 = 1_000;
-/// The operator counts as idle after this long without a write.
-const QUIET_PERIOD: Duration = Duration::from_secs(4);
-/// The same after an allocation, since announcements are debounced for 10 s before they are written.
+/// The quiet period after an allocation, since announcements are debounced for 10 s before they are written.
 const QUIET_PERIOD_AFTER_ALLOCATION: Duration = Duration::from_secs(11);
 /// Timeout for each step.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) fn at_full_speed(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+    // Three kube-proxies that program thousands of Services would use all CPU time.
+    platform.lab.signal_on_nodes("kube-proxy", Signal::SIGSTOP)?;
     for round in 0..rounds {
         let (took, floor, patched);
         if round % 2 == 0 {
@@ -58,9 +59,11 @@ fn with_lbstack(platform: &Platform<'_>, report: &mut Report) -> Result<Took> {
     let writes = platform.status_writes(mark, NAMESPACE)?.len();
     report.sample("status_writes_per_service", writes as f64 / f64::from(SERVICES));
     for component in ["operator", "speaker"] {
-        report.sample(format!("{component}_1k_mib"), largest_resident(component)?);
+        let largest =
+            resident_mebibytes(component)?.into_iter().max().with_context(|| format!("no {component} runs"))?;
+        report.sample(format!("{component}_1k_mib"), largest as f64);
     }
-    platform.lab.remove_namespace(NAMESPACE)?;
+    etcd::delete_services(lab.site(), NAMESPACE)?;
     Ok(took)
 }
 
@@ -80,6 +83,6 @@ fn baseline(platform: &Platform<'_>, patched: bool) -> Result<Duration> {
     };
     lab.block_on(creating).context("the task that creates Services")??;
     let took = began.elapsed();
-    lab.remove_namespace(NAMESPACE)?;
+    etcd::delete_services(lab.site(), NAMESPACE)?;
     Ok(took)
 }

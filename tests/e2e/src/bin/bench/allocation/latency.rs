@@ -1,25 +1,16 @@
-//! `bench latency`: the latency of one Service at a time: until it has an address, and until a client gets a response.
+//! The latency of one Service at a time: until it has an address, and until a client gets a response.
 
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
 use crds::names::annotation;
-use e2e::lab::LabOptions;
 use e2e::platform::plain::{plain, typed};
 use e2e::platform::{Platform, workload};
 use serde_json::json;
 
 use crate::POOL;
-use crate::options::{Area, Part};
 use crate::report::{Report, millis};
-
-pub(crate) const AREA: Area = Area { name: "latency", parts: PARTS, lab: LabOptions::default, tools: &[] };
-
-const PARTS: &[Part] = &[
-    Part { name: "address", what: "Service created → address in its status", measure: to_address },
-    Part { name: "page", what: "Service created → first page at a client", measure: to_first_page },
-];
 
 /// The namespace for Services without pods.
 const ADDRESSES: &str = "addresses";
@@ -27,11 +18,11 @@ const ADDRESSES: &str = "addresses";
 const PAGES: &str = "pages";
 /// Pause between samples, so that the event and the announcement after an allocation do not slow the baseline.
 const PAUSE: Duration = Duration::from_millis(250);
-const ADDRESSES_PER_ROUND: usize = 20;
+const ADDRESSES_PER_ROUND: usize = 10;
 const PAGES_PER_ROUND: usize = 4;
 
 /// Pairs each sample with a baseline: a create and a status patch of a Service that no controller handles.
-fn to_address(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+pub(super) fn to_address(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     platform.lab.apply(&workload::namespace(ADDRESSES).to_string())?;
     // The first pair opens connections; it is not counted.
     pair(platform, 0)?;
@@ -63,7 +54,7 @@ fn pair(platform: &Platform<'_>, number: usize) -> Result<(f64, f64)> {
 }
 
 /// Every Service stays until the end, so each gets an address that is not in the client's neighbor cache.
-fn to_first_page(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
+pub(super) fn to_first_page(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let lab = platform.lab;
     lab.apply(&workload::manifest(&[workload::namespace(PAGES), workload::deployment(PAGES, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", PAGES, "deployment/web", "--timeout=300s"])?;
