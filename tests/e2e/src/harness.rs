@@ -96,7 +96,9 @@ fn trial(name: String, round: u32) -> Trial {
     let has_passed = passed.as_ref().is_some_and(|file| file.exists());
     let run = move || {
         run_in_process(&name, directory).map_err(|error| format!("{error:#}"))?;
-        Ok(passed.map_or(Ok(()), |file| fs::write(file, ""))?)
+        let Some(file) = passed else { return Ok(()) };
+        file.parent().map(fs::create_dir_all).transpose()?;
+        Ok(fs::write(file, "")?)
     };
     Trial::test(title, run).with_ignored_flag(has_passed)
 }
