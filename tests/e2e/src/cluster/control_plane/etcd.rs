@@ -1,6 +1,7 @@
 //! Changes thousands of objects in etcd itself. That takes seconds, where requests to the API server take minutes.
 //!
-//! The API server reads stored JSON as well as protobuf, and its watches report these changes like any others.
+//! The API server reads stored JSON as well as protobuf, and its watches report these changes like any others. Each
+//! object needs a revision of its own, because a watch that resumes skips the rest of its last revision.
 
 use anyhow::{Context, Result};
 use k8s_openapi::ByteString;
@@ -10,8 +11,6 @@ use super::ETCD;
 use crate::system::command;
 use crate::system::site::{Site, write};
 
-/// etcd's default limit for one transaction.
-const MAX_OPERATIONS: usize = 128;
 /// The directory of Services.
 pub const SERVICES: &str = "services/specs";
 
@@ -25,10 +24,9 @@ pub fn put(site: &Site, directory: &str, objects: impl Iterator<Item = Value>) -
         let (namespace, name) = metadata["namespace"].as_str().zip(metadata["name"].as_str()).context("no name")?;
         let key = format!("/registry/{directory}/{namespace}/{name}");
         (metadata["uid"], metadata["creationTimestamp"]) = (json!(key), json!("2026-01-01T00:00:00Z"));
-        Ok(json!({"request_put": {"key": ByteString(key.into()), "value": ByteString(object.to_string().into())}}))
+        Ok(json!({"key": ByteString(key.into()), "value": ByteString(object.to_string().into())}))
     };
-    let requests = objects.map(request).collect::<Result<Vec<_>>>()?;
-    requests.chunks(MAX_OPERATIONS).try_for_each(|chunk| call(site, "txn", &json!({"success": chunk})))
+    call(site, "put", &objects.map(request).collect::<Result<Vec<_>>>()?).map(drop)
 }
 
 /// Deletes all Services of a namespace.
@@ -38,12 +36,16 @@ pub fn put(site: &Site, directory: &str, objects: impl Iterator<Item = Value>) -
 pub fn delete_services(site: &Site, namespace: &str) -> Result<()> {
     // The digit follows the slash in ASCII.
     let [key, end] = ['/', '0'].map(|last| ByteString(format!("/registry/{SERVICES}/{namespace}{last}").into()));
-    call(site, "deleterange", &json!({"key": key, "range_end": end}))
+    let listed = call(site, "range", &[json!({"key": key, "range_end": end, "keys_only": true})])?;
+    let listed: Value = serde_json::from_str(&listed)?;
+    let Some(entries) = listed["kvs"].as_array() else { return Ok(()) };
+    call(site, "deleterange", &Vec::from_iter(entries.iter().map(|entry| json!({"key": entry["key"]})))).map(drop)
 }
 
-fn call(site: &Site, method: &str, body: &Value) -> Result<()> {
-    let file = site.directory.join("tmp/etcd-request.json");
-    write(&file, body.to_string())?;
-    let (data, url) = (format!("@{}", file.display()), format!("{ETCD}/v3/kv/{method}"));
-    command::run("curl", &["--silent", "--fail-with-body", "--max-time", "60", "--data", &data, &url]).map(drop)
+/// Sends the requests over one connection, and returns the responses.
+fn call(site: &Site, method: &str, bodies: &[Value]) -> Result<String> {
+    let file = site.directory.join("tmp/etcd-requests");
+    let request = |body| format!("fail\nurl {ETCD}/v3/kv/{method}\ndata {body}\n");
+    write(&file, Vec::from_iter(bodies.iter().map(request)).join("next\n"))?;
+    command::run("curl", &["--no-progress-meter", "--fail-early", "--config", &file.to_string_lossy()])
 }

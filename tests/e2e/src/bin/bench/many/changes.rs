@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use e2e::large::Cluster;
 use e2e::platform::plain::numbered;
 use e2e::platform::workload;
@@ -17,7 +17,7 @@ use crate::report::{Report, millis};
 const CHANGES: u32 = 76;
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The time in which the speakers take new addresses and finish announcing them.
-const SETTLE: Duration = Duration::from_secs(18);
+const SETTLE: Duration = Duration::from_secs(12);
 /// How many interfaces and ClusterIP Services come and go.
 const UNRELATED: usize = 20;
 
@@ -26,6 +26,7 @@ pub(super) fn measure(cluster: &Cluster<'_>, report: &mut Report) -> Result<()> 
     for numbers in [0..300, 300..3_000] {
         store_services(cluster, numbers.clone())?;
         sleep(SETTLE);
+        ensure!(cluster.owners()?.len() == numbers.end, "the speakers do not announce all {} addresses", numbers.end);
         for cost in endpoints(cluster)? {
             report.sample(format!("endpoint_{}_ms", numbers.end), cost);
         }
