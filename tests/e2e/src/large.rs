@@ -112,7 +112,7 @@ impl<'lab> Cluster<'lab> {
         self.configure()
     }
 
-    /// Turns `nodeRules` on. Only the speakers that start afterwards apply them.
+    /// Turns `nodeRules` on. Call it before the first node starts.
     ///
     /// # Errors
     /// A request fails.
@@ -120,7 +120,14 @@ impl<'lab> Cluster<'lab> {
         let component = repository().join("kustomize/components/node-rules");
         self.lab.kubectl(&["apply", "--server-side", "-k", &component.to_string_lossy()])?;
         self.has_node_rules = true;
-        self.configure()
+        self.configure()?;
+        // Without a kubelet, a pod of the DaemonSet's old template would never end, and the stack never become Ready.
+        until("the DaemonSet to have node rules", DEFAULT_TIMEOUT, || {
+            let set = self.lab.get_json(&["daemonset", "-n", NAMESPACE, crds::names::object::SPEAKER])?;
+            let is_observed = set["status"]["observedGeneration"] == set["metadata"]["generation"];
+            ensure!(is_observed && set["spec"].to_string().contains("NET_ADMIN"), "it is {set}");
+            Ok(())
+        })
     }
 
     /// Applies the stack. Its unused pool differs each time, so it is a new configuration that moves nothing.

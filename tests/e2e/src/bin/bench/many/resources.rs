@@ -81,7 +81,10 @@ fn relist(cluster: &Cluster<'_>) -> Result<()> {
         );
         Ok(())
     })?;
-    cluster.settle_for(TRIMMED)
+    // The cluster never rests for that long, because Kubernetes taints one of the Node objects every 10 s.
+    cluster.settle()?;
+    sleep(TRIMMED);
+    Ok(())
 }
 
 fn node(number: usize) -> Value {
