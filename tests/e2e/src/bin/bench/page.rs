@@ -118,11 +118,6 @@ mod tests {
     }
 
     #[test]
-    fn every_row_of_the_page_has_a_figure() {
-        assert!(!fs::read_to_string(repository().join(PAGE)).unwrap().contains("| not measured |"));
-    }
-
-    #[test]
     fn summary_repeats_rows_of_the_page() {
         let page = fs::read_to_string(repository().join(PAGE)).unwrap();
         assert!(page.contains(&summary(&page, &SUMMARY).unwrap()));

@@ -75,11 +75,12 @@ fn outages(seen: &Reports) -> Result<Vec<f64>> {
 /// Powers off two nodes at once. The third runs all pods.
 pub(crate) fn two_at_once(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     let (lab, target) = (platform.lab, Target::deploy(platform)?);
+    platform.end_hold_downs()?;
+    let owner = target.served.wait_owner()?;
     for _ in 0..rounds {
-        // Returning nodes take their addresses back one at a time, so the two addresses could still have different
-        // owners.
+        // The survivor of the last round has the addresses until the returning nodes have joined.
         platform.end_hold_downs()?;
-        let owner = target.served.wait_owner()?;
+        target.served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
         let nodes = lab.all_nodes();
         let others: Vec<_> = nodes.iter().filter(|node| node.name() != owner).collect();
         let [other, survivor] = others.as_slice() else { anyhow::bail!("{} nodes beside {owner}", others.len()) };

@@ -27,6 +27,8 @@ const REACHABLE: &str = "lbstack_services_reachable{status=\"True\",reason=\"Ans
 const TIMEOUT: Duration = Duration::from_secs(900);
 /// A speaker needs CPU time for each request for its metrics.
 const POLL: Duration = Duration::from_secs(2);
+/// A speaker looks for unreachable members once, this long after its start.
+const STARTED: Duration = Duration::from_secs(30);
 /// The processes release the memory of a list within this time.
 const TRIMMED: Duration = Duration::from_secs(12);
 
@@ -36,6 +38,7 @@ pub(super) fn measure(cluster: &Cluster<'_>, report: &mut Report) -> Result<()> 
     cluster.lab.apply(&workload::manifest(&Vec::from_iter((SPEAKERS..NODES).map(node))))?;
     store_services(cluster, 0..1)?;
     wait_reachable(cluster, 1)?;
+    sleep(STARTED);
     idle::speakers(cluster, "speaker_idle_percent", Duration::from_secs(20), report)?;
     store_services(cluster, 1..SERVICES)?;
     wait_reachable(cluster, SERVICES)?;
