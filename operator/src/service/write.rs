@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::leader::{FenceError, WRITE_TIMEOUT};
 use crate::service::burst::Burst;
 use crate::service::record::{Record, Write};
+use crate::service::status::Change;
 use api_client::error::chain;
 use crds::names::field_manager::OPERATOR_STATUS;
 use kube::Api;
@@ -15,7 +16,6 @@ use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
 use pauses::Backoff;
 use runtime::telemetry::TRACED;
-use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -47,6 +47,13 @@ enum WriteError {
     Api(kube::Error),
 }
 
+/// A change to the status of a Service, decided on its `resourceVersion`.
+struct Request {
+    key: ServiceKey,
+    change: Change,
+    version: String,
+}
+
 /// The writes in flight.
 pub(super) struct StatusWriter {
     context: Context,
@@ -67,11 +74,11 @@ impl StatusWriter {
     }
 
     pub(super) fn start(&mut self, key: &ServiceKey, record: &mut Record, write: Write) {
-        let patch = write.change.patch(key, &record.version);
+        let request = Request { key: key.clone(), change: write.change.clone(), version: record.version.clone() };
         record.in_flight = Some(write);
         let parent = record.requested.as_ref().map_or_else(|| allocate_span(key), |(_, span)| span.clone());
         let span = info_span!(target: TRACED, parent: &parent, "write", service = %key);
-        let task = write_status(self.context.clone(), self.permits.clone(), key.clone(), patch, record.failures);
+        let task = write_status(self.context.clone(), self.permits.clone(), request, record.failures);
         self.tasks.spawn(task.instrument(span));
     }
 
@@ -103,15 +110,19 @@ pub(super) fn allocate_span(key: &ServiceKey) -> Span {
     info_span!(target: TRACED, parent: None, "allocate", service = %key)
 }
 
-/// Sends `patch`. After a failure, waits out a backoff that grows with the number of earlier `failures`.
+/// Sends `request`. After a failure, waits out a backoff that grows with the number of earlier `failures`.
 async fn write_status(
     context: Context,
     permits: Arc<Semaphore>,
-    key: ServiceKey,
-    patch: Value,
+    request: Request,
     failures: u32,
 ) -> (ServiceKey, Outcome) {
-    let error = match send(&context, &permits, &key, &patch).await {
+    let permit = permits.acquire().await;
+    // Thousands of writes can wait for a permit. The box keeps the patch and the HTTP exchange out of their tasks.
+    let result = Box::pin(send(&context, &request)).await;
+    drop(permit);
+    let key = request.key;
+    let error = match result {
         Ok(outcome) => return (key, outcome),
         // The next leader decides again.
         Err(WriteError::Fence(FenceError::NotLeading)) if context.shutdown.is_cancelled() => {
@@ -128,12 +139,10 @@ async fn write_status(
     (key, Outcome::Failed)
 }
 
-async fn send(context: &Context, permits: &Semaphore, key: &ServiceKey, patch: &Value) -> Result<Outcome, WriteError> {
-    // The semaphore is never closed.
-    let _permit = permits.acquire().await.map_err(|_| FenceError::NotLeading)?;
+async fn send(context: &Context, Request { key, change, version }: &Request) -> Result<Outcome, WriteError> {
     let api: Api<ServiceView> = Api::namespaced(context.client.clone(), key.namespace());
     let params = PatchParams { field_manager: Some(OPERATOR_STATUS.to_owned()), ..PatchParams::default() };
-    let patch = Patch::Strategic(patch);
+    let patch = Patch::Strategic(change.patch(key, version));
     match context.fence.send(api.patch_status(key.name(), &params, &patch)).await? {
         Ok(view) => {
             context.metrics.services.updates.inc();
