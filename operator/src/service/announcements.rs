@@ -148,8 +148,8 @@ impl AnnouncementTracker {
             Instant::from_std(first_probe_deadline(observed, desired, allocated.into_std(), latest.into_std())?);
         let not_probed = DesiredReachability::Is(ReachableReason::NotProbed.into());
         // Without any result so far, the speakers may be of a release that sends no probes.
-        let has_probers = self.statuses.values().any(|status| !status.probes.is_empty());
-        (now < until && has_probers && self.reachability(record, desired, now) == not_probed).then_some(until)
+        let has_probers = || self.statuses.values().any(|status| !status.probes.is_empty());
+        (now < until && has_probers() && self.reachability(record, desired, now) == not_probed).then_some(until)
     }
 
     fn reachability(&self, record: &Record, announced: &AnnouncedCondition, now: Instant) -> DesiredReachability {
