@@ -141,6 +141,9 @@ pub struct TakenOut {
     pub nodes: BTreeSet<String>,
     /// The pause before the return of each of those nodes, and the last pause of each node that has recently returned.
     pub pause_seconds: BTreeMap<String, u64>,
+    /// What the probes have found about the own pods of each node in `nodes`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub own_pods: BTreeMap<String, crate::reachability::OwnPods>,
 }
 
 impl TakenOut {

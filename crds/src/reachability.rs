@@ -5,6 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
+pub use resolved::OwnPods;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -119,7 +120,7 @@ pub struct ProbeResult {
     pub reason: String,
     /// The addresses, in the format of `addressGroups[].addresses`.
     pub addresses: String,
-    /// Whether a pod is the likelier cause of a failure: the speaker has not shown that nothing answers through the node.
+    /// Whether a pod is the likelier cause of a failure: the speaker has not shown that the node is at fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspects_pod: bool,
     /// Whether the node's proxy sends all probes to the same pods, by session affinity or by topology.
@@ -128,6 +129,11 @@ pub struct ProbeResult {
     /// Whether a silent port has answered before, or through another node. Release 0.5.0 reports `NoAnswer` without that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_answered: bool,
+    /// If the speaker holds the failure against the node: whether the node's own pods are `Answering` or `Failing` through
+    /// it, or whether that is `Unknown`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub own_pods: Option<OwnPods>,
 }
 
 impl ProbeResult {
@@ -142,6 +148,7 @@ impl ProbeResult {
             addresses,
             suspects_pod: false,
             pinned: false,
+            own_pods: None,
             has_answered: reason == ReachableReason::NoAnswer,
         }
     }

@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::CustomResource;
+use resolved::OwnPods;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -382,6 +383,11 @@ pub struct MemberRecord {
     /// Whether the API server on this node fails its readiness check. It is set only with `spec.apiServer`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub api_server_not_ready: bool,
+    /// While `fastFailover.paths` has taken the node out: the value of `probes[].ownPods` that decides which addresses
+    /// the node keeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub own_pods: Option<OwnPods>,
     /// The interfaces on which the node could answer ARP and NDP.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interfaces: Vec<MemberInterface>,

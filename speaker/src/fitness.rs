@@ -128,7 +128,7 @@ fn signals<'a>(snapshot: &'a Snapshot, node: &NodeName, pod: &str) -> Signals<'a
     let published = |it: &SpeakerEndpoint| Some(snapshot.speakers.get(&it.node)?.record.as_ref()?.kube_proxy);
     Signals {
         is_drained: observe::is_drained(snapshot, node),
-        is_taken_out: snapshot.taken_out.contains(node),
+        is_taken_out: snapshot.taken_out.contains_key(node),
         network_unavailable: facts.is_some_and(|it| it.node.network_unavailable),
         taints: facts.map_or(&[], |it| &it.drain_signals.taints),
         proxy_runs_elsewhere: ready().any(|it| it.node != *node && published(it) == Some(KubeProxy::Healthy)),

@@ -132,6 +132,7 @@ fn results(report: &Report) -> Vec<ProbeResult> {
     let results = report.iter().map(|(finding, addresses)| {
         let mut result = ProbeResult::new(finding.node.as_str(), finding.port, reason(finding.outcome), addresses);
         (result.suspects_pod, result.pinned) = (finding.suspects_pod, finding.is_pinned);
+        result.own_pods = finding.own_pods;
         result
     });
     results.collect()

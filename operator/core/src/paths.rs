@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crds::configuration::TakenOut;
+use crds::reachability::OwnPods;
 use pauses::Backoff;
 
 use crate::address::status::forwarding::Forwarding;
@@ -38,6 +39,7 @@ enum State {
 struct Entry {
     state: State,
     pause: Duration,
+    own_pods: OwnPods,
 }
 
 impl Entry {
@@ -60,7 +62,8 @@ impl Paths {
             } else {
                 State::Returned { forgotten_at: now + MEMORY }
             };
-            (node.clone(), Entry { state, pause: Duration::from_secs(*seconds).clamp(PAUSE.first, PAUSE.longest) })
+            let pause = Duration::from_secs(*seconds).clamp(PAUSE.first, PAUSE.longest);
+            (node.clone(), Entry { state, pause, own_pods: stored.own_pods.get(node).copied().unwrap_or_default() })
         });
         Self(entries.collect())
     }
@@ -68,6 +71,7 @@ impl Paths {
     /// Takes the `live` nodes. Returns those that this call has taken out, each with the message of its event.
     pub fn handle_nodes(&mut self, live: &BTreeMap<String, Forwarding>, now: Instant) -> Vec<(String, String)> {
         self.0.retain(|node, entry| {
+            entry.own_pods = live.get(node).and_then(|it| it.own_pods).unwrap_or(entry.own_pods);
             entry.state = match entry.state {
                 State::Returned { forgotten_at } => return now < forgotten_at,
                 State::Absent { forgotten_at } if !live.contains_key(node) => return now < forgotten_at,
@@ -89,7 +93,8 @@ impl Paths {
                 && self.find_place(live, now)
             {
                 let pause = self.0.get(node).map_or(PAUSE.first, |it| PAUSE.after(it.pause));
-                self.0.insert(node.clone(), Entry { state: State::Failing, pause });
+                let own_pods = forwarding.own_pods.unwrap_or_default();
+                self.0.insert(node.clone(), Entry { state: State::Failing, pause, own_pods });
                 let seconds = pause.as_secs();
                 let message = format!(
                     "node {node} is taken out by fastFailover.paths until it has forwarded for {seconds} s: {blame}"
@@ -132,6 +137,7 @@ impl Paths {
         let mut stored = TakenOut::default();
         for (node, entry) in &self.0 {
             stored.nodes.extend(entry.is_out().then(|| node.clone()));
+            stored.own_pods.extend(entry.is_out().then(|| (node.clone(), entry.own_pods)));
             stored.pause_seconds.insert(node.clone(), entry.pause.as_secs());
         }
         stored

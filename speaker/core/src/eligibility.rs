@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use resolved::PoolIndex;
+use resolved::{OwnPods, PoolIndex};
 
 use crate::view::{
     Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Selector,
@@ -63,6 +63,15 @@ pub(crate) enum EndpointState {
     Arriving,
 }
 
+/// Whether an address works through a node, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Prospect {
+    /// The node has all pods of the address, and other nodes may not reach them.
+    OnlyPath,
+    Works,
+    Fails,
+}
+
 impl<'a> Holding<'a> {
     /// The names of the Services.
     pub(crate) fn names(&self) -> Few<ServiceName> {
@@ -98,6 +107,20 @@ impl<'a> Holding<'a> {
     /// Whether the node has only terminating endpoints of some `Local` Service.
     pub(crate) fn is_terminating_on(&self, node: &NodeName) -> bool {
         self.local().any(|service| service.endpoints_for(self.address).terminating().contains(node))
+    }
+
+    /// Whether the address works through a node that is taken out. It must leave only for a node through which it works.
+    pub(crate) fn prospect(&self, node: &NodeName, own_pods: OwnPods) -> Prospect {
+        let has_all_pods = |service: &Service| service.endpoints_for(self.address).are_all_on(|it| it == node);
+        let served = || self.served(Needs::UsableEndpoint);
+        let has_all = served().next().is_some() && served().all(has_all_pods);
+        let needs_no_other_node = || served().all(|it| it.is_local(self.address) || has_all_pods(it));
+        match (own_pods, has_all) {
+            (OwnPods::Answering, true) => Prospect::OnlyPath,
+            (OwnPods::Answering, false) if needs_no_other_node() => Prospect::Works,
+            (OwnPods::Unknown, true) => Prospect::Works,
+            _ => Prospect::Fails,
+        }
     }
 
     /// Whether the node is in the list of some `Local` Service.

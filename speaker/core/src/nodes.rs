@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use resolved::Family;
 
+use crate::eligibility::{Holding, Prospect};
 use crate::fitness::Cause;
 use crate::view::{Availability, KubeProxy, Liveness, Member, MemberRecord, Node, NodeName, Sessions, View};
 
@@ -79,7 +80,7 @@ impl View {
             Some(Liveness::Dead | Liveness::Lost) => Rank::Dead(Death::Down),
             None | Some(Liveness::Unreachable) => Rank::Dead(Death::NoSpeaker),
             _ if state.record.is_none() => Rank::Dead(Death::NoSpeaker),
-            _ if self.taken_out.contains(name) => Rank::Broken(Cause::NotForwarding),
+            _ if self.taken_out.contains_key(name) => Rank::Broken(Cause::NotForwarding),
             _ if state.reports_fault() => Rank::Broken(own_fault.unwrap_or(Cause::ServiceProxy)),
             _ if state.is_network_unavailable() => Rank::Broken(Cause::Network),
             _ if state.is_draining() => Rank::Deferring(Deferral::Draining),
@@ -119,6 +120,15 @@ impl NodeState<'_> {
     /// when each speaker hears from the API server.
     pub(crate) fn reports_fault(&self) -> bool {
         self.record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
+    }
+
+    /// Whether an address works through the node, according to its record.
+    pub(crate) fn prospect(&self, holding: &Holding<'_>) -> Prospect {
+        match self.record.and_then(|record| record.own_pods) {
+            Some(own_pods) => holding.prospect(self.name, own_pods),
+            None if self.reports_fault() => Prospect::Fails,
+            None => Prospect::Works,
+        }
     }
 
     pub(crate) fn is_network_unavailable(&self) -> bool {

@@ -15,6 +15,7 @@ mod plan;
 mod prober;
 mod sample;
 mod target;
+mod witness;
 
 pub use packet::{Kind, SEQUENCE_TAG, Segment};
 pub use plan::{Input, Plan, Planner};

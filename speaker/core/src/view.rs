@@ -4,7 +4,7 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use probing::{Port, Probing};
 pub use resolved::{
-    AddressRange, AddressRangeError, BgpAdvertisement, ConfiguredPeer, InterfaceSelector, Labels, Operator,
+    AddressRange, AddressRangeError, BgpAdvertisement, ConfiguredPeer, InterfaceSelector, Labels, Operator, OwnPods,
     PatternError, Pool, PoolName, Requirement, Selector, any_matches,
 };
 pub use services::Services;
@@ -56,7 +56,7 @@ pub struct View {
     /// The speakers of the cluster, including this one.
     pub members: BTreeMap<NodeName, Member>,
     /// The nodes that `fastFailover.paths` has taken out.
-    pub taken_out: Arc<BTreeSet<NodeName>>,
+    pub taken_out: Arc<BTreeMap<NodeName, OwnPods>>,
     /// The BGP sessions of each speaker.
     pub sessions: BTreeMap<NodeName, Sessions>,
     /// Why this node may not forward, by its own checks.

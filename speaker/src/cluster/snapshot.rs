@@ -2,7 +2,7 @@
 //!
 //! A snapshot is immutable and shares its unchanged parts with the previous one. `observe` turns it into a `View`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crds::configuration::Turns;
 use crds::speaker::NodeAddress;
 use crds::stack::{DrainOn, Rollout};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use speaker_core::view::{self, Established, MemberRecord, NodeName, Services};
+use speaker_core::view::{self, Established, MemberRecord, NodeName, OwnPods, Services};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -31,7 +31,7 @@ pub(crate) struct Snapshot {
     /// The BGP sessions that may reset for new settings.
     pub(crate) turns: Arc<Turns>,
     /// The nodes that `fastFailover.paths` has taken out.
-    pub(crate) taken_out: Arc<BTreeSet<NodeName>>,
+    pub(crate) taken_out: Arc<BTreeMap<NodeName, OwnPods>>,
     /// The Services of our load-balancer class that hold addresses.
     pub(crate) services: Services,
     pub(crate) nodes: Arc<BTreeMap<NodeName, Arc<NodeFacts>>>,

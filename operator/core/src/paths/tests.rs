@@ -102,3 +102,17 @@ fn pause_of_a_rebooting_node_starts_when_it_is_back() {
     let steps = [(1, "B.."), (600, "X.."), (19, "U.."), (1, "U..")];
     assert_eq!(steps.map(|(seconds, states)| leader.after(seconds, states)), ["a", "a", "a", ""]);
 }
+
+#[test]
+fn extent_of_a_fault_outlasts_its_blame_and_the_leader() {
+    let works = Forwarding { is_fit: true, ..Forwarding::default() };
+    let blamed =
+        Forwarding { is_silent: true, blame: Some(String::new()), own_pods: Some(OwnPods::Answering), ..works };
+    let mut leader = Leader::new();
+    leader.paths.handle_nodes(&[("a".into(), works), ("b".into(), blamed)].into(), leader.now);
+    leader.replace();
+    assert_eq!(leader.after(1, ".."), "b");
+    assert_eq!(leader.paths.taken_out().own_pods["b"], OwnPods::Answering);
+    leader.after(1, ".B");
+    assert_eq!(leader.paths.taken_out().own_pods["b"], OwnPods::Failing, "a speaker of 0.6.0 reports no extent");
+}

@@ -13,7 +13,7 @@ use resolved::paths::{Obstacle, Paths};
 
 use super::table::RouteTable;
 use crate::cluster::Cluster;
-use crate::eligibility::{Holding, Needs, Withheld};
+use crate::eligibility::{Holding, Needs, Prospect, Withheld};
 use crate::incremental::{SharedMap, Tracker};
 use crate::view::{Configuration, Few, MedCounter, ServiceName, View, any_matches};
 
@@ -99,7 +99,7 @@ pub struct Selection {
     own_paths: BTreeSet<OwnPath>,
     tables: Tables,
     /// The inputs for which `tables` holds.
-    basis: Option<(Arc<Configuration>, (Phase, MedCounter))>,
+    basis: Option<(Arc<Configuration>, MedCounter)>,
 }
 
 impl Selection {
@@ -108,14 +108,13 @@ impl Selection {
         let Input { view, is_api_server_failing, stale, phase, med_counter } = *input;
         let Configuration { bgp_advertisements: advertisements, peers, settings, .. } = &*view.configuration;
         let changes = self.tracker.changes(view, (is_api_server_failing, stale.clone(), phase, med_counter));
-        let is_current = |(configuration, rest): &(_, _)| {
-            Arc::ptr_eq(configuration, &view.configuration) && *rest == (phase, med_counter)
+        let is_current = |(configuration, counter): &(_, _)| {
+            Arc::ptr_eq(configuration, &view.configuration) && *counter == med_counter
         };
         if !self.basis.as_ref().is_some_and(is_current) {
-            (self.basis, self.own_paths) =
-                (Some((Arc::clone(&view.configuration), (phase, med_counter))), BTreeSet::new());
+            (self.basis, self.own_paths) = (Some((Arc::clone(&view.configuration), med_counter)), BTreeSet::new());
             let outbid = settings.fast_failover.routes.then(|| Outbid::new(med_counter, advertisements));
-            self.tables = Tables::new(phase != Phase::Serving, outbid);
+            self.tables = Tables::new(outbid);
         }
         let (cluster, mut by_class) = (LazyCell::new(|| Cluster::new(view)), BTreeMap::new());
         let mut own_path = |paths: &Paths<'_>| {
@@ -156,7 +155,14 @@ fn evaluate(
     let own = &own_path(paths);
     let decision = decide(input, &Others { cluster, holding, paths }, own, !covering.layer2.advertisements.is_empty());
     let own = own.as_ref().ok().filter(|_| decision.peers.is_ok());
-    Some((decision, own.map(|own| Route::new(holding, Arc::clone(&own.advertisements)))))
+    let route = own.map(|own| Route::new(holding, Arc::clone(&own.advertisements), input.phase, phase(input, holding)));
+    Some((decision, route))
+}
+
+/// This node's phase for one address. A node that is taken out goes on serving the addresses that work through it.
+fn phase(&Input { view, phase, .. }: &Input<'_>, holding: &Holding<'_>) -> Phase {
+    let own_pods = view.taken_out.get(&view.node).filter(|_| phase == Phase::Withdrawn(Withheld::NodeNotForwarding));
+    if own_pods.is_some_and(|it| holding.prospect(&view.node, *it) != Prospect::Fails) { Phase::Serving } else { phase }
 }
 
 /// This node's path for the addresses of one class, which share its lists.
@@ -220,7 +226,7 @@ fn step_back(input: &Input<'_>, holding: &Holding<'_>) -> Option<Withheld> {
     if is_api_server && settings.node_rules {
         return Some(Withheld::Draining).filter(|drain| input.phase == Phase::Withdrawn(*drain));
     }
-    if let Phase::Withdrawn(reason) = input.phase { Some(reason) } else { None }
+    if let Phase::Withdrawn(reason) = phase(input, holding) { Some(reason) } else { None }
 }
 
 #[cfg(test)]

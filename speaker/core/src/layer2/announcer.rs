@@ -338,6 +338,7 @@ impl Announcer {
             kube_proxy: fitness.kube_proxy,
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,
+            own_pods: view.taken_out.get(&view.node).copied().filter(|_| fitness.cause == Some(Cause::NotForwarding)),
             configuration: configuration.number,
             election_rule: ELECTION_RULE,
             port_macs: links::port_macs(links, configuration),

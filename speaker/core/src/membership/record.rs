@@ -15,6 +15,7 @@
 //!   9 held           segments that the hold-down covers, 8 each; without this section it covers all
 //!  10 MED counter    4; only with `fastFailover.routes`
 //!  11 port MACs      6 each; only if the ports of a bond have their own
+//!  12 own pods       1 (0: failing, 1: answering, 2: unknown); only while `fastFailover.paths` has taken the node out
 //! ```
 //!
 //! Releases are compatible in both directions. A reader skips unknown sections, ignores bytes after a section's known
@@ -30,7 +31,7 @@ use super::bytes::{Reader, put_counted};
 use super::crypto::{BootId, KeyId, MAX_KEYS, VERSION};
 use super::message::{Incarnation, SegmentId};
 use crate::mac::Mac;
-use crate::view::{Interface, InterfaceName, KubeProxy, MedCounter, MemberRecord, NodeName};
+use crate::view::{Interface, InterfaceName, KubeProxy, MedCounter, MemberRecord, NodeName, OwnPods};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -58,6 +59,9 @@ const CONFIRMED: u8 = 8;
 const HELD: u8 = 9;
 const MED_COUNTER: u8 = 10;
 const PORT_MACS: u8 = 11;
+const OWN_PODS: u8 = 12;
+/// The values of that section, by their number.
+const OWN_PODS_VALUES: [OwnPods; 3] = [OwnPods::Failing, OwnPods::Answering, OwnPods::Unknown];
 
 const DRAINING: u8 = 1;
 const HOLDING: u8 = 2;
@@ -243,6 +247,9 @@ impl Record {
         if let Some(counter) = self.med_counter {
             put_section(&mut out, MED_COUNTER, &counter.0.to_be_bytes());
         }
+        if let Some((number, _)) = (0..).zip(OWN_PODS_VALUES).find(|(_, it)| Some(*it) == self.facts.own_pods) {
+            put_section(&mut out, OWN_PODS, &[number]);
+        }
         out
     }
 }
@@ -346,6 +353,7 @@ pub enum Section {
     Held,
     MedCounter,
     PortMacs,
+    OwnPods,
 }
 
 /// Why bytes are not a valid record.
@@ -407,6 +415,7 @@ struct Sections {
     held_on: Option<BTreeSet<SegmentId>>,
     med_counter: Option<MedCounter>,
     port_macs: Option<BTreeSet<Mac>>,
+    own_pods: Option<u8>,
 }
 
 impl Record {
@@ -442,6 +451,7 @@ impl Sections {
             HELD => put(&mut self.held_on, Section::Held, segments(contents)),
             MED_COUNTER => put(&mut self.med_counter, Section::MedCounter, bytes.u32().map(MedCounter)),
             PORT_MACS => put(&mut self.port_macs, Section::PortMacs, macs(contents)),
+            OWN_PODS => put(&mut self.own_pods, Section::OwnPods, bytes.u8()),
             INTERFACE => {
                 let read = interface(&mut bytes).ok_or(RecordError::Malformed(Section::Interface))?;
                 self.interfaces.push(read);
@@ -468,7 +478,14 @@ impl Sections {
             held_on: self.held_on.unwrap_or_default(),
             confirmed_on: self.confirmed_on.unwrap_or_default(),
             med_counter: self.med_counter,
-            facts: MemberRecord { interfaces: self.interfaces, configuration, election_rule, port_macs, ..status },
+            facts: MemberRecord {
+                interfaces: self.interfaces,
+                configuration,
+                election_rule,
+                port_macs,
+                own_pods: self.own_pods.and_then(|number| OWN_PODS_VALUES.get(usize::from(number)).copied()),
+                ..status
+            },
         })
     }
 }

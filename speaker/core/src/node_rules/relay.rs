@@ -15,7 +15,7 @@ use std::ops::RangeInclusive;
 use super::{Action, Chain, Content, Link, Match, Rule, Set, Table};
 use crate::bgp::Family;
 use crate::incremental::{Groups, Tracker, assign, assign_all};
-use crate::view::{NodeName, NodeRole, View};
+use crate::view::{NodeName, NodeRole, OwnPods, View};
 
 mod lists;
 
@@ -126,10 +126,11 @@ fn relay_on(table: &mut Table, &Network { link, family, ref neighbors }: &Networ
     }
 }
 
-/// The other nodes that are alive on a link, each with its address there. A node that does not forward is left out,
-/// because its connections would hang.
+/// The other nodes that are alive on a link, each with its address there. A node that may forward nothing is left
+/// out, because its connections would hang.
 fn neighbors<'a>(view: &'a View, link: &Link, family: Family) -> BTreeMap<&'a NodeName, IpAddr> {
-    let others = view.live_nodes().filter(|(node, _)| *node.name != view.node && !node.is_taken_out());
+    let forwards = |node: &NodeName| view.taken_out.get(node).is_none_or(|it| *it == OwnPods::Answering);
+    let others = view.live_nodes().filter(|(node, _)| *node.name != view.node && forwards(node.name));
     let others = others.map(|(node, record)| (node.name, record));
     let (others, mut neighbors) = (BTreeMap::from_iter(others), BTreeMap::new());
     for (&address, bound) in &view.node_addresses {

@@ -20,7 +20,10 @@ fn worst_fact_about_a_node_decides_its_rank() {
         ),
         (|view| view.own_fault = Some(Cause::ServiceProxyHangs), Rank::Broken(Cause::ServiceProxy)),
         (|view| view.node = "b".into(), Rank::Broken(Cause::ServiceProxyHangs)),
-        (|view| view.taken_out = Arc::new(["b".into()].into()), Rank::Broken(Cause::NotForwarding)),
+        (
+            |view| view.taken_out = Arc::new([("b".into(), resolved::OwnPods::Failing)].into()),
+            Rank::Broken(Cause::NotForwarding),
+        ),
         (|view| member(view).liveness = Liveness::Lost, Rank::Dead(Death::Down)),
     ];
     let mut view = View::default();

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::target::{Outcome, Role, Target};
+use super::target::{Outcome, Pods, Role, Target};
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// With [`FAILURES`], a fault must last 6 s. A failover or the replacement of a pod takes less.
@@ -57,8 +57,7 @@ enum State {
 pub(super) struct Evidence {
     pub(super) target: Target,
     state: State,
-    /// Whether a lasting result through this standby node contradicts the Service's condition.
-    pub(super) differs: bool,
+    pub(super) contradicts_condition: bool,
     has_answered: bool,
     /// The latest result, and how often it came in a row.
     streak: (Outcome, u32),
@@ -80,7 +79,7 @@ impl Evidence {
             excused_until: target.has_dead_endpoint.then(|| now + NODE_GRACE),
             target,
             state: State::New,
-            differs: false,
+            contradicts_condition: false,
             has_answered: false,
             streak: (Outcome::Answered, 0),
             failures: 0,
@@ -103,7 +102,7 @@ impl Evidence {
             (self.failures, self.runs) = (0, [WINDOW; 3]);
         }
         if was_witness != self.is_witness() {
-            (self.streak.1, self.differs) = (0, false);
+            (self.streak.1, self.contradicts_condition) = (0, false);
         }
         self.excused_until = self.target.has_dead_endpoint.then(|| self.excused_until.unwrap_or(now + NODE_GRACE));
     }
@@ -136,12 +135,13 @@ impl Evidence {
         let was_failing = self.is_failing();
         self.state = self.next_state();
         if was_failing != self.is_failing() {
-            (self.differs, self.changed_at) = (false, self.sent_at);
+            (self.contradicts_condition, self.changed_at) = (false, self.sent_at);
         }
         let has_long_failed =
             matches!(self.state, State::Failing(_)) && self.sent_at >= self.changed_at + CONDITION_LAG;
-        self.differs |= has_long_failed && !self.target.is_service_failing;
-        self.differs |= self.is_witness() && self.streak.1 >= LASTING;
+        self.contradicts_condition |= has_long_failed && !self.target.is_service_failing;
+        self.contradicts_condition |=
+            self.is_witness() && (self.streak.1 >= LASTING || self.state == State::Intermittent);
     }
 
     fn next_state(&self) -> State {
@@ -172,15 +172,16 @@ impl Evidence {
         matches!(self.state, State::Failing(_) | State::Recovering(_) | State::Intermittent)
     }
 
-    /// Whether no recent probe has failed, so that all the Service's pods seem to answer.
-    pub(super) fn is_steady(&self) -> bool {
-        !self.is_failing() && self.runs[0] >= WINDOW
+    /// Whether a failure would show that the node does not even serve its own pods.
+    pub(super) fn tests_own_pods(&self) -> bool {
+        self.target.pods == Pods::OnNode && self.outcome() != Some(Outcome::NeverAnswered)
     }
 
-    /// Whether this working standby node is the only way to tell whose fault the Service's failure is.
+    /// Whether the answers through this standby node are the only way to tell whose fault the Service's failure is.
     fn is_witness(&self) -> bool {
         let Target { role, control, is_service_failing, .. } = &self.target;
-        *role == Role::Standby && control.is_none() && *is_service_failing && self.is_steady()
+        let answers = self.state == State::Intermittent || (!self.is_failing() && self.runs[0] >= WINDOW);
+        *role == Role::Standby && control.is_none() && *is_service_failing && answers
     }
 
     /// Whether the port has recently fallen silent. A firewall may hide a kubelet for good.
@@ -201,8 +202,8 @@ impl Evidence {
             (State::New, _) if self.failures > 0 => (Queue::Confirm, RETRY),
             (State::Recovering(_), _) => (Queue::Confirm, QUICK),
             (State::Intermittent, Role::Primary) if self.failures == 0 => (Queue::Confirm, QUICK),
-            _ if self.is_witness() && !self.differs => (Queue::Confirm, QUICK),
-            (_, Role::Standby) if !self.differs => (Queue::Standby, PERIOD),
+            _ if self.is_witness() && !self.contradicts_condition => (Queue::Confirm, QUICK),
+            (_, Role::Standby) if !self.contradicts_condition => (Queue::Standby, PERIOD),
             (State::New, _) => (Queue::First, QUICK),
             _ => (Queue::Routine, PERIOD),
         };

@@ -2,6 +2,9 @@
 //!
 //! The live speakers of a subnet form a ring by name, in which each probes its predecessor. All compute the same rings
 //! and primary nodes, so each address has one reporter without any coordination.
+//!
+//! A node that has all pods of a Service is a poor control for it, because it needs no pod network to reach them. In a
+//! ring of three, a prober has no other control. That node therefore probes too, as a second prober.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +17,7 @@ use super::candidates::{Candidate, candidates};
 use super::sample::Sample;
 use super::target::{Key, Outcome, Path, Pods, Role, Target};
 use crate::cluster::Cluster;
-use crate::eligibility::Holding;
+use crate::eligibility::{Holding, Prospect};
 use crate::incremental::{SharedMap, Tracker};
 use crate::layer2::election::{AddressDecision, Announcements};
 use crate::nodes::{Deferral, NodeState, Rank};
@@ -128,8 +131,10 @@ impl<'a> Pass<'a> {
         let probers = BTreeMap::from_iter(rings.iter().flat_map(|(subnet, ring)| {
             ring.iter().zip(ring.iter().cycle().skip(1)).map(|(node, next)| ((*node, *subnet), *next))
         }));
-        let ours = probers.iter().filter(|(_, prober)| ***prober == input.view.node);
-        ours.for_each(|((node, _), _)| _ = predecessors.entry((*node).clone()).or_default());
+        let is_ours = |(node, subnet): &&(&NodeName, IpNet)| {
+            *probers[&(*node, *subnet)] == input.view.node || (rings[subnet].len() == 3 && **node != input.view.node)
+        };
+        probers.keys().filter(is_ours).for_each(|(node, _)| _ = predecessors.entry((*node).clone()).or_default());
         let uses_kube_proxy =
             !input.has_cilium && input.view.live_nodes().any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
         Self { input, uses_kube_proxy, probers, predecessors, paths, targets: Vec::new() }
@@ -161,43 +166,53 @@ impl<'a> Pass<'a> {
         let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
         let owner = owner.map(|elected| reported().map_or(elected, |it| it.node.name));
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node.name == owner));
-        let Some(primary) = announcing.max_by_key(|it| (is_steady(it), !is_in_hold_down(it), score(it))) else {
-            return;
-        };
-        let steady: Vec<_> = serving.clone().filter(is_steady).collect();
-        self.add(holding, Role::Primary, primary, &steady);
-        for standby in
-            serving.filter(|it| it.node.name != primary.node.name && (is_steady(it) || it.node.is_taken_out()))
-        {
-            let sample = self.predecessors.get_mut(standby.node.name);
-            if sample.is_some_and(|it| it.admits(holding.address, holding.services().map(tenant))) {
-                self.add(holding, Role::Standby, standby, &steady);
+        let is_only_path = |it: &Candidate<'_>| it.node.prospect(holding) == Prospect::OnlyPath;
+        let rank = |it: &&Candidate<'_>| (is_only_path(it), is_steady(it), !is_in_hold_down(it), score(it));
+        let Some(primary) = announcing.max_by_key(rank) else { return };
+        // A drained node still forwards.
+        let drained = serving.clone().filter(|it| it.node.rank == Rank::Deferring(Deferral::Draining));
+        let controls = Vec::from_iter(serving.clone().filter(is_steady).chain(drained));
+        for through in serving {
+            if through.node.name == primary.node.name {
+                self.add(holding, Role::Primary, through, &controls);
+            } else if self.predecessors.contains_key(through.node.name)
+                && (is_steady(&through) || through.node.is_taken_out())
+            {
+                self.add(holding, Role::Standby, through, &controls);
             }
         }
     }
 
-    /// Adds the targets of an address through one node, if this speaker is the one to report them.
-    fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, others: &[&Candidate<'a>]) {
+    /// Adds the targets of an address through one node, if this speaker is one of its probers.
+    fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, controls: &[&Candidate<'a>]) {
         let (view, address) = (self.input.view, holding.address);
-        let services = Vec::from_iter(holding.services().filter(|it| *self.prober(through, it, address) == view.node));
-        if services.is_empty() {
-            return;
-        }
-        let path = if self.input.reroutes {
-            Err(Outcome::Rerouted)
-        } else {
-            self.path(through, address).ok_or(Outcome::NoProber)
-        };
-        let control =
-            others.iter().filter(|it| it.node.name != through.node.name).find_map(|it| self.path(it, address));
-        let is_dead = |node| view.node_state(node).is_down();
-        for service in services {
+        for service in holding.services() {
+            let (first, second) = self.probers_of(through, service, address);
+            // The first prober is the control of the second.
+            let second = second.filter(|_| controls.iter().any(|it| it.node.name == first));
+            let is_second = second == Some(&view.node);
+            let role = if is_second { Role::Standby } else { role };
+            if (*first != view.node && !is_second) || (role == Role::Standby && !self.has_place(through, holding)) {
+                continue;
+            }
+            let path = if self.input.reroutes {
+                Err(Outcome::Rerouted)
+            } else {
+                self.path(through, address).ok_or(Outcome::NoProber)
+            };
             let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
+            let has_all_pods = |node: &NodeName| endpoints.nodes() == std::slice::from_ref(node);
+            let others = controls.iter().filter(|it| it.node.name != through.node.name);
+            let mut others = others.clone().filter(|it| !has_all_pods(it.node.name)).chain(others);
+            let control = others.find_map(|it| self.path(it, address));
             let pods = match endpoints.on(through.node.name) {
-                true if is_local || endpoints.nodes().len() == 1 => Pods::OnNode,
+                true if is_local || has_all_pods(through.node.name) => Pods::OnNode,
                 true => Pods::Spread,
                 false => Pods::Elsewhere,
             };
+            let may_lose_answers = self.may_return_directly(through, service, address)
+                && (endpoints.on(&view.node) || pods != Pods::Elsewhere);
+            let is_inconclusive = service.probing.is_pinned || (pods == Pods::OnNode && may_lose_answers);
             for &port in &service.probing.ports {
                 let Some(path) = usable(&path, service, (address, port), role) else { continue };
                 let target = Target {
@@ -205,10 +220,10 @@ impl<'a> Pass<'a> {
                     path,
                     control: control.clone(),
                     endpoints: endpoints.clone(),
-                    has_dead_endpoint: !is_local && endpoints.nodes().iter().any(is_dead),
-                    may_lose_answers: self.may_return_directly(through, service, address)
-                        && (endpoints.on(&view.node) || pods != Pods::Elsewhere),
+                    has_dead_endpoint: !is_local && endpoints.nodes().iter().any(|it| view.node_state(it).is_down()),
+                    may_lose_answers,
                     pods,
+                    can_accuse: !is_inconclusive && is_second == second.is_some_and(has_all_pods),
                     is_pinned: service.probing.is_pinned,
                     is_node_out: through.node.is_taken_out(),
                     tenant: tenant(service),
@@ -217,6 +232,12 @@ impl<'a> Pass<'a> {
                 self.targets.push((Key { address, port, node: through.node.name.clone() }, target));
             }
         }
+    }
+
+    /// Whether the address is in the sample of a standby node.
+    fn has_place(&mut self, through: &Candidate<'_>, holding: &Holding<'_>) -> bool {
+        let sample = self.predecessors.get_mut(through.node.name);
+        sample.is_some_and(|it| it.admits(holding.address, holding.services().map(tenant)))
     }
 
     fn add_kubelet(&mut self, pod: &'a SpeakerEndpoint) -> Option<()> {
@@ -230,6 +251,7 @@ impl<'a> Pass<'a> {
             has_dead_endpoint: false,
             may_lose_answers: false,
             pods: Pods::OnNode,
+            can_accuse: false,
             is_pinned: false,
             is_node_out: false,
             tenant: 0,
@@ -239,13 +261,22 @@ impl<'a> Pass<'a> {
         Some(())
     }
 
-    /// The next speaker in the ring, or the one after it if the next could get no answer at all.
-    fn prober(&self, through: &Candidate<'a>, service: &Service, address: IpAddr) -> &'a NodeName {
-        let Some((_, subnet)) = self.ingress(through, address) else { return through.node.name };
+    /// The first prober is the next speaker in the ring, or the one after it if the next could get no answer at all.
+    fn probers_of(
+        &self,
+        through: &Candidate<'a>,
+        service: &Service,
+        address: IpAddr,
+    ) -> (&'a NodeName, Option<&'a NodeName>) {
+        let name = through.node.name;
+        let Some((_, subnet)) = self.ingress(through, address) else { return (name, None) };
         let after = |node| self.probers.get(&(node, subnet)).copied().unwrap_or(node);
-        let next = after(through.node.name);
-        let has_all_pods = service.endpoints_for(address).nodes() == std::slice::from_ref(next);
-        if has_all_pods && self.may_return_directly(through, service, address) { after(next) } else { next }
+        let (next, second) = (after(name), after(after(name)));
+        if self.may_return_directly(through, service, address) {
+            let has_all_pods = service.endpoints_for(address).nodes() == std::slice::from_ref(next);
+            return (if has_all_pods { second } else { next }, None);
+        }
+        (next, (second != name && after(second) == name).then_some(second))
     }
 
     /// With direct server return, a probe keeps its source address on the way to a pod. A pod on the prober's own node

@@ -5,13 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::blame::{Blame, Leg};
+use super::blame::Blame;
 use super::evidence::{Evidence, Queue};
 use super::packet::{Kind, SEQUENCE_TAG, Segment};
 use super::plan::Plan;
-use super::target::{Key, Outcome, Path, Pods, Role};
+use super::target::{Key, Outcome, Path, Role};
+use super::witness::Leg;
 use crate::Mac;
-use crate::view::{NodeName, Port};
+use crate::view::{NodeName, OwnPods, Port};
 
 /// The share of the rate limit that each probe uses.
 const SLOT: Duration = Duration::from_millis(100);
@@ -45,6 +46,8 @@ pub struct Finding {
     pub suspects_pod: bool,
     /// See [`crate::view::Probing::is_pinned`].
     pub is_pinned: bool,
+    /// The extent of the fault, if the node is to blame.
+    pub own_pods: Option<OwnPods>,
 }
 
 /// An effect of the prober.
@@ -141,7 +144,7 @@ impl Prober {
         }
         if has_changed {
             self.blames.retain(|path, blame| {
-                blame.retain(|it| targets.get(&it.key).is_some_and(|evidence| is_on(evidence, path)), now);
+                blame.retain(|key| targets.get(key).is_some_and(|evidence| is_on(evidence, path)), now);
                 targets.values().any(|evidence| evidence.target.path.as_ref() == Ok(path))
             });
         }
@@ -228,24 +231,18 @@ impl Prober {
     fn weigh(&mut self, key: &Key, leg: Option<Leg>, answer: Outcome, now: Instant) {
         let Some(evidence) = self.targets.get(key) else { return };
         let Ok(path) = &evidence.target.path else { return };
-        let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::Forwarding { pause_ends: now });
-        let was_blamed = blame.example().is_some();
-        // A pod of the node that refuses the probe has received it.
-        let has_arrived =
-            answer == Outcome::Answered || (answer == Outcome::Refused && evidence.target.pods == Pods::OnNode);
-        match leg {
-            None | Some(Leg::Main) if has_arrived => blame.handle_answer(evidence, now),
-            Some(leg) => blame.handle_result(key, leg, answer, now),
-            None if blame.is_raised_by(evidence, now) => {
-                let others = self.targets.iter().filter(|it| it.0 != key && is_on(it.1, path));
-                *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, &**it)), now);
-                // Clients wait for the comparison, so it does not wait for the rest of a batch's second.
-                self.next_slot = self.next_slot.min(now + SLOT);
-            }
-            None => {}
+        let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::new(now));
+        let was_blamed = blame.example(now).is_some();
+        if leg.is_none() && !evidence.target.has_received(answer) && blame.is_raised_by(evidence, now) {
+            let others = self.targets.iter().filter(|it| it.0 != key && is_on(it.1, path));
+            *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, &**it)), now);
+            // Clients wait for the comparison, so it does not wait for the rest of a batch's second.
+            self.next_slot = self.next_slot.min(now + SLOT);
+        } else {
+            blame.handle_result((key, evidence), leg, answer, now);
         }
         self.has_changed |= was_blamed;
-        if !was_blamed && blame.example().is_some() {
+        if !was_blamed && blame.example(now).is_some() {
             (self.has_changed, self.next_report) = (true, Some(now));
         }
     }
@@ -260,9 +257,9 @@ impl Prober {
     fn change(&mut self, key: &Key, change: impl FnOnce(&mut Evidence)) {
         self.unschedule(key);
         let Some(evidence) = self.targets.get_mut(key) else { return };
-        let before = (evidence.outcome(), evidence.differs);
+        let before = (evidence.outcome(), evidence.contradicts_condition);
         change(evidence);
-        self.has_changed |= before != (evidence.outcome(), evidence.differs);
+        self.has_changed |= before != (evidence.outcome(), evidence.contradicts_condition);
         if let Some((queue, at)) = evidence.next() {
             self.schedule.entry(queue).or_default().insert((at, key.clone()));
         }
@@ -328,7 +325,7 @@ impl Prober {
         if !self.has_changed {
             return;
         }
-        let has_blame = self.blames.values().any(|blame| blame.example().is_some_and(|it| it.answers_elsewhere(now)));
+        let has_blame = self.blames.values().any(|blame| blame.example(now).is_some_and(|it| it.answers_elsewhere));
         let is_open =
             |it: &Evidence| (it.target.role == Role::Primary || it.target.is_node_out) && it.outcome().is_none();
         if !has_blame && self.targets.values().any(|it| is_open(it)) {
@@ -350,27 +347,24 @@ impl Prober {
         let mut report = Report::new();
         for (key, evidence) in self.targets.iter().filter(|(_, it)| it.target.role != Role::Kubelet) {
             let target = &evidence.target;
-            let mut add = |node: &NodeName, outcome, suspects_pod| {
-                let finding =
-                    Finding { node: node.clone(), port: key.port, outcome, suspects_pod, is_pinned: target.is_pinned };
+            let mut add = |node: &NodeName, outcome, suspects_pod, own_pods| {
+                let (node, port, is_pinned) = (node.clone(), key.port, target.is_pinned);
+                let finding = Finding { node, port, outcome, suspects_pod, is_pinned, own_pods };
                 report.entry(finding).or_default().push(key.address);
             };
-            let blame = target.path.as_ref().ok().and_then(|path| self.blames.get(path)?.example());
-            let example = blame.filter(|it| it.key == *key);
-            let control = target.control.as_ref().filter(|_| example.is_some_and(|it| it.answers_elsewhere(now)));
-            // Without a third node, the operator compares. A standby node's failure waits until it is lasting.
-            let failure = match example {
-                Some(example) if example.answered_at.is_some() => example.failure,
-                Some(_) if target.is_node_out && evidence.is_failing() => evidence.outcome(),
-                _ => None,
+            let blame = target.path.as_ref().ok().and_then(|path| self.blames.get(path)?.example(now));
+            let shown = evidence.outcome().filter(|_| target.role == Role::Primary || evidence.contradicts_condition);
+            let Some(example) = blame.filter(|it| it.key == key) else {
+                shown.inspect(|outcome| add(&key.node, *outcome, evidence.is_failing(), None));
+                continue;
             };
-            if let Some(failure) = failure {
-                add(&key.node, failure, false);
-                control.inspect(|control| add(&control.node, Outcome::Answered, false));
-            } else if let Some(outcome) =
-                evidence.outcome().filter(|_| target.role == Role::Primary || evidence.differs)
-            {
-                add(&key.node, outcome, evidence.is_failing() && example.is_none());
+            // Without a control, the operator compares. A standby node's failure waits until it is lasting.
+            let while_out = evidence.outcome().filter(|_| target.is_node_out && evidence.is_failing());
+            if let Some(outcome) = example.failure.or(while_out).or(shown) {
+                add(&key.node, outcome, false, (outcome != Outcome::Answered).then_some(example.own_pods));
+            }
+            if let Some(control) = target.control.as_ref().filter(|_| example.answers_elsewhere) {
+                add(&control.node, Outcome::Answered, false, None);
             }
         }
         report

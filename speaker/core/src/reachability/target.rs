@@ -26,6 +26,8 @@ pub(super) struct Target {
     /// of Cilium those on the probed node.
     pub(super) may_lose_answers: bool,
     pub(super) pods: Pods,
+    /// Whether a lasting failure of this target can show that the node is at fault.
+    pub(super) can_accuse: bool,
     /// See [`crate::view::Probing::is_pinned`].
     pub(super) is_pinned: bool,
     pub(super) is_service_failing: bool,
@@ -57,9 +59,9 @@ impl Target {
         (self.role, self.path.clone(), self.control.clone(), self.is_pinned, self.is_node_out)
     }
 
-    /// Whether a lasting failure of this target means that clients fail through the node too.
-    pub(super) fn can_accuse(&self) -> bool {
-        self.role != Role::Kubelet && !self.is_pinned && !(self.pods == Pods::OnNode && self.may_lose_answers)
+    /// Whether a pod has received a probe with this result. A refusal shows that only for a pod on the node.
+    pub(super) fn has_received(&self, result: Outcome) -> bool {
+        result == Outcome::Answered || (result == Outcome::Refused && self.pods == Pods::OnNode)
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use resolved::{BfdProfile, ConfiguredPeer, PeerAsn, PeerConfig};
+use resolved::{BfdProfile, ConfiguredPeer, OwnPods, PeerAsn, PeerConfig};
 
 use super::*;
 use crate::layer2::election::elect;
@@ -214,12 +214,36 @@ impl World {
     fn accused(&self) -> BTreeSet<u8> {
         let all = || self.probers.values().flat_map(|(_, report)| report.iter());
         let failing = all().filter(|(it, _)| it.outcome != Outcome::Answered && !it.suspects_pod);
-        let answers =
-            |address| all().any(|(it, addresses)| it.outcome == Outcome::Answered && addresses.contains(address));
+        let is_answer =
+            |it: &Finding| it.outcome == Outcome::Answered || (it.outcome == Outcome::Intermittent && it.suspects_pod);
+        let answers = |address| all().any(|(it, addresses)| is_answer(it) && addresses.contains(address));
         failing
             .filter(|(_, addresses)| addresses.iter().any(answers))
             .map(|(it, _)| it.node.as_str().parse().unwrap())
             .collect()
+    }
+
+    fn own_pods(&self) -> Option<OwnPods> {
+        self.probers.values().flat_map(|(_, report)| report.keys()).filter_map(|it| it.own_pods).min()
+    }
+
+    /// Three nodes, and a Service for each list of the nodes with a pod.
+    fn with_pods(pods: &[&[u8]]) -> Self {
+        let mut world = Self::new(3, pods.len().try_into().unwrap());
+        for (service, pods) in world.services.iter_mut().zip(pods) {
+            Arc::make_mut(service).endpoints = pods.iter().copied().map(name).collect();
+        }
+        world
+    }
+
+    /// Runs while the pod network of one node is cut off from the others.
+    fn run_with_cut(&mut self, seconds: u64, cut: u8) {
+        let services = self.services.clone();
+        self.run(seconds, |node, syn| {
+            let pods = services.iter().find(|it| it.addresses[0] == syn.destination.ip())?.endpoints.nodes();
+            let pod = &pods[hash::mix(u64::from(syn.probe) << 8 | u64::from(node)) as usize % pods.len()];
+            open_if((node == cut) == (*pod == name(cut)), node)
+        });
     }
 
     fn restart_speakers(&mut self) {
@@ -309,6 +333,65 @@ fn broken_node_that_has_one_of_two_pods_is_blamed() {
 }
 
 #[test]
+fn node_that_reaches_only_one_pod_of_three_is_blamed() {
+    let mut world = World::new(3, 1);
+    let owner = world.owner();
+    world.run(90, |node, syn| open_if(node != owner || one_in(3, node, syn), node));
+    assert_eq!(world.blamed, [owner].into());
+}
+
+#[test]
+fn node_whose_pod_network_is_cut_is_the_only_one_blamed_and_its_own_pods_answer() {
+    for (cut, next, last) in [(1, 2, 3), (2, 3, 1), (3, 1, 2)] {
+        for (pods, seconds) in [(&[&[cut][..], &[next]][..], 20), (&[&[cut], &[last]], 20), (&[&[1, 2, 3]], 120)] {
+            let mut world = World::with_pods(pods);
+            world.run_with_cut(seconds, cut);
+            assert_eq!((world.accused(), world.own_pods()), ([cut].into(), Some(OwnPods::Answering)), "{pods:?}");
+            world.run_with_cut(90, cut);
+            assert_eq!((&world.blamed, world.own_pods()), (&[cut].into(), Some(OwnPods::Answering)), "{pods:?}");
+        }
+    }
+}
+
+#[test]
+fn service_whose_only_pod_is_cut_off_blames_no_healthy_node() {
+    for cut in 1..=3 {
+        let mut world = World::with_pods(&[&[cut]]);
+        world.run_with_cut(120, cut);
+        assert_eq!(world.blamed, [].into());
+    }
+}
+
+#[test]
+fn service_with_one_pod_blames_any_node_that_translates_nothing() {
+    for (broken, own_pods) in [(1, OwnPods::Failing), (2, OwnPods::Unknown), (3, OwnPods::Unknown)] {
+        let mut world = World::with_pods(&[&[1]]);
+        world.run(13, |node, _| open_if(node != broken, node));
+        assert_eq!((&world.blamed, world.own_pods()), (&[broken].into(), Some(own_pods)));
+    }
+}
+
+#[test]
+fn drain_of_one_of_three_nodes_hides_no_fault_of_another() {
+    for broken in [2, 3] {
+        let mut world = World::new(3, 1);
+        world.view.members.get_mut(&name(1)).unwrap().availability = Availability::Draining;
+        world.run(10, healthy);
+        world.run(13, |node, _| open_if(node != broken, node));
+        assert_eq!(world.blamed, [broken].into());
+    }
+}
+
+#[test]
+fn one_of_two_nodes_that_cuts_its_own_pod_off_too_is_blamed() {
+    for broken in [1, 2] {
+        let mut world = World::new(2, 1);
+        world.run(120, |node, syn| open_if(node != broken && one_in(2, node, syn), node));
+        assert_eq!(world.blamed, [broken].into());
+    }
+}
+
+#[test]
 fn node_that_reaches_only_its_own_pods_is_blamed_by_a_service_without_one() {
     let mut world = World::new(3, 2);
     let owner = world.owner();
@@ -338,7 +421,7 @@ fn node_that_is_out_stays_blamed_until_it_answers() {
         let owner = world.owner();
         let broken = |node, _: &Segment| open_if(node != owner, node);
         world.run(25, broken);
-        Arc::make_mut(&mut world.view.taken_out).insert(name(owner));
+        Arc::make_mut(&mut world.view.taken_out).insert(name(owner), OwnPods::Failing);
         let record = world.view.members.get_mut(&name(owner)).unwrap().record.as_mut().unwrap();
         Arc::make_mut(record).kube_proxy = KubeProxy::Unhealthy;
         for _ in 0..60 {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use resolved::OwnPods;
 
 use super::availability::Availability;
 use super::names::{InterfaceName, SegmentId};
@@ -75,6 +76,8 @@ pub struct MemberRecord {
     pub reaches_api_server: bool,
     /// Whether the API server on this node fails its readiness check.
     pub api_server_not_ready: bool,
+    /// The extent of the fault, while `fastFailover.paths` has taken the node out.
+    pub own_pods: Option<OwnPods>,
     /// The number of its active configuration.
     pub configuration: u64,
     /// The election rule that it implements ([`crate::layer2::election::ELECTION_RULE`]).
@@ -132,9 +135,7 @@ pub enum Cause {
     #[error("its network plugin has not started, or its condition NetworkUnavailable is True")]
     Network,
     /// The operator has taken it out, on the evidence of other nodes' probes.
-    #[error(
-        "no Service answered through it, so it is taken out by fastFailover.paths until it has forwarded for a while"
-    )]
+    #[error("Services failed through it, so it is taken out by fastFailover.paths until it has forwarded for a while")]
     NotForwarding,
     /// Its service proxy has stopped answering, so its rules no longer follow the pods.
     #[error("its service proxy hangs, and answers no health check")]

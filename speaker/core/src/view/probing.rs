@@ -18,7 +18,7 @@ pub struct Probing {
     pub ports: Few<Port>,
     /// `spec.loadBalancerSourceRanges`.
     pub source_ranges: Box<[IpNet]>,
-    /// Whether the Service's condition `lbstack.dev/Reachable` is False, or says that it has never answered.
+    /// Whether the Service's condition `lbstack.dev/Reachable` says that no probe of some port is answered.
     pub is_failing: bool,
     /// Whether a node's proxy sends all probes to the same pods, by session affinity or by topology.
     pub is_pinned: bool,

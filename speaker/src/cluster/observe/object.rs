@@ -102,6 +102,7 @@ fn probing(ServiceObject { metadata, spec, status }: &ServiceObject) -> Probing 
         ports: Probing::select(ports),
         source_ranges: ranges.collect(),
         is_failing: reachable
+            .filter(|it| it.reason != ReachableReason::Intermittent.as_str())
             .is_some_and(|it| it.status == "False" || it.reason == ReachableReason::NeverAnswered.as_str()),
         is_pinned: spec.session_affinity.as_deref() == Some("ClientIP")
             || spec.traffic_distribution.is_some()

@@ -3,12 +3,12 @@
 //! A configuration becomes active only when the Service labels that its selectors use are known. Otherwise no Service
 //! would match for a moment, and its address would be withdrawn.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crds::configuration::{TakenOut, Turns};
 use crds::names::object;
-use speaker_core::view::NodeName;
+use speaker_core::view::{NodeName, OwnPods};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -38,7 +38,7 @@ pub(super) struct Cluster {
     configuration: Option<Arc<Accepted>>,
     configuration_error: Option<Arc<str>>,
     turns: Arc<Turns>,
-    taken_out: Arc<BTreeSet<NodeName>>,
+    taken_out: Arc<BTreeMap<NodeName, OwnPods>>,
     /// A configuration that waits for a relist of Services.
     pending: Option<Arc<Accepted>>,
     relist_services: bool,
@@ -150,7 +150,9 @@ impl Cluster {
     }
 
     pub(super) fn handle_taken_out(&mut self, stored: &TakenOut, now: Instant) {
-        let nodes = BTreeSet::from_iter(stored.nodes.iter().map(|node| NodeName::from(node.as_str())));
+        let own_pods = |node| stored.own_pods.get(node).copied().unwrap_or_default();
+        let nodes =
+            BTreeMap::from_iter(stored.nodes.iter().map(|node| (NodeName::from(node.as_str()), own_pods(node))));
         if *self.taken_out != nodes {
             self.taken_out = Arc::new(nodes);
             self.changed(now);

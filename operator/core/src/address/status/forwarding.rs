@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crds::SpeakerStatus;
-use crds::reachability::ProbeResult;
+use crds::reachability::{OwnPods, ProbeResult};
 use crds::speaker::KubeProxyHealth;
 
 use super::liveness::Liveness;
@@ -16,10 +16,12 @@ pub struct Forwarding {
     pub is_drained: bool,
     /// Its record shows neither a drain nor a fault.
     pub is_fit: bool,
-    /// Nothing answers through it, whether or not anything answers through another node.
+    /// A speaker accuses it, whether or not anything answers through another node.
     pub is_silent: bool,
     /// The example of a Service that fails through it and answers through another node.
     pub blame: Option<String>,
+    /// The extent of the fault, while a speaker accuses the node.
+    pub own_pods: Option<OwnPods>,
 }
 
 /// Reads the statuses of all speakers. `is_serving` says whether Kubernetes lists the speaker pod of a node as serving.
@@ -38,7 +40,8 @@ pub fn of_cluster<'a>(
         let blame = warnings.iter().find(|it| it.nodes.contains(&node)).map(|it| it.message.clone());
         let is_fit = !record.draining && record.kube_proxy != KubeProxyHealth::Unhealthy;
         let is_silent = blame.is_some() || silent.contains(&node);
-        Some((node, Forwarding { is_drained: record.draining, is_fit, is_silent, blame }))
+        let own_pods = probes.own_pods(&node);
+        Some((node, Forwarding { is_drained: record.draining, is_fit, is_silent, blame, own_pods }))
     };
     live.into_iter().filter_map(read).collect()
 }

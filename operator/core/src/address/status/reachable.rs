@@ -1,7 +1,7 @@
 //! Turns the speakers' probe results into each Service's condition `lbstack.dev/Reachable`, and into warnings about nodes.
 //!
-//! Only results through a node that announces an address count for its Service. A node is blamed if a speaker finds
-//! that nothing answers through it, and that speaker's example answers through another node.
+//! Only results through a node that announces an address count for its Service. A node is blamed if a speaker holds
+//! a failure against it, and that speaker's example answers through another node.
 //!
 //! A speaker knows only the answers that it has seen itself. [`Evidence`] remembers those before its start.
 
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::{ConditionType, condition};
-use crds::reachability::ReachableReason;
+use crds::reachability::{OwnPods, ReachableReason};
 use crds::speaker::SpeakerStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -34,6 +34,9 @@ struct Probe {
     node: Arc<str>,
     reason: ReachableReason,
     accuses: bool,
+    /// Whether pods answer through the node. If some pods are on a node that does not forward, only the others can.
+    answers: bool,
+    own_pods: OwnPods,
     is_pinned: bool,
     ranges: Vec<RangeInclusive<IpAddr>>,
 }
@@ -45,7 +48,7 @@ impl Probe {
 
     /// The other node through which an address answers that this result holds against its node.
     fn answering<'a>(&self, address: IpAddr, all: &'a [Self]) -> Option<&'a str> {
-        let mut others = all.iter().filter(|it| self.accuses && it.reason == ReachableReason::Answered);
+        let mut others = all.iter().filter(|it| self.accuses && it.answers);
         others.find(|it| it.node != self.node && it.covers(address)).map(|it| &*it.node)
     }
 
@@ -83,6 +86,9 @@ impl Probes {
                     node,
                     reason,
                     accuses: result.accuses_node(),
+                    answers: reason == ReachableReason::Answered
+                        || (reason == ReachableReason::Intermittent && result.suspects_pod),
+                    own_pods: result.own_pods.unwrap_or_default(),
                     is_pinned: result.pinned,
                     ranges,
                 });
@@ -94,8 +100,8 @@ impl Probes {
     /// Each result, with its addresses.
     pub(super) fn statements(&self) -> impl Iterator<Item = (impl Ord, &[RangeInclusive<IpAddr>])> {
         let all = self.0.iter().flat_map(|(port, probes)| probes.iter().map(move |probe| (port, probe)));
-        all.map(|(port, Probe { prober, node, reason, accuses, is_pinned, ranges })| {
-            ((port, prober, node, reason, accuses, is_pinned), &ranges[..])
+        all.map(|(port, Probe { prober, node, reason, accuses, answers, own_pods: _, is_pinned, ranges })| {
+            ((port, prober, node, reason, accuses, answers, is_pinned), &ranges[..])
         })
     }
 
@@ -103,6 +109,11 @@ impl Probes {
     pub(super) fn silent_nodes(&self) -> BTreeSet<String> {
         let accusing = self.0.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);
         accusing.map(|probe| probe.node.to_string()).collect()
+    }
+
+    /// What the speakers that accuse a node have found about its own pods.
+    pub(super) fn own_pods(&self, node: &str) -> Option<OwnPods> {
+        self.0.values().flatten().filter(|it| it.accuses && *it.node == *node).map(|it| it.own_pods).min()
     }
 
     /// One warning for each of these live speakers whose node is to blame. It names no address, because the condition

@@ -5,7 +5,8 @@ use resolved::paths::{Paths, Routers};
 
 use super::StaleSessions;
 use crate::cluster::{Cluster, connected};
-use crate::eligibility::{EndpointState, Holding, Withheld};
+use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
+use crate::fitness::Cause;
 use crate::nodes::{NodeState, Rank};
 
 /// How many of the nodes that announce an address report it at once. The reports of the others may lag.
@@ -43,7 +44,7 @@ impl<'a, 'c> Others<'a, 'c> {
         let Some((me, Ok(routers))) = own else { return false };
         let endpoints = |node: &NodeState<'_>| self.holding.endpoint_state(node.name, &self.cluster.view.arriving);
         let (ours, steps_back) = (endpoints(me), cause.is_some());
-        if ours == EndpointState::Steady && !steps_back {
+        if ours == EndpointState::Steady && !steps_back && self.cluster.view.taken_out.is_empty() {
             return false;
         }
         let is_broken = cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_)));
@@ -53,6 +54,7 @@ impl<'a, 'c> Others<'a, 'c> {
         let better = self.iter().filter(|(node, _)| match node.rank {
             // Its endpoints still count, so that a closed gossip port does not disturb a rolling update.
             _ if stale.contains(node.name) => endpoints(node) < ours,
+            Rank::Broken(Cause::NotForwarding) if node.prospect(self.holding) == Prospect::OnlyPath => true,
             _ if node.is_fit() => (endpoints(node), false) < (ours, steps_back),
             Rank::Deferring(_) if prefers_drained => endpoints(node) <= ours,
             // A draining node may close its sessions at any moment, so it otherwise covers only the wait for kube-proxy.

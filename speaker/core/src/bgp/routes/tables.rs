@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
+use super::Phase;
 use super::med::Outbid;
 use crate::bgp::table::{Attributes, RouteTable};
 use crate::eligibility::Holding;
@@ -19,24 +20,32 @@ pub(super) struct Route {
     advertisements: Arc<[usize]>,
     /// The number of endpoints on this node, if a Service is `Local`.
     local_endpoints: Option<u32>,
+    graceful_shutdown: bool,
+    /// An aggregate would attract other addresses to a node that serves only this one.
+    is_host_only: bool,
 }
 
 impl Route {
-    pub(super) fn new(holding: &Holding<'_>, advertisements: Arc<[usize]>) -> Self {
+    /// Takes the phase of the whole node, and its phase for this address.
+    pub(super) fn new(holding: &Holding<'_>, advertisements: Arc<[usize]>, of_node: Phase, phase: Phase) -> Self {
         let address = holding.address;
         let counts = holding.local().map(|service| service.endpoints_for(address).ready_here().max(1));
-        Self { advertisements, local_endpoints: counts.min() }
+        Self {
+            advertisements,
+            local_endpoints: counts.min(),
+            graceful_shutdown: phase != Phase::Serving,
+            is_host_only: phase != of_node,
+        }
     }
 }
 
-/// The advertisements that announce a prefix, by index, each with its weight.
-type Sources = BTreeSet<(usize, Option<u32>)>;
+/// The advertisements that announce a prefix, by index, each with its weight and its need for GRACEFUL_SHUTDOWN.
+type Sources = BTreeSet<(usize, Option<u32>, bool)>;
 
 /// Keeps one table for each distinct set of advertisements, and one copy of each distinct set of attributes. It holds
-/// for one configuration, phase and MED.
+/// for one configuration and MED.
 #[derive(Debug, Default)]
 pub(super) struct Tables {
-    graceful_shutdown: bool,
     outbid: Option<Outbid>,
     /// By whether each advertisement applies. Each table comes with the routes that it was last updated for.
     tables: BTreeMap<Vec<bool>, (RouteTable, SharedMap<IpAddr, Route>)>,
@@ -44,8 +53,8 @@ pub(super) struct Tables {
 }
 
 impl Tables {
-    pub(super) fn new(graceful_shutdown: bool, outbid: Option<Outbid>) -> Self {
-        Self { graceful_shutdown, outbid, ..Self::default() }
+    pub(super) fn new(outbid: Option<Outbid>) -> Self {
+        Self { outbid, ..Self::default() }
     }
 
     pub(super) fn for_peer(
@@ -61,12 +70,14 @@ impl Tables {
         };
         for prefix in BTreeSet::from_iter(seen.follow(routes).into_iter().flat_map(prefixes)) {
             let mut sources = sources(prefix, advertisements, routes);
-            sources.retain(|(index, _)| applies[*index]);
+            sources.retain(|(index, ..)| applies[*index]);
             let attributes = self.attributes.entry(sources).or_insert_with_key(|sources| {
-                let each = sources.iter().map(|(index, weight)| attributes(&advertisements[*index], *weight));
+                let each = sources
+                    .iter()
+                    .map(|&(index, weight, shutdown)| attributes(&advertisements[index], weight, shutdown));
                 let merged = each.reduce(|left, right| merge(&left, &right))?;
                 let med = self.outbid.as_ref().map(|outbid| outbid.med(merged.med)).or(merged.med);
-                Some(Arc::new(Attributes { med, graceful_shutdown: self.graceful_shutdown, ..merged }))
+                Some(Arc::new(Attributes { med, ..merged }))
             });
             table.set(prefix, attributes.clone());
         }
@@ -83,15 +94,17 @@ fn sources(prefix: IpNet, advertisements: &[BgpAdvertisement], routes: &SharedMa
         let local_endpoints = route.local_endpoints.filter(|_| prefix == host);
         for &index in &*route.advertisements {
             let advertisement = &advertisements[index];
-            if local_endpoints.is_some() || aggregate(advertisement, *address).unwrap_or(host) == prefix {
-                sources.insert((index, local_endpoints.filter(|_| advertisement.weight_by_endpoints)));
+            let aggregate = aggregate(advertisement, *address).filter(|_| !route.is_host_only).unwrap_or(host);
+            if local_endpoints.is_some() || aggregate == prefix {
+                let weight = local_endpoints.filter(|_| advertisement.weight_by_endpoints);
+                sources.insert((index, weight, route.graceful_shutdown));
             }
         }
     }
     sources
 }
 
-fn attributes(advertisement: &BgpAdvertisement, link_bandwidth: Option<u32>) -> Attributes {
+fn attributes(advertisement: &BgpAdvertisement, link_bandwidth: Option<u32>, graceful_shutdown: bool) -> Attributes {
     Attributes {
         local_pref: advertisement.local_pref,
         med: advertisement.med,
@@ -99,7 +112,7 @@ fn attributes(advertisement: &BgpAdvertisement, link_bandwidth: Option<u32>) -> 
         communities: advertisement.communities.clone(),
         large_communities: advertisement.large_communities.clone(),
         link_bandwidth,
-        graceful_shutdown: false,
+        graceful_shutdown,
     }
 }
 
@@ -118,6 +131,6 @@ fn merge(left: &Attributes, right: &Attributes) -> Attributes {
         communities: &left.communities | &right.communities,
         large_communities: &left.large_communities | &right.large_communities,
         link_bandwidth: left.link_bandwidth.max(right.link_bandwidth),
-        graceful_shutdown: left.graceful_shutdown,
+        graceful_shutdown: left.graceful_shutdown || right.graceful_shutdown,
     }
 }

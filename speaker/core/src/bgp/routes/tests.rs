@@ -6,6 +6,7 @@ use super::*;
 use crate::bgp::{Attributes, Family, PeerAsn, PeerConfig, Target};
 use crate::eligibility::Arriving;
 use crate::testing::epoch;
+use crate::view::OwnPods;
 use crate::view::{
     Availability, BgpAdvertisement, EXCLUDE_LABEL, EndpointConditions, Endpoints, KubeProxy, Liveness, Member,
     MemberRecord, Node, NodeAddresses, NodeName, Pool, Selector, Service, Sessions, TrafficPolicy,
@@ -23,7 +24,7 @@ struct World {
     services: Vec<Service>,
     nodes: BTreeMap<NodeName, Node>,
     members: BTreeMap<NodeName, Member>,
-    taken_out: BTreeSet<NodeName>,
+    taken_out: BTreeMap<NodeName, OwnPods>,
     sessions: BTreeMap<NodeName, Sessions>,
     arriving: Arriving,
     node_addresses: NodeAddresses,
@@ -58,7 +59,7 @@ impl World {
             services: vec![service("web", "192.0.2.1", TrafficPolicy::Cluster, &["b"])],
             nodes: ["a", "b"].map(|name| (name.into(), node(name))).into(),
             members: ["a", "b"].map(|name| (name.into(), Member::alive(MemberRecord::default()))).into(),
-            taken_out: BTreeSet::new(),
+            taken_out: BTreeMap::new(),
             sessions: ["a", "b"].map(|name| (name.into(), Sessions::with(&["left", "right"]))).into(),
             arriving: Arriving::new(),
             node_addresses: NodeAddresses::new(),
@@ -459,11 +460,13 @@ fn death_restores_the_route_of_a_drained_node_and_withdraws_none() {
 #[test]
 fn drained_node_announces_in_place_of_a_broken_one() {
     let mut drained = World::new();
-    (drained.phase, drained.taken_out) = (Phase::Withdrawn(Withheld::Draining), ["b".into()].into());
+    (drained.phase, drained.taken_out) =
+        (Phase::Withdrawn(Withheld::Draining), [("b".into(), OwnPods::Failing)].into());
     assert_eq!(drained.reason(), None);
 
     let mut broken = World::new();
-    (broken.phase, broken.taken_out) = (Phase::Withdrawn(Withheld::NodeNotForwarding), ["a".into()].into());
+    (broken.phase, broken.taken_out) =
+        (Phase::Withdrawn(Withheld::NodeNotForwarding), [("a".into(), OwnPods::Failing)].into());
     broken.member("b").availability = Availability::Draining;
     assert_eq!(broken.reason(), Some(Reason::Shared(Withheld::NodeNotForwarding)));
     Arc::make_mut(broken.member("b").record.as_mut().unwrap()).kube_proxy = KubeProxy::Unhealthy;
@@ -494,4 +497,22 @@ fn decision_says_whether_layer_2_covers_the_address_too() {
     let pools = world.configuration.bgp_advertisements[0].pools.clone();
     world.configuration.l2_advertisements.push(crate::view::L2Advertisement { pools, ..Default::default() });
     assert!(world.compute().1[0].has_layer2);
+}
+
+#[test]
+fn taken_out_node_keeps_a_host_route_to_its_own_pods_and_the_others_withdraw_theirs() {
+    let mut out = World::new();
+    out.phase = Phase::Withdrawn(Withheld::NodeNotForwarding);
+    out.taken_out.insert("a".into(), OwnPods::Answering);
+    out.services.push(service("here", "192.0.2.2", TrafficPolicy::Cluster, &["a"]));
+    out.advertisement().aggregation_length = 24;
+    assert_eq!(out.prefixes("left"), ["192.0.2.2/32"]);
+    assert!(!out.attributes("192.0.2.2/32").graceful_shutdown);
+
+    for (own_pods, withdraws) in [(OwnPods::Answering, true), (OwnPods::Unknown, false), (OwnPods::Failing, false)] {
+        let mut other = World::new();
+        other.taken_out.insert("b".into(), own_pods);
+        Arc::make_mut(other.member("b").record.as_mut().unwrap()).own_pods = Some(own_pods);
+        assert_eq!(other.reason().is_some(), withdraws, "{own_pods:?}");
+    }
 }

@@ -11,7 +11,7 @@ use resolved::paths::{Obstacle, Paths, Subnets};
 use super::Outcome;
 use super::rendezvous::{Bid, Ticket};
 use crate::cluster::Cluster;
-use crate::eligibility::{EndpointState, Holding, Withheld};
+use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
 use crate::nodes::NodeState;
 use crate::view::NodeName;
 
@@ -37,7 +37,7 @@ struct Candidate<'a> {
 struct Precedence {
     path: PathQuality,
     /// A draining node still forwards traffic, so it comes before a broken one.
-    is_broken: bool,
+    prospect: Prospect,
     defers: bool,
     /// Without preemption, the current owner comes first. Fallbacks may be on different segments and not hear each
     /// other, so their addresses never stay.
@@ -142,7 +142,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
                 is_fallback,
                 endpoints: if self.is_local { self.endpoints(node.name) } else { EndpointState::Steady },
             },
-            is_broken: node.reports_fault(),
+            prospect: node.prospect(self.holding),
             defers: node.defers(self.holding.address),
             is_current_owner: Reverse(!is_fallback && self.current_owner == Some(node.name)),
             bid: Reverse(Bid::new(weight, ticket, self.ticket)),
@@ -180,7 +180,8 @@ impl<'a, 'c> Ballot<'a, 'c> {
     fn why_behind(&self, own: Precedence, best: Precedence) -> Withheld {
         match self.cluster.view.own_fault {
             _ if own.path.is_api_server_failing => Withheld::ApiServerNotReady,
-            _ if own.path != best.path || (own.is_broken, own.defers) == (best.is_broken, best.defers) => {
+            _ if best.prospect == Prospect::OnlyPath => Withheld::NotOwner,
+            _ if own.path != best.path || (own.prospect, own.defers) == (best.prospect, best.defers) => {
                 Withheld::NotOwner
             }
             Some(fault) => fault.reason(),

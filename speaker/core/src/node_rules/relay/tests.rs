@@ -179,7 +179,7 @@ fn nodes_that_are_dead_or_do_not_forward_are_skipped() {
     let mut world = World::new(5).with_bgp();
     assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), (vec![3, 4, 5, 1, 2], false));
     world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
-    Arc::make_mut(&mut world.view.taken_out).insert(name(5));
+    Arc::make_mut(&mut world.view.taken_out).insert(name(5), OwnPods::Failing);
     assert_eq!(world.observe().path(2, 64), (vec![4, 1, 2], false));
 }
 

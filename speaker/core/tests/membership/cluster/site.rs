@@ -150,6 +150,7 @@ fn record(node: usize) -> MemberRecord {
         kube_proxy: KubeProxy::Healthy,
         reaches_api_server: true,
         api_server_not_ready: false,
+        own_pods: None,
         configuration: 1,
         election_rule: ELECTION_RULE,
         port_macs: [].into(),

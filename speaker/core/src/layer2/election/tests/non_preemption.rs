@@ -30,3 +30,25 @@ fn an_address_on_no_segment_of_the_cluster_does_not_stay() {
         assert_eq!(facts.decision_for(away, "a").owner, elected);
     }
 }
+
+#[test]
+fn address_leaves_a_taken_out_node_only_for_one_through_which_it_works() {
+    use TrafficPolicy::{Cluster, Local};
+    use resolved::OwnPods::{Answering, Failing, Unknown};
+    for (own_pods, policy, pods, before, after) in [
+        (Answering, Cluster, &["b"][..], "b", "b"),
+        (Answering, Cluster, &["b"], "a", "b"),
+        (Answering, Cluster, &["a", "b"], "b", "a"),
+        (Answering, Local, &["a", "b"], "b", "b"),
+        (Unknown, Cluster, &["b"], "b", "b"),
+        (Unknown, Cluster, &["b"], "a", "a"),
+        (Unknown, Local, &["a", "b"], "b", "a"),
+        (Failing, Cluster, &["b"], "b", "a"),
+    ] {
+        let mut facts = Facts::new(&["a", "b"]);
+        facts.services = vec![service("web/shop", &[ADDRESS], policy, pods)];
+        facts.answering.insert(ip(ADDRESS), before.into());
+        (facts.record("b").kube_proxy, facts.record("b").own_pods) = (KubeProxy::Unhealthy, Some(own_pods));
+        assert_eq!(facts.owner().as_deref(), Some(after), "{own_pods:?} {policy:?} {pods:?} {before}");
+    }
+}

@@ -51,6 +51,7 @@ fn any_record() -> impl Strategy<Value = Record> {
                 kube_proxy: facts.2,
                 reaches_api_server: facts.1[1],
                 api_server_not_ready: facts.3 % 2 == 1,
+                own_pods: OWN_PODS_VALUES.get(facts.3 as usize % 4).copied(),
                 configuration: facts.3,
                 election_rule: facts.4,
                 port_macs: (0..revision.3.0 % 4).map(|port| Mac([2, 0, 0, 0, 1, port])).collect(),
