@@ -185,6 +185,11 @@ reasons! {
     LeftoverEntries = "LeftoverEntries", Warning,
         "a second field manager keeps entries in the stack that its manifest no longer has",
         "delete the entries with `kubectl edit`, or add them to the manifest";
+
+    // A protection does not fit the node's service proxy.
+    PodsNotAvoided = "PodsNotAvoided", Info,
+        "no node rule avoids the pods of a failed node, so they get connections until they are marked as not ready",
+        "marking needs three nodes and a working control plane; the rule needs kube-proxy in nftables or iptables mode";
 }
 
 impl AnnouncementReason {

@@ -5,6 +5,7 @@
 
 mod address_list;
 pub mod announcement;
+pub mod avoidance;
 pub mod bfd_profile;
 pub mod bgp_advertisement;
 pub mod bgp_peer;

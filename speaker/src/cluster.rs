@@ -34,8 +34,15 @@ pub(crate) fn start(
     let (publisher, snapshots) = tokio::sync::watch::channel(None);
     let (directory, node) = (args.state_dir.clone(), args.node());
     let restore = Box::new(move || cache::read(&directory, &node, SystemTime::now()));
-    let source =
-        watch::Source { client, node: args.node(), namespace: args.namespace.clone(), restore, metrics, ready };
+    let source = watch::Source {
+        client,
+        node: args.node(),
+        namespace: args.namespace.clone(),
+        stores_pods: args.node_rules,
+        restore,
+        metrics,
+        ready,
+    };
     tasks.spawn(watch::run(source, publisher, for_writer));
     tasks.spawn(cache::run(args.state_dir.clone(), args.node(), snapshots.clone()));
     (snapshots, own)

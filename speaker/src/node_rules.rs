@@ -17,8 +17,10 @@ use speaker_core::bgp::Family;
 use speaker_core::incremental::Memo;
 use speaker_core::layer2::election::{Announcements, elect};
 use speaker_core::membership::member_table::before_joining;
+use speaker_core::node_rules::avoidance::{Avoidance, Obstacle};
 use speaker_core::node_rules::relay::{Lists, Relay};
 use speaker_core::node_rules::{self as policy, Input, NodeRules, Rules, Table, UnusedGateway};
+use speaker_core::nodes::failures::FailedNodes;
 use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{self, JoinSet};
@@ -31,13 +33,14 @@ use crate::cluster::observe;
 use crate::cluster::snapshot::{Snapshot, Snapshots};
 use crate::handover::{self, shutdown::Ending};
 use crate::host::alarm::now;
-use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium};
+use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium, has_ipvs};
 use crate::layer2::announcer::{Pass, Passes};
 
 mod batch;
 mod conntrack;
 mod drain;
 mod expressions;
+mod failed_nodes;
 mod netlink;
 mod owned_table;
 
@@ -64,8 +67,11 @@ const TABLES: [(TableFamily, Needs); 4] = [
 type Needs = (&'static str, &'static str, &'static str);
 
 /// The reasons that [`Warnings`] can have.
-pub(crate) const WARNINGS: [AnnouncementReason; 2] =
-    [AnnouncementReason::NodeRulesNotApplied, AnnouncementReason::AsymmetricReturnPath];
+pub(crate) const WARNINGS: [AnnouncementReason; 3] = [
+    AnnouncementReason::NodeRulesNotApplied,
+    AnnouncementReason::AsymmetricReturnPath,
+    AnnouncementReason::PodsNotAvoided,
+];
 
 /// The latest warnings; `None` before the first decision.
 pub(crate) type Warnings = watch::Receiver<Option<Vec<Warning>>>;
@@ -116,7 +122,8 @@ pub(crate) fn start(
         _ = may_announce.send(());
         let offering = handover::relay::offer(task.lists.subscribe());
         let counting = drain::count(task.inputs.clone(), task.lists.subscribe(), counts);
-        tokio::join!(task.run(), offering, counting);
+        let finding = failed_nodes::find(task.inputs.passes.clone(), task.failed.clone());
+        tokio::join!(finding, task.run(), offering, counting);
     });
     outputs
 }
@@ -137,6 +144,8 @@ struct Task {
     lists: watch::Sender<Lists>,
     relay: Relay,
     rules: NodeRules,
+    failed: watch::Sender<FailedNodes>,
+    avoidance: Avoidance,
     return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,
     /// Why the last attempt failed.
     failures: Vec<Warning>,
@@ -146,8 +155,23 @@ struct Task {
 
 impl Task {
     fn new(node: NodeName, inputs: Inputs, ready: Part) -> Self {
-        let (host_address, tables, lists, relay, rules, return_paths, failures, warnings) = Default::default();
-        Self { node, host_address, inputs, tables, lists, relay, rules, return_paths, failures, warnings, ready }
+        let (host_address, tables, lists, relay, rules, failed, avoidance, return_paths, failures, warnings) =
+            Default::default();
+        Self {
+            node,
+            host_address,
+            inputs,
+            tables,
+            lists,
+            relay,
+            rules,
+            failed,
+            avoidance,
+            return_paths,
+            failures,
+            warnings,
+            ready,
+        }
     }
 
     /// In a rollout, the previous speaker's rules stay until this one is ready, so only its lists are needed.
@@ -167,13 +191,16 @@ impl Task {
     }
 
     async fn run(mut self) {
+        let mut failed = self.failed.subscribe();
         loop {
             let started = Instant::now();
             let evaluated = self.evaluate();
             let pause = THROTTLE.after(started.elapsed());
-            let expiry = evaluated.as_ref().and_then(|_| self.lists.borrow().poll_timeout());
+            let timeouts = [self.lists.borrow().poll_timeout(), self.avoidance.poll_timeout()];
+            let expiry = evaluated.as_ref().and_then(|_| timeouts.into_iter().flatten().min());
             if let Some((tables, mut warnings)) = evaluated {
                 self.apply(tables).await;
+                self.delete_stale_flows();
                 warnings.extend_from_slice(&self.failures);
                 let warnings = Some(warnings);
                 if *self.warnings.borrow() != warnings {
@@ -181,11 +208,15 @@ impl Task {
                 }
                 self.ready.set();
             }
-            time::sleep(pause).await;
+            // Clients wait for the rules that avoid a failed node.
+            if time::timeout(pause, failed.changed()).await.is_ok() {
+                continue;
+            }
             // Every change of the cluster, the links or the API server leads to a new pass.
             tokio::select! {
                 // The announcer ends before the process does, and returning would drop the tables that must linger.
                 changed = self.inputs.passes.changed() => if changed.is_err() { std::future::pending().await },
+                Ok(()) = failed.changed() => {}
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
                 () = sleep_until(self.failures.first().map(|_| Instant::now() + RETRY)) => {}
                 () = sleep_until(expiry.map(Instant::from_std)) => {}
@@ -210,21 +241,47 @@ impl Task {
         tables
     }
 
-    /// The rules and the warnings about return paths; `None` before the first decision with a configuration.
+    /// The rules and the warnings about their limits; `None` before the first decision with a configuration.
     fn evaluate(&mut self) -> Option<([Table; 4], Vec<Warning>)> {
         let report = self.inputs.reports.borrow_and_update().clone().unwrap_or_default();
         let pass = self.inputs.passes.borrow_and_update().clone().filter(|it| it.snapshot.configuration.is_some())?;
         let Pass { snapshot, view, announcements: layer2, .. } = &*pass;
         let links = real_links(&pass.links);
-        let (rules, [ip, ip6]) = if self.tables.is_some() {
+        let (mut rules, [ip, ip6]) = if self.tables.is_some() {
             let (host_address, api_server) = (self.host_address, self.inputs.api_server.borrow().for_rules());
             let input = Input { view, layer2, bgp: &report.addresses, links: &links, host_address, api_server };
             (self.rules.rules(&input), self.relay(snapshot, view, layer2, &pass.links))
         } else {
             Default::default()
         };
-        let warnings = self.return_paths.get((layer2.clone(), links, rules.clone()), return_path_warnings);
+        let mut warnings = self.return_paths.get((layer2.clone(), links, rules.clone()), return_path_warnings);
+        warnings.extend(self.avoid_pods(&pass, &mut rules.inet));
         Some(([rules.inet, rules.netdev, ip, ip6], warnings))
+    }
+
+    /// Adds the rules that avoid the pods of failed nodes, or returns why this node has none.
+    fn avoid_pods(&mut self, Pass { view, links, .. }: &Pass, table: &mut Table) -> Option<Warning> {
+        let is_wanted = self.tables.is_some() && view.configuration.settings.fast_failover.pods;
+        let obstacle = Obstacle::of(view, is_bypassed(links), has_ipvs(links)).filter(|_| is_wanted);
+        if is_wanted && obstacle.is_none() {
+            self.avoidance.handle_view(view, &self.failed.borrow(), now());
+            self.avoidance.append_to(table);
+        } else {
+            self.avoidance = Avoidance::default();
+        }
+        let message = format!("no node rule avoids the pods of a failed node, because {}", obstacle?);
+        Some(Warning::new(AnnouncementReason::PodsNotAvoided, message))
+    }
+
+    fn delete_stale_flows(&mut self) {
+        let stale = self.avoidance.take_stale_flows();
+        if !stale.is_empty() {
+            task::spawn_blocking(move || {
+                conntrack::delete(&stale).inspect_err(|error| {
+                    tracing::warn!(%error, "cannot delete the flows to avoided pods; load the module nf_conntrack_netlink");
+                })
+            });
+        }
     }
 
     /// Writes on a blocking thread: the kernel makes a batch wait for other writers, such as kube-proxy, and the other

@@ -113,6 +113,7 @@ pub(crate) fn service(name: &str, address: &str) -> Service {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,
     }

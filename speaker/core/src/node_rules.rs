@@ -7,6 +7,7 @@
 //! | `api_server` | prerouting, output | Redirects the API server's address to this node's server. |
 //! | `return_path` | egress | Sends replies to the gateway that an advertisement names. |
 //! | [`relay`] | prerouting | Passes the segments of open connections to the node that had them before a move. |
+//! | [`avoidance`] | prerouting | Keeps new connections away from the pods of a failed node. |
 //!
 //! Every node has the rules of every address, whichever node announces it, so a failover waits for no rule.
 
@@ -22,6 +23,7 @@ use crate::layer2::election::{AddressDecision, Announcements};
 use crate::view::{Interface, InterfaceName, Pool, View};
 
 mod api_server;
+pub mod avoidance;
 pub mod relay;
 mod return_path;
 mod table;

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 mod availability;
+mod backends;
 mod endpoints;
 mod few;
 mod interface_filter;
@@ -22,6 +23,7 @@ mod speakers;
 
 pub(crate) use availability::HoldDownScope;
 pub use availability::{Availability, Return};
+pub use backends::{Backends, PodSlice, PortName};
 pub use endpoints::{EndpointConditions, Endpoints};
 pub use few::Few;
 pub use interface_filter::{InterfaceFilter, InterfacePatternError};
@@ -203,6 +205,8 @@ pub struct Service {
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.
     pub probing: Probing,
+    /// Its ports and pods. A `Local` or exempt Service has none, and only a speaker with node rules stores pods.
+    pub backends: Backends,
 }
 
 impl Service {

@@ -20,7 +20,8 @@ use pauses::Throttle;
 use serde::{Deserialize, Serialize};
 use speaker_core::view::Established;
 use speaker_core::view::{
-    EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, Services, TrafficPolicy,
+    Backends, EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, Services,
+    TrafficPolicy,
 };
 use tokio::sync::watch;
 use tokio::task;
@@ -401,6 +402,8 @@ fn restored_service(saved: SavedService) -> Service {
         health_check_port: None,
         // Without the API server, no result could be reported.
         probing: Probing::default(),
+        // Saved pods may have ended, and a rule would then be worse than kube-proxy's own.
+        backends: Backends::default(),
     }
 }
 

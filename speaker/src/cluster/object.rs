@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crds::avoidance::TOPOLOGY_ANNOTATIONS;
 use crds::names::annotation;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -13,10 +14,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-
-/// The annotations that turn on topology-aware routing, which predates `spec.trafficDistribution`.
-pub(crate) const TOPOLOGY_ANNOTATIONS: [&str; 2] =
-    ["service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints"];
 
 #[derive(Debug, Clone, Deserialize, Resource)]
 #[resource(inherit = Service)]
@@ -93,6 +90,14 @@ pub(crate) struct SliceObject {
     // `null` in slices of Services without endpoints.
     #[serde(default, deserialize_with = "or_empty")]
     pub(crate) endpoints: Option<Vec<Endpoint>>,
+    #[serde(default, deserialize_with = "or_empty")]
+    pub(crate) ports: Vec<SlicePort>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct SlicePort {
+    pub(crate) name: Option<String>,
+    pub(crate) port: Option<u16>,
 }
 
 /// An EndpointSlice of the speakers' headless Service.
@@ -105,7 +110,7 @@ pub(crate) struct SpeakerPods {
     pub(crate) endpoints: Vec<Endpoint>,
 }
 
-/// One endpoint. Only the addresses of speaker pods are used.
+/// One endpoint. As in kube-proxy, only its first address counts.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Endpoint {
@@ -243,8 +248,13 @@ impl<'de> Visitor<'de> for KnownAnnotations {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         while let Some(key) = map.next_key::<String>()? {
-            if [annotation::ALWAYS_ANNOUNCE, annotation::KEEP_CONNECTIONS, annotation::REACHABILITY_PROBES]
-                .contains(&key.as_str())
+            if [
+                annotation::ALWAYS_ANNOUNCE,
+                annotation::FAST_FAILOVER,
+                annotation::KEEP_CONNECTIONS,
+                annotation::REACHABILITY_PROBES,
+            ]
+            .contains(&key.as_str())
                 || TOPOLOGY_ANNOTATIONS.contains(&key.as_str())
                 || annotation::METALLB_ALLOCATED.contains(&key.as_str())
             {

@@ -19,7 +19,7 @@ mod record;
 pub(crate) use configuration::configuration;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
-    ServiceFacts, established, has_other_responder, network_grace, node, ready_on, service, slice, speaker,
+    ServiceFacts, established, has_other_responder, network_grace, node, pods, ready_on, service, slice, speaker,
     speaker_endpoints,
 };
 pub(crate) use record::{interface, own_record, record};

@@ -57,6 +57,8 @@ pub(crate) struct Source {
     pub(crate) node: NodeName,
     /// The namespace of the configuration, the speakers and their Service.
     pub(crate) namespace: String,
+    /// Whether to store the addresses of all ready pods, which only node rules need.
+    pub(crate) stores_pods: bool,
     pub(crate) restore: Restore,
     pub(crate) metrics: WatchMetrics,
     /// Shows the lists that the first snapshot waits for. The announcer sets it.
@@ -72,7 +74,7 @@ pub(crate) async fn run(
     snapshots: Publisher,
     for_writer: watch::Sender<Option<Arc<PublishedSpeaker>>>,
 ) {
-    let Source { client, node, namespace, restore, metrics, ready } = source;
+    let Source { client, node, namespace, stores_pods, restore, metrics, ready } = source;
     let mut restore = Some(restore);
     let named = |name: &str| config().fields(&format!("metadata.name={name}"));
     // A headless Service is never a load balancer. The speakers' own is one of them, and has a watch of its own.
@@ -87,7 +89,7 @@ pub(crate) async fn run(
     let mut configurations: Events<ConfigMapObject> =
         events(Api::namespaced(client.clone(), &namespace), named(object::CONFIGURATION));
     let mut intake = Intake { cluster: Cluster::new(node), metrics, publish_at: None, trim_at: None };
-    intake.cluster.for_writer = for_writer;
+    (intake.cluster.for_writer, intake.cluster.stores_pods) = (for_writer, stores_pods);
     let restore_timer = time::sleep(RESTORE_AFTER);
     tokio::pin!(restore_timer);
     loop {

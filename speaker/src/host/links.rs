@@ -381,6 +381,11 @@ pub(crate) fn has_calico_ebpf(links: &Links) -> bool {
     links.iter().any(|link| link.name == "bpfin.cali")
 }
 
+/// Whether kube-proxy runs in IPVS mode on the host with these interfaces.
+pub(crate) fn has_ipvs(links: &Links) -> bool {
+    links.iter().any(|link| link.name == "kube-ipvs0")
+}
+
 /// Whether Cilium runs on the host with these interfaces.
 pub(crate) fn has_cilium(links: &Links) -> bool {
     links.iter().any(|link| link.name == "cilium_host")

@@ -182,7 +182,7 @@ impl<'a> Batch<'a> {
             Chain::BeforeRouting => Some(("filter", NF_INET_PRE_ROUTING, AFTER_DNAT)),
             Chain::Forward => Some(("filter", NF_INET_FORWARD, AFTER_PROXY_FILTER)),
             Chain::Egress(..) => Some(("filter", NF_NETDEV_EGRESS, 0)),
-            Chain::Refuse | Chain::Relay => None,
+            Chain::Refuse | Chain::Relay | Chain::Pods(..) => None,
         };
         self.add(NEWCHAIN, |message| {
             message.text(NFTA_CHAIN_NAME, &chain.to_string());

@@ -1,16 +1,21 @@
-//! Reads the kernel's table of connections. The constants have their names from `linux/netfilter/nfnetlink_conntrack.h`.
+//! Reads and deletes entries of the kernel's table of connections. The constants have their names from
+//! `linux/netfilter/nfnetlink_conntrack.h`.
 
 use std::io::{self, Read};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use rtnetlink::packet_core::{
     NLA_HEADER_SIZE, NLMSG_DONE, NLMSG_ERROR, NetlinkBuffer, NlasIterator, parse_i32, parse_ip,
 };
+use speaker_core::node_rules::avoidance::StaleFlows;
+use speaker_core::view::Port;
 
-use super::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer, open};
+use super::expressions::{SCTP, TCP, UDP};
+use super::netlink::{NLA_F_NESTED, NLM_F_DUMP, NLM_F_REQUEST, Writer, open};
 
-/// `IPCTNL_MSG_CT_GET` of `NFNL_SUBSYS_CTNETLINK`.
+/// `IPCTNL_MSG_CT_GET` and `_DELETE` of `NFNL_SUBSYS_CTNETLINK`.
 const GET: u16 = 1 << 8 | 1;
+const DELETE: u16 = 1 << 8 | 2;
 /// The length of `struct nfgenmsg`, which precedes the attributes.
 const HEADER: usize = 4;
 /// `CTA_PROTOINFO`, `CTA_PROTOINFO_TCP`, `CTA_PROTOINFO_TCP_STATE`.
@@ -19,39 +24,95 @@ const TCP_CONNTRACK_ESTABLISHED: u8 = 3;
 /// `CTA_STATUS`, and its bit for a completed handshake. A stray segment also makes an entry that is established.
 const STATUS: [u16; 1] = [3];
 const IPS_ASSURED: u8 = 1 << 2;
-/// `CTA_TUPLE_ORIG`, `CTA_TUPLE_IP`.
-const ADDRESSES: [u16; 2] = [1, 1];
-/// `CTA_IP_V4_SRC` and `CTA_IP_V6_SRC`, and the same for the destination.
-const SOURCE: [u16; 2] = [1, 3];
-const DESTINATION: [u16; 2] = [2, 4];
+const IPS_SEEN_REPLY: u8 = 1 << 1;
+const CTA_TUPLE_ORIG: u16 = 1;
+const CTA_TUPLE_REPLY: u16 = 2;
+const CTA_ID: u16 = 12;
+const CTA_ZONE: u16 = 18;
+const CTA_TUPLE_IP: u16 = 1;
+const CTA_TUPLE_PROTO: u16 = 2;
+const CTA_PROTO_NUM: u16 = 1;
+/// `CTA_IP_V4_SRC`, `CTA_IP_V6_SRC` and `CTA_PROTO_SRC_PORT`, and the same for the destination.
+const SOURCE: [u16; 3] = [1, 3, 2];
+const DESTINATION: [u16; 3] = [2, 4, 3];
 
 /// Counts the established TCP connections for whose source and original destination `counts` holds. This call blocks.
 pub(super) fn count(counts: impl Fn(IpAddr, IpAddr) -> bool) -> io::Result<u32> {
+    let mut total = 0;
+    for_each(|_, entry| {
+        total += u32::from(established(entry).is_some_and(|(from, to)| counts(from.ip(), to.ip())));
+        Ok(())
+    })?;
+    Ok(total)
+}
+
+/// Deletes the entries of these flows. This call blocks.
+pub(super) fn delete(stale: &StaleFlows) -> io::Result<()> {
+    // The replies stay unread. The kernel refuses a request only if its entry has ended meanwhile.
+    let socket = open()?;
+    for_each(|family, entry| {
+        // A request without a tuple would delete all entries.
+        let Some(tuple) = find(entry, &[CTA_TUPLE_ORIG]).filter(|_| is_stale(entry, stale) == Some(true)) else {
+            return Ok(());
+        };
+        let mut request = Writer::default();
+        request.message((DELETE, NLM_F_REQUEST), (family, 0), |message| {
+            message.bytes(CTA_TUPLE_ORIG | NLA_F_NESTED, tuple);
+            for kind in [CTA_ID, CTA_ZONE] {
+                find(entry, &[kind]).inspect(|value| _ = message.bytes(kind, value));
+            }
+        });
+        socket.send(&request.into_bytes()).map(drop)
+    })
+}
+
+/// Visits each entry with its family and its attributes.
+fn for_each(mut visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
     let (mut socket, mut request) = (open()?, Writer::default());
     request.message((GET, NLM_F_REQUEST | NLM_F_DUMP), (0, 0), |_| {});
     socket.send(&request.into_bytes())?;
-    let (mut datagram, mut total) = (vec![0; 32 * 1_024], 0);
+    let mut datagram = vec![0; 32 * 1_024];
     loop {
         let length = socket.read(&mut datagram)?;
         let mut rest = &datagram[..length];
         while let Ok(message) = NetlinkBuffer::new_checked(rest) {
             if matches!(message.message_type(), NLMSG_DONE | NLMSG_ERROR) {
                 let code = parse_i32(message.payload().get(..4).unwrap_or_default()).map_err(io::Error::other)?;
-                return if code < 0 { Err(io::Error::from_raw_os_error(code.saturating_neg())) } else { Ok(total) };
+                return if code < 0 { Err(io::Error::from_raw_os_error(code.saturating_neg())) } else { Ok(()) };
             }
-            total += u32::from(established(message.payload()).is_some_and(|(from, to)| counts(from, to)));
+            if let Some(([family, ..], entry)) = message.payload().split_first_chunk::<HEADER>() {
+                visit(*family, entry)?;
+            }
             rest = rest.get((message.length() as usize).next_multiple_of(4)..).unwrap_or_default();
         }
     }
 }
 
-fn established(payload: &[u8]) -> Option<(IpAddr, IpAddr)> {
-    let entry = payload.get(HEADER..)?;
-    let is_open =
-        find(entry, &TCP_STATE)? == [TCP_CONNTRACK_ESTABLISHED] && find(entry, &STATUS)?.last()? & IPS_ASSURED != 0;
-    let addresses = find(entry, &ADDRESSES).filter(|_| is_open)?;
-    let address = |kinds: [u16; 2]| parse_ip(kinds.into_iter().find_map(|kind| find(addresses, &[kind]))?).ok();
-    address(SOURCE).zip(address(DESTINATION))
+fn established(entry: &[u8]) -> Option<(SocketAddr, SocketAddr)> {
+    let is_open = find(entry, &TCP_STATE)? == [TCP_CONNTRACK_ESTABLISHED] && has_status(entry, IPS_ASSURED)?;
+    end(entry, CTA_TUPLE_ORIG, SOURCE).zip(end(entry, CTA_TUPLE_ORIG, DESTINATION)).filter(|_| is_open)
+}
+
+fn is_stale(entry: &[u8], stale: &StaleFlows) -> Option<bool> {
+    let (service, pod) = (end(entry, CTA_TUPLE_ORIG, DESTINATION)?, end(entry, CTA_TUPLE_REPLY, SOURCE)?);
+    let port = match find(entry, &[CTA_TUPLE_ORIG, CTA_TUPLE_PROTO, CTA_PROTO_NUM])? {
+        [TCP] => Port::Tcp(service.port()),
+        [UDP] => Port::Udp(service.port()),
+        [SCTP] => Port::Sctp(service.port()),
+        _ => return None,
+    };
+    Some(stale.contains(service.ip(), port, pod, has_status(entry, IPS_SEEN_REPLY)?))
+}
+
+fn has_status(entry: &[u8], bit: u8) -> Option<bool> {
+    Some(find(entry, &STATUS)?.last()? & bit != 0)
+}
+
+/// The source or the destination of a tuple.
+fn end(entry: &[u8], tuple: u16, [ipv4, ipv6, port]: [u16; 3]) -> Option<SocketAddr> {
+    let address = [ipv4, ipv6].into_iter().find_map(|kind| find(entry, &[tuple, CTA_TUPLE_IP, kind]))?;
+    let port = u16::from_be_bytes(*find(entry, &[tuple, CTA_TUPLE_PROTO, port])?.first_chunk()?);
+    Some(SocketAddr::new(parse_ip(address).ok()?, port))
 }
 
 /// The value at a path of nested attributes.

@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 
 use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Action, Chain, Content, Match, Rule, Set};
+use speaker_core::view::Port;
 
 use super::netlink::Writer;
 
@@ -22,10 +23,12 @@ const NFT_REG_1: u32 = 1;
 const NFT_REG_2: u32 = 2;
 
 const NFT_META_PROTOCOL: u32 = 1;
+const NFT_META_MARK: u32 = 3;
 const NFT_META_IIF: u32 = 4;
 const NFT_META_IIFNAME: u32 = 6;
 const NFT_META_NFPROTO: u32 = 15;
 const NFT_META_L4PROTO: u32 = 16;
+const NFT_META_PRANDOM: u32 = 24;
 const NFT_CT_STATE: u32 = 0;
 const CT_STATE_INVALID: u32 = 1;
 const CT_STATE_NEW: u32 = 8;
@@ -45,8 +48,13 @@ const NFT_REJECT_ICMPX_UNREACH: u32 = 2;
 const NFT_REJECT_ICMPX_PORT_UNREACH: u8 = 1;
 const NFT_REJECT_ICMPX_HOST_UNREACH: u8 = 2;
 
-const TCP: u8 = 6;
-const UDP: u8 = 17;
+/// kube-proxy masquerades the packets with this mark, and lets them pass the forward hook. It is the default of its
+/// setting `masqueradeBit`.
+const MASQUERADE_MARK: u32 = 0x4000;
+
+pub(super) const TCP: u8 = 6;
+pub(super) const UDP: u8 = 17;
+pub(super) const SCTP: u8 = 132;
 const TCP_SYN: u8 = 0x02;
 const TCP_OPTION_MSS: u8 = 2;
 
@@ -57,7 +65,7 @@ const ETHERNET_SOURCE: Field = (0, 6, 6);
 /// The kernel shows a VLAN tag here even if the driver is to insert it later.
 const ETHERTYPE: Field = (0, 12, 2);
 const ICMP_TYPE: Field = (2, 0, 1);
-const TCP_DESTINATION: Field = (2, 2, 2);
+const DESTINATION_PORT: Field = (2, 2, 2);
 const TCP_FLAGS: Field = (2, 13, 1);
 
 /// The numbers in which IPv4 and IPv6 differ.
@@ -146,7 +154,16 @@ impl Program<'_> {
             }
             Match::Udp => self.transport(UDP),
             Match::Tcp => self.transport(TCP),
-            Match::TcpPort(port) => self.transport(TCP).payload(TCP_DESTINATION).equals(&port.to_be_bytes()),
+            Match::Port(Port::Tcp(number)) => self.port(TCP, number),
+            Match::Port(Port::Udp(number)) => self.port(UDP, number),
+            Match::Port(Port::Sctp(number)) => self.port(SCTP, number),
+            Match::Source(range) => {
+                self.payload(protocol(Family::of(range.addr())).source);
+                self.mask(&address_bytes(range.netmask())).equals(&address_bytes(range.network()))
+            }
+            Match::OneIn(count) => {
+                self.meta(NFT_META_PRANDOM).is_below(u32::MAX / count.try_into().unwrap_or(u32::MAX))
+            }
             Match::TcpSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[TCP_SYN]),
             Match::TcpWithoutSyn => self.transport(TCP).payload(TCP_FLAGS).mask(&[TCP_SYN]).equals(&[0]),
             Match::TooBig(family) => {
@@ -175,7 +192,9 @@ impl Program<'_> {
             Action::Reset => self.reject(NFT_REJECT_TCP_RST, 0),
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
             Action::HostUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_HOST_UNREACH),
-            Action::Translate(address) => self.constant(NFT_REG_1, &address_bytes(address)).dnat(Family::of(address)),
+            Action::Translate(address) => self.dnat(address, None),
+            Action::PickPod(address, port) => self.verdict(NFT_GOTO, Some(&Chain::Pods(address, port))),
+            Action::TranslateToPod(pod) => self.add_mark(MASQUERADE_MARK).dnat(pod.ip(), Some(pod.port())),
             Action::LimitSegmentSize(size) => self.constant(NFT_REG_1, &size.to_be_bytes()).lower_mss(),
             Action::SendTo(neighbor, index) => {
                 self.number(index).constant(NFT_REG_2, &address_bytes(neighbor));
@@ -194,6 +213,22 @@ impl Program<'_> {
 
     fn transport(&mut self, protocol: u8) -> &mut Self {
         self.meta(NFT_META_L4PROTO).equals(&[protocol])
+    }
+
+    fn port(&mut self, protocol: u8, number: u16) -> &mut Self {
+        self.transport(protocol).payload(DESTINATION_PORT).equals(&number.to_be_bytes())
+    }
+
+    /// `NFTA_META_`: `KEY` (2), `SREG`.
+    fn add_mark(&mut self, mark: u32) -> &mut Self {
+        self.meta(NFT_META_MARK).bitwise(&(!mark).to_ne_bytes(), &mark.to_ne_bytes());
+        self.add("meta", |it| it.number(2, NFT_META_MARK).number(3, NFT_REG_1))
+    }
+
+    /// `NFTA_BYTEORDER_`: `SREG`, `DREG`, `OP` (1 is "to network order"), `LEN`, `SIZE`. `NFTA_CMP_OP` 2 is "less".
+    fn is_below(&mut self, limit: u32) -> &mut Self {
+        self.add("byteorder", |it| it.number(1, NFT_REG_1).number(2, NFT_REG_1).number(3, 1).number(4, 4).number(5, 4));
+        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 2), 3, &limit.to_be_bytes()))
     }
 
     /// `NFTA_META_`: `DREG`, `KEY`.
@@ -232,12 +267,16 @@ impl Program<'_> {
         self.add("numgen", |it| it.number(1, NFT_REG_1).number(2, 1).number(3, 0).number(4, value))
     }
 
-    /// `NFTA_BITWISE_`: `SREG`, `DREG`, `LEN`, `MASK`, `XOR`.
     fn mask(&mut self, mask: &[u8]) -> &mut Self {
+        self.bitwise(mask, &vec![0; mask.len()])
+    }
+
+    /// `NFTA_BITWISE_`: `SREG`, `DREG`, `LEN`, `MASK`, `XOR`.
+    fn bitwise(&mut self, mask: &[u8], xor: &[u8]) -> &mut Self {
         let length = u32::try_from(mask.len()).expect("a register holds 16 bytes");
         self.add("bitwise", |it| {
             value(it.number(1, NFT_REG_1).number(2, NFT_REG_1).number(3, length), 4, mask);
-            value(it, 5, &vec![0; mask.len()])
+            value(it, 5, xor)
         })
     }
 
@@ -280,9 +319,16 @@ impl Program<'_> {
         self.add("reject", |it| it.number(1, kind).bytes(2, &[code]))
     }
 
-    /// `NFTA_NAT_`: `TYPE`, `FAMILY`, `REG_ADDR_MIN`.
-    fn dnat(&mut self, family: Family) -> &mut Self {
-        self.add("nat", |it| it.number(1, NFT_NAT_DNAT).number(2, protocol(family).nfproto.into()).number(3, NFT_REG_1))
+    /// `NFTA_NAT_`: `TYPE`, `FAMILY`, `REG_ADDR_MIN`, `REG_PROTO_MIN` (5).
+    fn dnat(&mut self, address: IpAddr, port: Option<u16>) -> &mut Self {
+        self.constant(NFT_REG_1, &address_bytes(address));
+        if let Some(port) = port {
+            self.constant(NFT_REG_2, &port.to_be_bytes());
+        }
+        self.add("nat", |it| {
+            it.number(1, NFT_NAT_DNAT).number(2, protocol(Family::of(address)).nfproto.into()).number(3, NFT_REG_1);
+            if port.is_some() { it.number(5, NFT_REG_2) } else { it }
+        })
     }
 
     /// `NFTA_EXTHDR_`: `TYPE` (2), `OFFSET`, `LEN`, `OP` (6), `SREG`. The kernel never raises this option.

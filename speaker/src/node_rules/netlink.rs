@@ -8,7 +8,7 @@ use socket2::{Domain, Socket, Type};
 pub(super) const NLM_F_REQUEST: u16 = 0x1;
 pub(super) const NLM_F_DUMP: u16 = 0x300;
 /// Marks an attribute that holds attributes.
-const NLA_F_NESTED: u16 = 1 << 15;
+pub(super) const NLA_F_NESTED: u16 = 1 << 15;
 const ALIGNMENT: usize = 4;
 
 /// A socket for netfilter. The kernel replies within `send` and `recv`, so no call needs to wait.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crds::avoidance::Exemption;
 use crds::names::annotation::REACHABILITY_PROBES;
 use crds::reachability::ReachableReason;
 use operator_core::address::input::view::ServiceView;
@@ -32,8 +33,20 @@ pub(super) fn links(cluster: &dyn Source, facts: &Facts<'_>, service: &ServiceVi
     if !selector.is_empty() {
         links.push(read("Pods", ("v1", "pods"), &selector, &|found| pods(service, &selector, found, &facts.dead)));
     }
+    if facts.content.node_rules && facts.content.fast_failover.pods && !service.is_local() {
+        let all = cluster.select("v1", "services", key.namespace(), "").unwrap_or_default();
+        links.extend(all.iter().find(|it| name(it) == key.name()).and_then(exemption));
+    }
     links.extend(probe(service).into_iter().chain(unknown_ports(service)));
     links
+}
+
+/// Takes the whole Service, because the allocator's view of it lacks these fields.
+fn exemption(service: &Value) -> Option<Link> {
+    let (metadata, spec) = (serde_json::from_value(service["metadata"].clone()).ok()?, &service["spec"]);
+    let why = Exemption::of(&metadata, spec["sessionAffinity"].as_str(), spec["trafficDistribution"].as_str())?;
+    let message = format!("no node rule avoids the pods of Service {} on a failed node, because {why}", name(service));
+    Some(Link::new("Note", State::Info, message))
 }
 
 /// The node that an endpoint or a pod's spec names, if it is dead.

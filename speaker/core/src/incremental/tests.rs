@@ -62,6 +62,7 @@ fn service(name: &ServiceName, allocation: u32, dice: &mut Dice) -> Service {
         always_announce: false,
         has_source_ranges: dice.rarely(),
         skips_relay: dice.rarely(),
+        backends: Default::default(),
         health_check_port: None,
         probing: Probing { ports: [Port::Tcp(dice.pick(&[80, 443]))].into(), ..Probing::default() },
     }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use super::{Action, Chain, Input, Match, Rule, Table};
 use crate::bgp::Family;
 use crate::eligibility::Pools;
-use crate::view::NodeRole;
+use crate::view::{NodeRole, Port};
 
 /// The API server on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ fn to_own_server(table: &mut Table, input: &Input<'_>, address: IpAddr, server: 
         for chain in [Chain::PreroutingNat, Chain::OutputNat] {
             table.append(
                 chain,
-                Rule::new([Match::Destination(address), Match::TcpPort(port)], Action::Translate(target)),
+                Rule::new([Match::Destination(address), Match::Port(Port::Tcp(port))], Action::Translate(target)),
             );
         }
     }

@@ -1,14 +1,17 @@
-//! An nftables table as plain data. Addresses are elements of sets, so the rules do not change when a Service does.
+//! An nftables table as plain data. Addresses are elements of sets, so in a healthy cluster the rules do not change
+//! when a Service does.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
+
+use ipnet::IpNet;
 
 use crate::bgp::Family;
 use crate::incremental::Groups;
 use crate::mac::Mac;
-use crate::view::InterfaceName;
+use crate::view::{InterfaceName, Port};
 
 /// The content of a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,7 +35,8 @@ impl Table {
     }
 }
 
-/// A chain. All but the last two are attached to a hook.
+/// A chain. All but the last three are attached to a hook. Those come last, because a batch must delete a rule before the
+/// chain that it leads to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Chain {
     /// Filters arriving packets before DNAT.
@@ -55,6 +59,8 @@ pub enum Chain {
     Refuse,
     /// The target of [`Action::Relay`].
     Relay,
+    /// The target of [`Action::PickPod`].
+    Pods(IpAddr, Port),
 }
 
 impl fmt::Display for Chain {
@@ -70,6 +76,7 @@ impl fmt::Display for Chain {
             Self::Egress(_, index) => write!(f, "egress_{index}"),
             Self::Refuse => f.write_str("refuse"),
             Self::Relay => f.write_str("relay"),
+            Self::Pods(address, port) => f.write_str(&format!("pods_{address}_{port}").replace(['.', ':', '/'], "_")),
         }
     }
 }
@@ -157,8 +164,12 @@ pub enum Match {
     Udp,
     /// The packet is a TCP segment.
     Tcp,
-    /// The packet is a TCP segment for this port.
-    TcpPort(u16),
+    /// The packet goes to this port.
+    Port(Port),
+    /// The packet comes from this range. An earlier condition must have checked its family.
+    Source(IpNet),
+    /// A random one of this many packets.
+    OneIn(usize),
     /// The packet is a TCP segment with the flag SYN.
     TcpSyn,
     /// The packet is a TCP segment without the flag SYN.
@@ -190,6 +201,10 @@ pub enum Action {
     Refuse,
     /// Changes the connection's destination address. Later NAT rules, such as the service proxy's, no longer apply.
     Translate(IpAddr),
+    /// Continues in [`Chain::Pods`].
+    PickPod(IpAddr, Port),
+    /// Changes the connection's destination address and port, and asks kube-proxy to masquerade it.
+    TranslateToPod(SocketAddr),
     /// Lowers the TCP option MSS to this value.
     LimitSegmentSize(u16),
     /// Sends the packet to this neighbor on the interface with this index.

@@ -30,9 +30,9 @@ fn link(name: &str, index: u8, subnet: &str, default_route: bool) -> Link {
 }
 
 /// A node with the default route on `eth0`, and one Service whose address node `b` announces.
-struct World {
+pub(super) struct World {
     configuration: Configuration,
-    service: Service,
+    pub(super) service: Service,
     node_addresses: NodeAddresses,
     layer2: Announcements,
     bgp: routes::Decisions,
@@ -41,7 +41,7 @@ struct World {
 }
 
 impl World {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let ranges = vec!["198.51.100.0/24".parse::<IpNet>().unwrap().into()];
         let pools = vec![Pool { name: "dmz".into(), ranges, advertise: true, node_ranges: Vec::new() }];
         let advertisement = L2Advertisement { name: "dmz".into(), pools: vec!["dmz".into()], ..Default::default() };
@@ -59,6 +59,7 @@ impl World {
                 always_announce: false,
                 has_source_ranges: false,
                 skips_relay: false,
+                backends: Default::default(),
                 probing: Default::default(),
                 health_check_port: None,
             },

@@ -20,11 +20,9 @@ use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Prospect};
 use crate::incremental::{SharedMap, Tracker};
 use crate::layer2::election::{AddressDecision, Announcements};
-use crate::nodes::{Deferral, NodeState, Rank};
+use crate::nodes::{Deferral, KUBELET_PORT, NodeState, Rank};
 use crate::view::{Endpoints, Interface, KubeProxy, NodeName, Port, Probing, Service, SpeakerEndpoint, View};
 use crate::{Mac, hash};
-
-const KUBELET: Port = Port::Tcp(10_250);
 
 /// Everything that the targets depend on.
 #[derive(Debug, Clone, Copy)]
@@ -257,7 +255,7 @@ impl<'a> Pass<'a> {
             tenant: 0,
             is_service_failing: false,
         };
-        self.targets.push((Key { address, port: KUBELET, node: pod.node.clone() }, target));
+        self.targets.push((Key { address, port: Port::Tcp(KUBELET_PORT), node: pod.node.clone() }, target));
         Some(())
     }
 

@@ -60,6 +60,7 @@ fn service(number: u8) -> Arc<Service> {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         health_check_port: None,
         probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
     })

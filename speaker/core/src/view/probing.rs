@@ -1,4 +1,4 @@
-//! The facts about a Service that only reachability probes need.
+//! The facts about a Service that reachability probes need.
 
 use std::fmt;
 use std::net::IpAddr;

@@ -154,6 +154,7 @@ fn full() -> Snapshot {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,
         ..service("y", "192.0.2.101")

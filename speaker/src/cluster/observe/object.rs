@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crds::announcement::AnnouncementReason;
+use crds::avoidance::Exemption;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use crds::reachability::ReachableReason;
@@ -13,11 +14,13 @@ use crds::stack::DrainOn;
 use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
 use speaker_core::view::Established;
-use speaker_core::view::{EndpointConditions, Endpoints, Few, Labels, Node, NodeName, Port, Probing, TrafficPolicy};
+use speaker_core::view::{
+    EndpointConditions, Endpoints, Few, Labels, Node, NodeName, PodSlice, Port, PortName, Probing, TrafficPolicy,
+};
 
 use super::record;
 use crate::cluster::object::{
-    Endpoint, NodeCondition, NodeObject, ServiceObject, SliceObject, SpeakerObject, TOPOLOGY_ANNOTATIONS,
+    Endpoint, NodeCondition, NodeObject, ServiceObject, ServicePort, SliceObject, SpeakerObject,
 };
 use crate::cluster::snapshot::{
     DrainSignals, Identity, NodeFacts, PublishedSpeaker, SpeakerEndpoint, WITHOUT_PASSWORD,
@@ -46,6 +49,8 @@ pub(crate) struct ServiceFacts {
     pub(crate) skips_relay: bool,
     pub(crate) health_check_port: Option<u16>,
     pub(crate) probing: Probing,
+    /// The ports for which a node rule may pick the pods.
+    pub(crate) ports: Few<(Port, PortName)>,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
     pub(crate) in_service: bool,
 }
@@ -64,49 +69,50 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     let annotated = |key: &str| object.metadata.annotations.as_ref().and_then(|annotations| annotations.get(key));
     let is_ciliums = labels.clone().any(|(key, _)| key == label::CILIUM_GATEWAY || key == label::CILIUM_INGRESS);
     let asked_for = labels.filter(|(key, _)| label_keys.binary_search(key).is_ok());
+    let ServiceObject { metadata, spec, .. } = object;
+    let exemption = Exemption::of(metadata, spec.session_affinity.as_deref(), spec.traffic_distribution.as_deref());
+    let is_local = spec.external_traffic_policy.as_deref() == Some("Local");
+    let ports = spec.ports.iter().flatten().filter(|_| !is_local && exemption.is_none());
     (!addresses.is_empty()).then(|| ServiceFacts {
         labels: asked_for.map(|(key, value)| (key.as_str(), value.as_str())).collect(),
         addresses,
-        traffic_policy: match object.spec.external_traffic_policy.as_deref() {
-            Some("Local") => TrafficPolicy::Local,
-            Some(_) | None => TrafficPolicy::Cluster,
-        },
+        traffic_policy: if is_local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
         class: object.spec.load_balancer_class.clone(),
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
         skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| !it.trim().eq_ignore_ascii_case("true")),
         health_check_port: object.spec.health_check_node_port,
-        probing: probing(object),
+        probing: probing(object, exemption.is_some_and(Exemption::pins_clients)),
+        ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),
     })
 }
 
-fn probing(ServiceObject { metadata, spec, status }: &ServiceObject) -> Probing {
+fn port(ServicePort { port, protocol, .. }: &ServicePort) -> Port {
+    match protocol.as_str() {
+        "UDP" => Port::Udp(*port),
+        "SCTP" => Port::Sctp(*port),
+        _ => Port::Tcp(*port),
+    }
+}
+
+fn probing(ServiceObject { metadata, spec, status }: &ServiceObject, is_pinned: bool) -> Probing {
     let (annotations, ports) = (metadata.annotations.as_ref(), spec.ports.iter().flatten());
     let probed = ports.filter(|it| crds::reachability::is_port_probed(annotations, it.port, &it.name));
-    let ports = probed.map(|it| match it.protocol.as_str() {
-        "UDP" => Port::Udp(it.port),
-        "SCTP" => Port::Sctp(it.port),
-        _ => Port::Tcp(it.port),
-    });
     let ranges = spec.load_balancer_source_ranges.iter().flatten().filter_map(|range| range.trim().parse().ok());
     let reachable = status.conditions.iter().find(|it| it.type_ == ConditionType::ServiceReachable.as_str());
-    let mut modes = TOPOLOGY_ANNOTATIONS.iter().filter_map(|key| metadata.annotations.as_ref()?.get(*key));
-    let is_routed_by_topology = modes.any(|mode| mode.eq_ignore_ascii_case("auto"));
     let announced = status.conditions.iter().filter(|it| it.type_ == ConditionType::ServiceAnnounced.as_str());
     let owners = announced.flat_map(|it| crds::announcement::layer2_owners(&it.message));
     Probing {
         owners: owners.map(|(address, node)| Probing::ticket(address, node)).collect(),
-        ports: Probing::select(ports),
+        ports: Probing::select(probed.map(port)),
         source_ranges: ranges.collect(),
         is_failing: reachable
             .filter(|it| it.reason != ReachableReason::Intermittent.as_str())
             .is_some_and(|it| it.status == "False" || it.reason == ReachableReason::NeverAnswered.as_str()),
-        is_pinned: spec.session_affinity.as_deref() == Some("ClientIP")
-            || spec.traffic_distribution.is_some()
-            || is_routed_by_topology,
+        is_pinned,
     }
 }
 
@@ -117,6 +123,14 @@ pub(crate) fn slice(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeNa
     let endpoints = Endpoints::new(endpoints.map(|it| (it.node_name.as_deref().map(&mut intern), conditions(it))));
     let endpoints = if is_placeholder { endpoints.into_placeholder() } else { endpoints };
     if object.address_type == "IPv6" { endpoints.for_ipv6() } else { endpoints }
+}
+
+/// The ready pods of a slice, and their ports.
+pub(crate) fn pods(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeName) -> PodSlice {
+    let ready = object.endpoints.iter().flatten().filter(|it| conditions(it).is_ready());
+    let pod = |it: &Endpoint| Some((it.addresses.first()?.parse().ok()?, it.node_name.as_deref().map(&mut intern)));
+    let ports = object.ports.iter().filter_map(|it| Some((it.name.as_deref().unwrap_or_default().into(), it.port?)));
+    PodSlice { ports: ports.collect(), pods: ready.filter_map(pod).collect() }
 }
 
 /// How many ready endpoints of a slice are on a node.

@@ -9,7 +9,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use speaker_core::view::{self, Endpoints, NodeName, Service, ServiceName};
+use speaker_core::view::{self, Backends, Endpoints, Few, NodeName, PodSlice, Port, PortName, Service, ServiceName};
 
 use super::interned::Interned;
 use super::listed::Listed;
@@ -18,11 +18,14 @@ use crate::cluster::observe::{ServiceFacts, is_ours};
 /// The Service and a hash of the slice's namespace and name. The slices of one Service are thus adjacent.
 type SliceKey = (ServiceName, u64);
 
+/// The summary of a slice, and its pods if they are stored.
+type Slice = (Endpoints, Option<Arc<PodSlice>>);
+
 /// The join of Services and EndpointSlices.
 #[derive(Debug, Default)]
 pub(super) struct Services {
     held: Listed<ServiceName, HeldService>,
-    slices: Listed<SliceKey, Endpoints>,
+    slices: Listed<SliceKey, Slice>,
     /// Randomly keyed, so that nobody can choose two slice names that collide.
     slice_names: RandomState,
     /// The hashes in `slices`. They show without a scan that a slice is new, and has not moved from another Service.
@@ -78,6 +81,7 @@ impl Services {
             skips_relay,
             health_check_port,
             probing,
+            ports,
             in_service,
         }) = facts
         else {
@@ -101,6 +105,7 @@ impl Services {
             skips_relay,
             health_check_port,
             probing,
+            backends: self.backends_of(&name, ports),
         };
         self.held.put(name.clone(), HeldService { service: Arc::new(service), class }) && self.publish(&name)
     }
@@ -122,7 +127,13 @@ impl Services {
     }
 
     /// Stores a slice of this Service.
-    pub(super) fn put_slice(&mut self, service: &ServiceName, slice: &str, endpoints: Endpoints) -> bool {
+    pub(super) fn put_slice(
+        &mut self,
+        service: &ServiceName,
+        slice: &str,
+        endpoints: Endpoints,
+        pods: Option<PodSlice>,
+    ) -> bool {
         let service = self.shared(service);
         let endpoints = self.endpoints.share(endpoints);
         let key = (service.clone(), self.slice_names.hash_one((service.namespace(), slice)));
@@ -130,7 +141,7 @@ impl Services {
         // A list contains each slice once, and stale entries are removed when it completes.
         let may_have_moved = !is_new && !self.slices.is_listing() && self.slices.get(&key).is_none();
         let moved = may_have_moved && self.forget_slice_elsewhere(key.1);
-        let changed = self.slices.put(key, endpoints);
+        let changed = self.slices.put(key, (endpoints, pods.map(Arc::new)));
         (changed && self.rejoin(&service)) || moved
     }
 
@@ -166,32 +177,38 @@ impl Services {
 
     /// Recomputes a Service's endpoints from its slices.
     fn rejoin(&mut self, name: &ServiceName) -> bool {
+        let Some(HeldService { service, .. }) = self.held.get(name) else { return false };
         let (endpoints, endpoints_v6) = self.endpoints_of(name);
-        let Some(entry) = self.held.get_mut(name) else { return false };
-        if (&entry.service.endpoints, &entry.service.endpoints_v6) == (&endpoints, &endpoints_v6) {
-            return false;
-        }
-        entry.service = Arc::new(Service { endpoints, endpoints_v6, ..(*entry.service).clone() });
+        let backends = self.backends_of(name, service.backends.ports.clone());
+        let joined = Service { endpoints, endpoints_v6, backends, ..Service::clone(service) };
+        let Some(entry) = self.held.get_mut(name).filter(|entry| *entry.service != joined) else { return false };
+        entry.service = Arc::new(joined);
         self.publish(name)
+    }
+
+    fn backends_of(&self, name: &ServiceName, ports: Few<(Port, PortName)>) -> Backends {
+        let slices = self.slices_of(name).filter_map(|(_, (_, pods))| pods.clone());
+        Backends { slices: slices.filter(|_| !ports.is_empty()).collect(), ports }
     }
 
     /// The endpoints of a Service, and its IPv6 endpoints if they differ.
     fn endpoints_of(&self, name: &ServiceName) -> (Endpoints, Option<Endpoints>) {
-        let mut slices = self.slices_of(name).map(|(_, endpoints)| endpoints);
+        let all = || self.slices_of(name).map(|(_, (endpoints, _))| endpoints);
+        let mut slices = all();
         let (Some(first), second) = (slices.next(), slices.next()) else { return (Endpoints::default(), None) };
         if second.is_none() {
             return (first.clone(), None);
         }
-        let of = |ipv6| self.slices_of(name).map(|(_, slice)| slice).filter(move |slice| slice.are_for_ipv6() == ipv6);
+        let of = |ipv6| all().filter(move |slice| slice.are_for_ipv6() == ipv6);
         if of(false).next().is_none() || of(true).next().is_none() {
-            return (self.slices_of(name).map(|(_, endpoints)| endpoints).collect(), None);
+            return (all().collect(), None);
         }
         let (four, six): (Endpoints, Endpoints) = (of(false).collect(), of(true).collect());
         let six = (six != four).then_some(six);
         (four, six)
     }
 
-    fn slices_of(&self, name: &ServiceName) -> impl Iterator<Item = (&SliceKey, &Endpoints)> {
+    fn slices_of(&self, name: &ServiceName) -> impl Iterator<Item = (&SliceKey, &Slice)> {
         let first = (name.clone(), 0);
         self.slices.from(&first).take_while(move |((service, _), _)| *service == first.0)
     }

@@ -166,6 +166,7 @@ async fn cached_snapshot_is_used_when_the_api_server_stays_unreachable() {
     config.connect_timeout = Some(Duration::from_millis(10));
     let (readiness, [ready]) = runtime::health::Readiness::of(["watches"]);
     let source = Source {
+        stores_pods: false,
         ready,
         client: Client::try_from(config).unwrap(),
         node: "a".into(),

@@ -64,7 +64,8 @@ impl Watched for SliceObject {
         let Some(service) = service_of(&self) else { return };
         let endpoints = observe::slice(&self, |node| cluster.services.intern(node));
         let endpoints = endpoints.with_ready_here(observe::ready_on(&self, &cluster.node));
-        let changed = cluster.services.put_slice(&service, &self.name_any(), endpoints);
+        let pods = cluster.stores_pods.then(|| observe::pods(&self, |node| cluster.services.intern(node)));
+        let changed = cluster.services.put_slice(&service, &self.name_any(), endpoints, pods);
         cluster.services_changed(changed, now);
     }
 

@@ -155,6 +155,7 @@ fn service(name: &str, address: &str, traffic_policy: TrafficPolicy, nodes: &[&s
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,
     }

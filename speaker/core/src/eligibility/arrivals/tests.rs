@@ -15,6 +15,7 @@ fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> Services {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: Some(30_000),
     }])

@@ -80,6 +80,7 @@ impl World {
             traffic_policy: TrafficPolicy::Local,
             endpoints: nodes.iter().copied().map(name).collect(),
             skips_relay: false,
+            backends: Default::default(),
             labels: Default::default(),
             probing: Default::default(),
             endpoints_v6: None,

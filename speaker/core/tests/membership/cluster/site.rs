@@ -67,6 +67,7 @@ impl Site {
             always_announce: false,
             has_source_ranges: false,
             skips_relay: false,
+            backends: Default::default(),
             probing: Default::default(),
             health_check_port: None,
         };

@@ -248,3 +248,24 @@ fn network_unavailable_is_ignored_for_a_minute_except_on_a_new_node() {
         assert_eq!(network_grace(&node, now), seconds.map(Duration::from_secs), "{reason} since {since}");
     }
 }
+
+#[test]
+fn service_whose_meaning_no_rule_can_keep_has_no_ports_to_translate() {
+    let ports = |metadata: serde_json::Value, mut spec: serde_json::Value| {
+        (spec["type"], spec["ports"]) = (json!("LoadBalancer"), json!([{"port": 53, "protocol": "UDP"}]));
+        let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
+        let object = serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap();
+        super::service(&object, &[]).unwrap().ports.len()
+    };
+    let annotated = |value| ports(json!({"annotations": {"lbstack.dev/fast-failover": value}}), json!({}));
+    assert_eq!([" True", "false", "off"].map(annotated), [1, 0, 0]);
+    assert_eq!(ports(json!({"labels": {"service.kubernetes.io/service-proxy-name": "other"}}), json!({})), 0);
+    for (field, value, count) in [
+        ("sessionAffinity", "None", 1),
+        ("sessionAffinity", "ClientIP", 0),
+        ("trafficDistribution", "PreferClose", 0),
+        ("externalTrafficPolicy", "Local", 0),
+    ] {
+        assert_eq!(ports(json!({}), json!({field: value})), count, "{field}: {value}");
+    }
+}

@@ -37,6 +37,7 @@ struct Speaker {
 impl Speaker {
     async fn start(services: u32) -> Self {
         let (mut watches, announcer) = (World::new(), Announcer::start());
+        watches.intake.cluster.stores_pods = true;
         let numbers = || 0..services;
         watches.list::<ServiceObject>(&Vec::from_iter(numbers().map(numbered)));
         watches.list::<SliceObject>(&Vec::from_iter(numbers().map(|it| slice("default", &format!("s{it}"), &NODES))));

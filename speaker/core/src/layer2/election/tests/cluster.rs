@@ -166,6 +166,7 @@ pub(super) fn service(name: &str, addresses: &[&str], traffic_policy: TrafficPol
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,
     }

@@ -257,6 +257,7 @@ impl World {
             always_announce: false,
             has_source_ranges: false,
             skips_relay: false,
+            backends: Default::default(),
             probing: Default::default(),
             health_check_port: None,
         }));

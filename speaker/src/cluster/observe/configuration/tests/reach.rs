@@ -198,6 +198,7 @@ fn service((name, tier, address): (&str, &str, &str)) -> Arc<view::Service> {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,
     })

@@ -1,0 +1,169 @@
+//! Sends the new connections of a `Cluster` Service to its other pods, while a ready one is on a failed node.
+//!
+//! kube-proxy uses such a pod until its EndpointSlice changes, and that needs a working control plane. These rules
+//! translate a connection just as kube-proxy would, and leave the masquerading to it, so network policies see the same
+//! packets. They never refuse anything: a client outside `loadBalancerSourceRanges` goes on to kube-proxy's rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use ipnet::IpNet;
+
+use super::{Action, Chain, Match, Rule, Table};
+use crate::incremental::Tracker;
+use crate::nodes::failures::FailedNodes;
+use crate::view::{KubeProxy, Port, PortName, Service, View};
+
+/// How long kube-proxy may use a pod that has left its EndpointSlice. If its API server has died too, it gives up that
+/// connection after 45 s, and then lists again.
+const PROXY_LAG: Duration = Duration::from_secs(60);
+
+/// Why a node leaves all Services to its service proxy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Obstacle {
+    /// The rules rely on kube-proxy's masquerading, and an eBPF proxy acts before them.
+    #[error("the node has an eBPF data path, or no kube-proxy answers on its health port")]
+    OtherProxy,
+    /// IPVS takes connections at the input hook, so the rules would bypass a host firewall that filters them there.
+    #[error("kube-proxy runs in IPVS mode")]
+    Ipvs,
+}
+
+impl Obstacle {
+    /// The obstacle on this node, whose interfaces show eBPF and IPVS.
+    #[must_use]
+    pub fn of(view: &View, has_ebpf: bool, has_ipvs: bool) -> Option<Self> {
+        // The record of an unfit node does not show whether it has kube-proxy, but those of the others do.
+        let mut records = view.members.values().filter_map(|member| member.record.as_ref());
+        let has_kube_proxy = !has_ebpf && records.any(|record| record.kube_proxy == KubeProxy::Healthy);
+        if has_kube_proxy { has_ipvs.then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
+    }
+}
+
+/// The pods that have just become avoided, each with the address and port that led to it.
+#[derive(Debug, Default)]
+pub struct StaleFlows(BTreeSet<(IpAddr, Port, SocketAddr)>);
+
+impl StaleFlows {
+    /// Whether no conntrack entry is stale.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether to delete a conntrack entry, so that the client's next packet gets another pod. A TCP connection that has
+    /// had a reply stays, because it still works after a false alarm.
+    #[must_use]
+    pub fn contains(&self, address: IpAddr, port: Port, pod: SocketAddr, has_reply: bool) -> bool {
+        (!has_reply || matches!(port, Port::Udp(_))) && self.0.contains(&(address, port, pod))
+    }
+}
+
+/// The choice of pods for one port of one address.
+#[derive(Debug, Default)]
+struct Choice {
+    /// `None` admits every client.
+    sources: Option<Vec<IpNet>>,
+    used: Vec<SocketAddr>,
+    avoided: BTreeSet<SocketAddr>,
+    /// The avoided pods that are no longer ready, each with the time at which kube-proxy knows that too.
+    removed: BTreeMap<SocketAddr, Instant>,
+}
+
+impl Choice {
+    /// Uses the pods on the best nodes, so the last pod is never avoided. Returns `None` if kube-proxy would do the same.
+    fn next(
+        &self,
+        service: &Service,
+        (address, name): (IpAddr, PortName),
+        failed: &FailedNodes,
+        now: Instant,
+    ) -> Option<Self> {
+        let pods = service.backends.pods(address, name).map(|(pod, node)| (pod, node.and_then(|it| failed.get(it))));
+        let pods = BTreeMap::from_iter(pods);
+        let best = pods.values().min()?;
+        let (used, avoided): (Vec<_>, Vec<_>) = pods.keys().partition(|pod| pods[*pod] == *best);
+        let removed = self.avoided.iter().map(|pod| (*pod, now + PROXY_LAG)).chain(self.removed.clone());
+        let removed = BTreeMap::from_iter(removed.filter(|(pod, until)| now < *until && !pods.contains_key(pod)));
+        let ranges = service.probing.source_ranges.iter().filter(|range| range.addr().is_ipv4() == address.is_ipv4());
+        let sources = service.has_source_ranges.then(|| ranges.map(IpNet::trunc).collect());
+        (!avoided.is_empty() || !removed.is_empty()).then(|| Self {
+            sources,
+            used,
+            avoided: avoided.into_iter().collect(),
+            removed,
+        })
+    }
+
+    fn append_to(&self, table: &mut Table, address: IpAddr, port: Port) {
+        let sources = self.sources.iter().flatten().map(|range| Some(Match::Source(*range)));
+        for source in sources.chain(self.sources.is_none().then_some(None)) {
+            let matches = Vec::from_iter([Match::Destination(address), Match::Port(port)].into_iter().chain(source));
+            table.append(Chain::PreroutingNat, Rule::new(matches, Action::PickPod(address, port)));
+        }
+        // The first of n pods gets one connection in n, the second one in n - 1 of the rest, and so on.
+        for (pod, remaining) in self.used.iter().zip((1..=self.used.len()).rev()) {
+            let share = (remaining > 1).then_some(Match::OneIn(remaining));
+            let matches = Vec::from_iter([Match::Port(port)].into_iter().chain(share));
+            table.append(Chain::Pods(address, port), Rule::new(matches, Action::TranslateToPod(*pod)));
+        }
+    }
+}
+
+/// Keeps the choices up to date. A healthy cluster has none, and costs no work.
+#[derive(Debug, Default)]
+pub struct Avoidance {
+    tracker: Tracker<FailedNodes>,
+    choices: BTreeMap<IpAddr, BTreeMap<Port, Choice>>,
+    stale: StaleFlows,
+}
+
+impl Avoidance {
+    /// Evaluates the addresses that have changed since the last call.
+    pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) {
+        if failed.is_empty() && self.choices.is_empty() {
+            self.tracker = Tracker::default();
+            return;
+        }
+        let expired = Vec::from_iter(self.expiries().filter(|(_, at)| *at <= now).map(|(address, _)| address));
+        for address in self.tracker.changes(view, failed.clone()).and(expired).addresses {
+            let mut earlier = self.choices.remove(&address).unwrap_or_default();
+            for service in view.services.holders(address) {
+                for &(port, name) in &service.backends.ports {
+                    let earlier = earlier.remove(&port).unwrap_or_default();
+                    let Some(choice) = earlier.next(service, (address, name), failed, now) else { continue };
+                    self.stale.0.extend(choice.avoided.difference(&earlier.avoided).map(|pod| (address, port, *pod)));
+                    self.choices.entry(address).or_default().insert(port, choice);
+                }
+            }
+        }
+    }
+
+    /// Adds the rules to the table of the family `inet`.
+    pub fn append_to(&self, table: &mut Table) {
+        for (address, ports) in &self.choices {
+            ports.iter().for_each(|(port, choice)| choice.append_to(table, *address, *port));
+        }
+    }
+
+    /// The flows to delete once the kernel has the rules.
+    pub fn take_stale_flows(&mut self) -> StaleFlows {
+        std::mem::take(&mut self.stale)
+    }
+
+    /// When to call [`Avoidance::handle_view`] again, if nothing changes before.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        self.expiries().map(|(_, at)| at).min()
+    }
+
+    fn expiries(&self) -> impl Iterator<Item = (IpAddr, Instant)> {
+        self.choices
+            .iter()
+            .flat_map(|(address, ports)| ports.values().flat_map(|it| it.removed.values()).map(|at| (*address, *at)))
+    }
+}
+
+#[cfg(test)]
+mod tests;

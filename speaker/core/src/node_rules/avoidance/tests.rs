@@ -1,0 +1,111 @@
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use super::*;
+use crate::nodes::failures::Failure::{self, Dead, Returning, TakenOut};
+use crate::testing::epoch;
+use crate::view::{Backends, PodSlice};
+
+const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 10));
+const PORTS: [(Port, &str); 2] = [(Port::Tcp(80), "http"), (Port::Udp(53), "dns")];
+
+struct World {
+    service: Service,
+    view: View,
+    avoidance: Avoidance,
+    now: Instant,
+}
+
+fn pod(node: u8) -> IpAddr {
+    [10, 0, node, 1].into()
+}
+
+impl World {
+    fn new() -> Self {
+        let service = crate::node_rules::tests::World::new().service;
+        Self { service, view: View::default(), avoidance: Avoidance::default(), now: epoch() }
+    }
+
+    /// Each of the nodes in `ready` has a pod with an address of each family.
+    fn table(&mut self, ready: &[u8], failed: &[(u8, Failure)]) -> Table {
+        let slices = [pod, |node| IpAddr::from([node; 16])].map(|address| {
+            let pods = ready.iter().map(|node| (address(*node), Some(node.to_string().into()))).collect();
+            Arc::new(PodSlice { ports: [("dns".into(), 5353), ("http".into(), 8080)].into(), pods })
+        });
+        self.service.backends =
+            Backends { ports: PORTS.map(|(port, name)| (port, name.into())).into(), slices: slices.into() };
+        self.view.services.set(&self.service.name, Some(Arc::new(self.service.clone())));
+        let failed = failed.iter().map(|(node, failure)| (node.to_string().into(), *failure)).collect();
+        self.avoidance.handle_view(&self.view, &failed, self.now);
+        let mut table = Table::default();
+        self.avoidance.append_to(&mut table);
+        table
+    }
+
+    /// The nodes whose pods get the TCP connections; none without a rule.
+    fn used(&mut self, ready: &[u8], failed: &[(u8, Failure)]) -> Vec<u8> {
+        let rules = self.table(ready, failed).chains.remove(&Chain::Pods(ADDRESS, Port::Tcp(80))).unwrap_or_default();
+        let node = |rule: &Rule| (0..9).find(|node| rule.action == Action::TranslateToPod((pod(*node), 8080).into()));
+        rules.iter().map(|rule| node(rule).unwrap()).collect()
+    }
+}
+
+#[test]
+fn pods_on_the_best_nodes_are_used_and_the_last_ones_are_never_avoided() {
+    for (failed, used) in [
+        (&[][..], &[][..]),
+        (&[(4, Dead)], &[]),
+        (&[(2, Dead)], &[1, 3]),
+        (&[(1, TakenOut), (2, Returning)], &[3]),
+        (&[(1, Dead), (2, Returning), (3, TakenOut)], &[2]),
+        (&[(1, Dead), (2, Dead), (3, Dead)], &[]),
+    ] {
+        assert_eq!(World::new().used(&[1, 2, 3], failed), used, "{failed:?}");
+    }
+}
+
+#[test]
+fn rules_follow_the_pods_until_kube_proxy_has_had_its_time() {
+    let mut world = World::new();
+    world.table(&[1, 2], &[(2, Dead)]);
+    assert_eq!(world.used(&[1], &[(2, Dead)]), [1]);
+    let end = world.now + PROXY_LAG;
+    world.now += PROXY_LAG / 2;
+    assert_eq!((world.used(&[1, 3], &[]), world.avoidance.poll_timeout()), (vec![1, 3], Some(end)));
+    world.now = end;
+    assert_eq!((world.table(&[1, 3], &[]), world.avoidance.poll_timeout()), (Table::default(), None));
+}
+
+#[test]
+fn rules_go_when_the_node_returns_with_its_pod() {
+    let mut world = World::new();
+    world.table(&[1, 2], &[(2, Dead)]);
+    world.table(&[1], &[(2, Dead)]);
+    assert_eq!(world.table(&[1, 2], &[]), Table::default());
+}
+
+#[test]
+fn only_clients_within_the_source_ranges_are_translated() {
+    for (ranges, expected) in [(["192.0.2.7/24", "2001:db8::/32"], Some("192.0.2.0/24")), (["2001:db8::/32"; 2], None)]
+    {
+        let mut world = World::new();
+        world.service.has_source_ranges = true;
+        world.service.probing.source_ranges = ranges.map(|range| range.parse().unwrap()).into();
+        let entries = world.table(&[1, 2], &[(2, Dead)]).chains.remove(&Chain::PreroutingNat).unwrap_or_default();
+        let source = expected.map(|range| Match::Source(range.parse().unwrap()));
+        assert!(entries.iter().all(|rule| rule.matches.last() == source.as_ref()), "{entries:?}");
+        assert_eq!(entries.is_empty(), expected.is_none());
+    }
+}
+
+#[test]
+fn unanswered_and_udp_flows_to_an_avoided_pod_are_deleted_once() {
+    let mut world = World::new();
+    world.table(&[1, 2], &[(2, Dead)]);
+    let stale = world.avoidance.take_stale_flows();
+    let tcp = |node, has_reply| stale.contains(ADDRESS, Port::Tcp(80), (pod(node), 8080).into(), has_reply);
+    assert_eq!([tcp(2, false), tcp(2, true), tcp(1, false)], [true, false, false]);
+    assert!(stale.contains(ADDRESS, Port::Udp(53), (pod(2), 5353).into(), true));
+    world.table(&[1, 2, 3], &[(2, Returning)]);
+    assert!(world.avoidance.take_stale_flows().is_empty());
+}

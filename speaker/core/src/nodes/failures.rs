@@ -1,0 +1,158 @@
+//! Finds the nodes whose pods should get no new connections. A death needs no API server and no majority.
+//!
+//! Membership knows only about speakers. A closed gossip port or a crashed speaker looks like a death, although the pods
+//! work. A node therefore counts as dead only if its kubelet accepts no connection either.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use crate::view::{NodeName, SpeakerEndpoint, View};
+
+/// Clients wait for the first check. A live node's kernel answers within the network's round trip.
+const FIRST_TIMEOUT: Duration = Duration::from_millis(20);
+/// The interval of the checks while a speaker is down, and the timeout of each but the first.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// After a boot, the EndpointSlices can list the node's previous pods until shortly after its speaker is back.
+const RETURN_TIME: Duration = Duration::from_secs(10);
+/// The same from the start of its kubelet, which may first have to start the only API server.
+const BOOT_TIME: Duration = Duration::from_secs(120);
+
+/// Why the pods of a node may not answer, from the least to the most certain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Failure {
+    /// The node was dead a moment ago.
+    Returning,
+    /// `fastFailover.paths` has taken it out.
+    TakenOut,
+    /// Neither its speaker nor its kubelet answers.
+    Dead,
+}
+
+/// The other nodes that have failed.
+pub type FailedNodes = BTreeMap<NodeName, Failure>;
+
+/// A request to connect to a kubelet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KubeletCheck {
+    node: NodeName,
+    /// The node's address.
+    pub address: IpAddr,
+    /// How long to wait for the connection.
+    pub timeout: Duration,
+}
+
+/// A node whose speaker is down.
+#[derive(Debug)]
+struct Suspect {
+    check: KubeletCheck,
+    due: Instant,
+    /// The failed checks in a row. A single one may be a late answer, so only two show that the node was gone.
+    failures: u32,
+}
+
+/// See the crate's documentation for the interface.
+#[derive(Debug, Default)]
+pub struct NodeFailures {
+    suspects: BTreeMap<NodeName, Suspect>,
+    returning_until: BTreeMap<NodeName, Instant>,
+    taken_out: Vec<NodeName>,
+}
+
+impl NodeFailures {
+    /// Takes the latest view. The speakers' `pods` have their nodes' addresses.
+    pub fn handle_view(&mut self, view: &View, pods: &[SpeakerEndpoint], now: Instant) {
+        let down = pods.iter().filter(|pod| pod.node != view.node && view.node_state(&pod.node).is_down());
+        let down = BTreeMap::from_iter(down.filter_map(|pod| Some((&pod.node, pod.address?))));
+        for (node, suspect) in self.suspects.extract_if(.., |node, _| !down.contains_key(node)) {
+            if suspect.failures > 1 || self.returning_until.contains_key(&node) {
+                self.returning_until.insert(node, now + RETURN_TIME);
+            }
+        }
+        for (node, address) in down {
+            let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
+            self.suspects.entry(node.clone()).or_insert(Suspect { check, due: now, failures: 0 });
+        }
+        self.returning_until.retain(|_, until| now < *until);
+        self.taken_out = view.taken_out.keys().filter(|node| **node != view.node).cloned().collect();
+    }
+
+    /// Takes the result of a check.
+    pub fn handle_check(&mut self, check: &KubeletCheck, is_connected: bool, now: Instant) {
+        let Some(suspect) = self.suspects.get_mut(&check.node) else { return };
+        if is_connected && suspect.failures > 1 {
+            self.returning_until.insert(check.node.clone(), now + BOOT_TIME);
+        }
+        suspect.failures = if is_connected { 0 } else { suspect.failures.saturating_add(1) };
+    }
+
+    /// The next check that is due.
+    pub fn poll_check(&mut self, now: Instant) -> Option<KubeletCheck> {
+        let suspect = self.suspects.values_mut().find(|it| it.due <= now)?;
+        let check = suspect.check.clone();
+        (suspect.due, suspect.check.timeout) = (now + check.timeout, INTERVAL);
+        Some(check)
+    }
+
+    /// When to call [`NodeFailures::handle_view`] and [`NodeFailures::poll_check`] again.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        self.suspects.values().map(|it| it.due).chain(self.returning_until.values().copied()).min()
+    }
+
+    /// The result. Each node has its most certain failure.
+    #[must_use]
+    pub fn nodes(&self) -> FailedNodes {
+        let returning = self.returning_until.keys().map(|node| (node.clone(), Failure::Returning));
+        let taken_out = self.taken_out.iter().map(|node| (node.clone(), Failure::TakenOut));
+        let dead =
+            self.suspects.iter().filter(|(_, it)| it.failures > 0).map(|(node, _)| (node.clone(), Failure::Dead));
+        returning.chain(taken_out).chain(dead).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::epoch;
+    use crate::view::{Availability, Liveness, Member, MemberRecord};
+
+    /// The failure of the drained node `b` after each step: its liveness, whether its kubelet answers, and milliseconds.
+    fn run<const N: usize>(steps: [(Liveness, bool, u64); N]) -> [Option<Failure>; N] {
+        let (mut failures, mut now) = (NodeFailures::default(), epoch());
+        let address = Some([192, 0, 2, 2].into());
+        let pods = [SpeakerEndpoint { node: "b".into(), address, pod: None, ready: true, leaving: false }];
+        steps.map(|(liveness, answers, milliseconds)| {
+            let member =
+                Member { liveness, availability: Availability::Draining, ..Member::alive(MemberRecord::default()) };
+            let view = View { node: "a".into(), members: [("b".into(), member)].into(), ..View::default() };
+            let end = now + Duration::from_millis(milliseconds);
+            while now < end {
+                failures.handle_view(&view, &pods, now);
+                failures.poll_check(now).inspect(|check| failures.handle_check(check, answers, now));
+                now = failures.poll_timeout().map_or(end, |due| due.min(end));
+            }
+            failures.nodes().get("b").copied()
+        })
+    }
+
+    #[test]
+    fn node_has_failed_only_if_both_its_speaker_and_its_kubelet_are_silent() {
+        assert_eq!(run([(Liveness::ALIVE, false, 5_000), (Liveness::Unreachable, false, 5_000)]), [None; 2]);
+        for down in [Liveness::Dead, Liveness::Lost] {
+            assert_eq!(run([(down.clone(), true, 5_000), (down, false, 1_000)]), [None, Some(Failure::Dead)]);
+        }
+    }
+
+    #[test]
+    fn late_answer_ends_a_false_alarm_at_once() {
+        assert_eq!(run([(Liveness::Dead, false, 1), (Liveness::Dead, true, 30)]), [Some(Failure::Dead), None]);
+    }
+
+    #[test]
+    fn booting_node_returns_ten_seconds_after_its_speaker() {
+        let (dead, alive) = (|answers| (Liveness::Dead, answers, 60_000), |time| (Liveness::ALIVE, true, time));
+        let expected = [Some(Failure::Dead), Some(Failure::Returning), Some(Failure::Returning), None];
+        assert_eq!(run([dead(false), dead(true), alive(9_000), alive(2_000)]), expected);
+    }
+}

@@ -1,0 +1,51 @@
+//! The ports and ready pods of a Service, which a node needs only to [avoid](crate::node_rules::avoidance) some of them.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use super::{Few, NodeName, Port};
+use crate::hash;
+
+/// Where the connections of a Service go. The default leaves the Service to the service proxy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Backends {
+    /// The Service's ports.
+    pub ports: Few<(Port, PortName)>,
+    /// Its EndpointSlices.
+    pub slices: Few<Arc<PodSlice>>,
+}
+
+/// The ready endpoints of one EndpointSlice.
+#[derive(Debug, PartialEq, Eq)]
+pub struct PodSlice {
+    /// The number that each of the Service's ports has in these pods.
+    pub ports: Few<(PortName, u16)>,
+    /// Each pod's address and node. An endpoint outside the cluster has no node.
+    pub pods: Box<[(IpAddr, Option<NodeName>)]>,
+}
+
+/// The name that links a Service's port with a slice's, as a hash to save memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PortName(u64);
+
+impl From<&str> for PortName {
+    fn from(name: &str) -> Self {
+        Self(hash::fnv1a(name.as_bytes()))
+    }
+}
+
+impl Backends {
+    /// The pods behind one port of an address, each with its node.
+    pub(crate) fn pods(
+        &self,
+        address: IpAddr,
+        name: PortName,
+    ) -> impl Iterator<Item = (SocketAddr, Option<&NodeName>)> {
+        let slices =
+            self.slices.iter().filter_map(move |it| Some((it, it.ports.iter().find(|port| port.0 == name)?.1)));
+        let all = slices.flat_map(|(slice, port)| {
+            slice.pods.iter().map(move |(pod, node)| (SocketAddr::new(*pod, port), node.as_ref()))
+        });
+        all.filter(move |(pod, _)| pod.is_ipv4() == address.is_ipv4())
+    }
+}
