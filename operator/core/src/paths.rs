@@ -85,11 +85,14 @@ impl Paths {
         });
         let serving =
             Vec::from_iter(live.iter().filter(|(node, it)| it.is_fit && !self.0.get(*node).is_some_and(Entry::is_out)));
-        let has_substitute = serving.iter().any(|(_, it)| !it.is_silent);
+        // Of two nodes, the working one is accused too if a Service has its only pod on the other.
+        let serves_own_pods = |it: &Forwarding| it.own_pods == Some(OwnPods::Answering);
+        let has_substitute =
+            |blamed| serving.iter().any(|(_, it)| !it.is_silent || (serves_own_pods(it) && !serves_own_pods(blamed)));
         let mut events = Vec::new();
-        for (node, forwarding) in serving {
+        for &(node, forwarding) in &serving {
             if let Some(blame) = &forwarding.blame
-                && has_substitute
+                && has_substitute(forwarding)
                 && self.find_place(live, now)
             {
                 let pause = self.0.get(node).map_or(PAUSE.first, |it| PAUSE.after(it.pause));

@@ -116,3 +116,14 @@ fn extent_of_a_fault_outlasts_its_blame_and_the_leader() {
     leader.after(1, ".B");
     assert_eq!(leader.paths.taken_out().own_pods["b"], OwnPods::Failing, "a speaker of 0.6.0 reports no extent");
 }
+
+#[test]
+fn accused_node_that_serves_its_own_pods_replaces_only_one_that_does_not() {
+    for (own_pods, is_taken_out) in [(OwnPods::Failing, true), (OwnPods::Answering, false)] {
+        let accused =
+            Forwarding { is_fit: true, is_silent: true, own_pods: Some(OwnPods::Answering), ..Forwarding::default() };
+        let blamed = Forwarding { blame: Some(String::new()), own_pods: Some(own_pods), ..accused };
+        let live = [("a".into(), accused), ("b".into(), blamed)].into();
+        assert_eq!(Paths::default().handle_nodes(&live, crate::testing::epoch()).len(), usize::from(is_taken_out));
+    }
+}

@@ -8,6 +8,7 @@
 //!    it. It stays blamed until it is cleared.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use resolved::OwnPods;
@@ -27,6 +28,8 @@ const MAX_PROBES: u32 = 600;
 const PAUSE: Duration = Duration::from_secs(15);
 /// For how long an answer counts while the node is blamed.
 const ANSWER_LIFETIME: Duration = Duration::from_secs(40);
+/// A repaired node is cleared within this time. Its first answers must not change which addresses it keeps.
+const CLEARING_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(super) enum Blame {
@@ -48,10 +51,10 @@ pub(super) struct Case {
     /// The number of probes in step 2, and the time of the latest probe.
     sent: u32,
     sent_at: Instant,
-    /// The latest answers through the node and through the control.
-    answered_at: Option<Instant>,
-    control_answered_at: Option<Instant>,
-    /// Whether a Service is probed that needs only the node's own pods.
+    /// The time in which the node's own pods count as answering.
+    own_pods_answer: Range<Instant>,
+    control_answers_until: Option<Instant>,
+    /// Whether the node's own pods would have answered a probe by now, if they could.
     tests_own_pods: bool,
 }
 
@@ -104,8 +107,8 @@ impl Blame {
             since: now,
             sent: 0,
             sent_at: now,
-            answered_at: None,
-            control_answered_at: None,
+            own_pods_answer: now..now,
+            control_answers_until: None,
         })
     }
 
@@ -125,23 +128,28 @@ impl Blame {
         }
         case.tests_own_pods |= evidence.tests_own_pods() && evidence.is_failing();
         if has_arrived {
-            // The first answers after a repair must not change which addresses the node keeps.
-            if is_comparing || is_recent(case.answered_at, now) {
-                case.answered_at = Some(now);
-            }
             let forwards = evidence.target.pods == Pods::Elsewhere || case.witnesses.iter().any(Witness::clears_node);
             // A witness that fails through the control too must not keep a repaired node out.
-            let is_stale = case.control_answered_at.is_some() && !is_recent(case.control_answered_at, now);
+            let is_stale = case.control_answers_until.is_some_and(|until| until <= now);
             case.witnesses.iter_mut().for_each(Witness::handle_answer_through_node);
             self.retain(|_| !forwards && !is_stale, now);
         } else if result == Outcome::Answered {
-            case.control_answered_at = Some(now);
+            case.control_answers_until = Some(now + ANSWER_LIFETIME);
         } else if is_comparing
             && now >= case.since + MIN_DURATION
             && let Some(suspect) = case.suspect().filter(|it| it.proves_fault()).cloned()
         {
+            case.tests_own_pods |= suspect.shows_total_failure();
             *self = Self::Blamed(Case { witnesses: vec![suspect], ..case.clone() });
         }
+    }
+
+    /// Takes an answer that the node has forwarded from a pod. Unless it clears the node, that pod is one of its own.
+    pub(super) fn handle_pods_answer(&mut self, now: Instant) {
+        let delay = if matches!(self, Self::Blamed(_)) { CLEARING_TIME } else { Duration::ZERO };
+        let (Self::Comparing(case) | Self::Blamed(case)) = self else { return };
+        let start = if now < case.own_pods_answer.end { case.own_pods_answer.start } else { now + delay };
+        case.own_pods_answer = start..now + ANSWER_LIFETIME;
     }
 
     /// Drops witnesses. The case ends with the last one that can accuse the node.
@@ -187,8 +195,8 @@ impl Blame {
         Some(Example {
             key: &witness.key,
             failure: witness.failure.filter(|_| witness.has_control),
-            answers_elsewhere: is_recent(case.control_answered_at, now),
-            own_pods: match (is_recent(case.answered_at, now), case.tests_own_pods) {
+            answers_elsewhere: case.control_answers_until > Some(now),
+            own_pods: match (case.own_pods_answer.contains(&now), case.tests_own_pods) {
                 (true, _) => OwnPods::Answering,
                 (false, true) => OwnPods::Failing,
                 (false, false) => OwnPods::Unknown,
@@ -201,8 +209,4 @@ impl Case {
     fn suspect(&mut self) -> Option<&mut Witness> {
         self.witnesses.iter_mut().filter(|it| it.can_accuse).max_by_key(|it| it.suspicion())
     }
-}
-
-fn is_recent(answered_at: Option<Instant>, now: Instant) -> bool {
-    answered_at.is_some_and(|at| now < at + ANSWER_LIFETIME)
 }

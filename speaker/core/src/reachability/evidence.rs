@@ -139,7 +139,8 @@ impl Evidence {
         }
         let has_long_failed =
             matches!(self.state, State::Failing(_)) && self.sent_at >= self.changed_at + CONDITION_LAG;
-        self.contradicts_condition |= has_long_failed && !self.target.is_service_failing;
+        self.contradicts_condition |=
+            has_long_failed && !self.target.is_service_failing && self.target.role != Role::Second;
         self.contradicts_condition |=
             self.is_witness() && (self.streak.1 >= LASTING || self.state == State::Intermittent);
     }
@@ -203,7 +204,7 @@ impl Evidence {
             (State::Recovering(_), _) => (Queue::Confirm, QUICK),
             (State::Intermittent, Role::Primary) if self.failures == 0 => (Queue::Confirm, QUICK),
             _ if self.is_witness() && !self.contradicts_condition => (Queue::Confirm, QUICK),
-            (_, Role::Standby) if !self.contradicts_condition => (Queue::Standby, PERIOD),
+            (_, Role::Standby | Role::Second) if !self.contradicts_condition => (Queue::Standby, PERIOD),
             (State::New, _) => (Queue::First, QUICK),
             _ => (Queue::Routine, PERIOD),
         };

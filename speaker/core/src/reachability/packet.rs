@@ -122,3 +122,11 @@ fn ipv6(socket: SocketAddr) -> Ipv6Addr {
         IpAddr::V6(address) => address,
     }
 }
+
+/// Whether a received packet has passed a router, as that of a pod behind the sending node has. A pod on the node's own
+/// network answers with Linux's default hop limit, and even through a node that forwards nothing.
+pub(super) fn is_forwarded(packet: &[u8]) -> bool {
+    const DEFAULT_HOP_LIMIT: u8 = 64;
+    let offset = if packet.first().is_some_and(|byte| byte >> 4 == 4) { 8 } else { 7 };
+    packet.get(offset) != Some(&DEFAULT_HOP_LIMIT)
+}

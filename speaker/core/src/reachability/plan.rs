@@ -140,7 +140,7 @@ impl<'a> Pass<'a> {
 
     /// Records the standby targets from position `first` on. Returns whether a sample must be chosen again.
     fn update_samples(&mut self, address: IpAddr, first: usize) -> bool {
-        let standby = self.targets[first..].iter().filter(|(_, target)| target.role == Role::Standby);
+        let standby = self.targets[first..].iter().filter(|(_, target)| target.role != Role::Primary);
         self.predecessors.iter_mut().fold(false, |is_depleted, (node, sample)| {
             let tenants = standby.clone().filter(|(key, _)| key.node == *node).map(|(_, target)| target.tenant);
             sample.set(address, tenants.collect()) || is_depleted
@@ -189,8 +189,8 @@ impl<'a> Pass<'a> {
             // The first prober is the control of the second.
             let second = second.filter(|_| controls.iter().any(|it| it.node.name == first));
             let is_second = second == Some(&view.node);
-            let role = if is_second { Role::Standby } else { role };
-            if (*first != view.node && !is_second) || (role == Role::Standby && !self.has_place(through, holding)) {
+            let role = if is_second { Role::Second } else { role };
+            if (*first != view.node && !is_second) || (role != Role::Primary && !self.has_place(through, holding)) {
                 continue;
             }
             let path = if self.input.reroutes {

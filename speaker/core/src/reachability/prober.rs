@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::blame::Blame;
 use super::evidence::{Evidence, Queue};
-use super::packet::{Kind, SEQUENCE_TAG, Segment};
+use super::packet::{Kind, SEQUENCE_TAG, Segment, is_forwarded};
 use super::plan::Plan;
 use super::target::{Key, Outcome, Path, Role};
 use super::witness::Leg;
@@ -173,6 +173,9 @@ impl Prober {
             !probe.path.has_kube_proxy && self.targets.get(&probe.key).is_some_and(|it| it.target.endpoints.on(node))
         };
         let is_detour = self.nodes_by_mac.get(&sender).is_some_and(|node| *node != probe.path.node && !is_direct(node));
+        if let Some(blame) = self.blames.get_mut(&probe.path).filter(|_| !is_detour && is_forwarded(packet)) {
+            blame.handle_pods_answer(now);
+        }
         self.record(&probe, if is_detour { Outcome::AnsweredElsewhere } else { Outcome::Answered }, now);
     }
 

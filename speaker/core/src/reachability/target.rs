@@ -72,6 +72,8 @@ pub(super) enum Role {
     /// Another node that may announce it. Only a difference between nodes is reported, so that one new or broken Service
     /// does not make every speaker write.
     Standby,
+    /// Any node, for its [second prober](super::plan). Only blame is reported.
+    Second,
     /// The node's own kubelet, whose silence shows that the node is down. Nothing is reported.
     Kubelet,
 }

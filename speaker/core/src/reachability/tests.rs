@@ -32,6 +32,8 @@ struct World {
     /// Every node that was ever blamed.
     blamed: BTreeSet<u8>,
     reroutes: bool,
+    /// The address whose pods use the host's network.
+    on_host: Option<IpAddr>,
 }
 
 fn name(node: u8) -> NodeName {
@@ -119,6 +121,7 @@ impl World {
             reports: 0,
             blamed: BTreeSet::new(),
             reroutes: false,
+            on_host: None,
         };
         world.run(15, healthy);
         world
@@ -199,7 +202,9 @@ impl World {
                         let Some((kind, sender)) = answer(path.mac.0[5], &syn) else { continue };
                         let reply =
                             Segment { source: syn.destination, destination: syn.source, kind, probe: syn.probe };
-                        prober.handle_packet(&reply.encode(), interface(sender).mac, self.now);
+                        let mut packet = reply.encode();
+                        packet[8] = if self.on_host == Some(reply.source.ip()) { 64 } else { 63 };
+                        prober.handle_packet(&packet, interface(sender).mac, self.now);
                     }
                 }
             }
@@ -369,6 +374,40 @@ fn service_with_one_pod_blames_any_node_that_translates_nothing() {
         let mut world = World::with_pods(&[&[1]]);
         world.run(13, |node, _| open_if(node != broken, node));
         assert_eq!((&world.blamed, world.own_pods()), (&[broken].into(), Some(own_pods)));
+    }
+}
+
+#[test]
+fn reset_from_the_node_or_answer_from_its_host_network_shows_no_working_pod() {
+    for kind in [Kind::Refusal, Kind::SynAck] {
+        let mut world = World::with_pods(&[&[2], &[2, 3]]);
+        world.on_host = Some(address(0));
+        world.run(30, |node, syn| match (node, syn.destination.ip() == address(0)) {
+            (2, true) => Some((kind, node)),
+            _ => open_if(node != 2, node),
+        });
+        assert_eq!((&world.blamed, world.own_pods()), (&[2].into(), Some(OwnPods::Failing)), "{kind:?}");
+    }
+}
+
+#[test]
+fn pod_that_starts_on_a_blamed_node_shows_that_its_own_pods_answer() {
+    let mut world = World::with_pods(&[&[1], &[3]]);
+    world.run_with_cut(20, 2);
+    assert_eq!(world.own_pods(), Some(OwnPods::Unknown));
+    world
+        .services
+        .push(Arc::new(Service { endpoints: [name(2)].into_iter().collect(), ..Service::clone(&service(2)) }));
+    world.run_with_cut(25, 2);
+    assert_eq!(world.own_pods(), Some(OwnPods::Answering));
+}
+
+#[test]
+fn cut_off_node_with_two_of_three_pods_blames_no_healthy_node() {
+    for healthy in [1, 3] {
+        let mut world = World::with_pods(&[&[healthy, 2]]);
+        world.run(300, |node, syn| open_if((node == 2) != one_in(3, node, syn), node));
+        assert_eq!(world.blamed, [].into());
     }
 }
 
@@ -581,9 +620,9 @@ fn pods_of_a_dead_node_are_excused_for_a_minute() {
     world.probers.remove(&dead);
     world.view.members.get_mut(&dead).unwrap().liveness = Liveness::Dead;
     world.run(55, |_, _| None);
-    assert_eq!(world.outcomes(0), []);
+    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::Answered)], "the second prober has seen answers");
     world.run(20, |_, _| None);
-    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::NeverAnswered)], "the new prober has seen no answer");
+    assert_eq!(world.outcomes(0), [(world.owner(), Outcome::NoAnswer)]);
 }
 
 #[test]

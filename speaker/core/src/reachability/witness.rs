@@ -25,6 +25,17 @@ pub(super) enum Leg {
     Control,
 }
 
+/// What must hold through the node for a witness to accuse it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    /// No Service answers. This one could fail only through this node because of its own pods.
+    SilentNode,
+    /// This Service never answers. With pods on only two nodes, the one that is cut off may get the most answers.
+    NoAnswer,
+    /// This Service answers less often than through the control.
+    FewerAnswers,
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Tally {
     sent: u32,
@@ -42,8 +53,7 @@ pub(super) struct Witness {
     pub(super) failure: Option<Outcome>,
     /// Whether its probes go to pods on the node and to pods elsewhere, at random.
     is_spread: bool,
-    /// Whether its pods alone could make it fail more often through the node than through the control.
-    accuses_only_silent_node: bool,
+    proof: Proof,
     main: Tally,
     control: Tally,
     /// The answers in a row through the node, and whether the latest probe through the node is one of them.
@@ -61,10 +71,11 @@ impl Witness {
             was_answering: evidence.outcome() == Some(Outcome::Answered),
             failure: None,
             is_spread: target.pods == Pods::Spread && !target.is_pinned,
-            accuses_only_silent_node: match target.pods {
-                Pods::Elsewhere => false,
-                Pods::Spread => target.may_lose_answers || !has_control,
-                Pods::OnNode => true,
+            proof: match target.pods {
+                Pods::OnNode => Proof::SilentNode,
+                Pods::Spread if target.may_lose_answers => Proof::SilentNode,
+                Pods::Spread if has_control && target.endpoints.nodes().len() > 2 => Proof::FewerAnswers,
+                Pods::Spread | Pods::Elsewhere => Proof::NoAnswer,
             },
             main: Tally::default(),
             control: Tally::default(),
@@ -93,7 +104,8 @@ impl Witness {
 
     /// Takes an answer of any target.
     pub(super) fn handle_answer_through_node(&mut self) {
-        self.can_accuse &= !self.accuses_only_silent_node;
+        self.can_accuse &=
+            self.proof == Proof::FewerAnswers || (self.proof == Proof::NoAnswer && self.main.answers == 0);
     }
 
     /// Whether it is untried, or in a run of answers. After a failure, only a blamed node gets another try, because a
@@ -110,7 +122,15 @@ impl Witness {
     pub(super) fn suspicion(&self) -> impl Ord + use<> {
         let Self { main, control, .. } = self;
         let lead = i64::from(control.answers) - i64::from(main.answers);
-        (self.has_control, main.answers == 0 && lead > 0, control.sent == 0, lead, Reverse(control.sent))
+        let is_likely_to_answer_elsewhere = (self.was_answering, self.proof != Proof::SilentNode);
+        (
+            self.has_control,
+            main.answers == 0 && lead > 0,
+            control.sent == 0,
+            lead,
+            Reverse(control.sent),
+            is_likely_to_answer_elsewhere,
+        )
     }
 
     pub(super) fn is_promising_after(&self, probes: u32) -> bool {
@@ -123,6 +143,11 @@ impl Witness {
             (true, _) => chance(self.main, self.control) < PARTIAL_CHANCE,
             (false, _) => self.main.failures >= LOST_ANSWERS,
         }
+    }
+
+    /// Whether its pods on the node have failed too, or the node has not translated its probes at all.
+    pub(super) fn shows_total_failure(&self) -> bool {
+        self.main.answers == 0 && (self.is_spread || self.failure != Some(Outcome::NoAnswer))
     }
 
     fn tally(&mut self, leg: Leg) -> &mut Tally {
