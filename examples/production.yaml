@@ -13,7 +13,7 @@ spec:
   requireApproval: true # So is a removal, until a commit approves it.
   nodeRules: true # Open connections survive when their address moves.
   fastFailover:
-    pods: true # A dead node's pods leave their Services within seconds.
+    pods: true # New connections avoid the pods of a failed node.
     paths: true # A node that does not forward gives up its addresses.
   speakers:
     preempt: false # A node that returns takes no address back.

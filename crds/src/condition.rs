@@ -147,7 +147,7 @@ string_enum! {
         /// The operator may not patch `pods/status`. Fix: add `kustomize/components/fast-failover`, or set
         /// `stack.fastFailover.pods` in the chart's values.
         PermissionMissing = "PermissionMissing",
-        /// Fewer than three speakers run, so no majority can confirm a death. Fix: add nodes, or unset
+        /// Fewer than three speakers run, so no majority can confirm a death. Fix: add nodes, set `nodeRules`, or unset
         /// `fastFailover.pods`.
         TooFewSpeakers = "TooFewSpeakers",
         /// The operator cannot reach the kubelets to confirm a death. Fix: open the kubelets' port to the operator's

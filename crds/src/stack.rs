@@ -155,14 +155,15 @@ pub struct ApiServer {
 #[non_exhaustive]
 pub struct FastFailover {
     /// Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the
-    /// permission to patch `pods/status`. Default: false.
+    /// permission to patch `pods/status`. With `nodeRules`, the speakers also avoid the pods of a failed node themselves,
+    /// which needs no control plane. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<bool>,
     /// Makes the surviving speakers lower their MED, so that a router without BFD stops using a dead node's routes.
     /// Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routes: Option<bool>,
-    /// Moves addresses and routes away from a node through which no Service answers the probes. It has no effect with
+    /// Moves addresses and routes away from a node that the probes show not to forward. It has no effect with
     /// `reachabilityProbes: false`. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paths: Option<bool>,

@@ -328,6 +328,9 @@ spec:
                     - Healthy
                     - Sick
                     type: string
+                  ownPods:
+                    description: "While `fastFailover.paths` has taken the node out: the value of `probes[].ownPods` that decides which addresses the node keeps."
+                    type: string
                   rule:
                     description: >-
                       The highest version of the election rule that this speaker supports. All
@@ -395,6 +398,9 @@ spec:
                     node:
                       description: The node to which the probes were sent.
                       type: string
+                    ownPods:
+                      description: "If the speaker holds the failure against the node: whether the node's own pods are `Answering` or `Failing` through it, or whether that is `Unknown`."
+                      type: string
                     pinned:
                       description: >-
                         Whether the node's proxy sends all probes to the same pods, by session affinity
@@ -407,7 +413,7 @@ spec:
                       description: The result, as a reason of the condition `lbstack.dev/Reachable`.
                       type: string
                     suspectsPod:
-                      description: "Whether a pod is the likelier cause of a failure: the speaker has not shown that nothing answers through the node."
+                      description: "Whether a pod is the likelier cause of a failure: the speaker has not shown that the node is at fault."
                       type: boolean
                   required:
                   - addresses

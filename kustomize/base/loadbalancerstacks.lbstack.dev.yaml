@@ -721,10 +721,10 @@ spec:
                   make the speakers run the membership protocol, also in a stack with BGP alone.
                 properties:
                   paths:
-                    description: "Moves addresses and routes away from a node through which no Service answers the probes. It has no effect with `reachabilityProbes: false`. Default: false."
+                    description: "Moves addresses and routes away from a node that the probes show not to forward. It has no effect with `reachabilityProbes: false`. Default: false."
                     type: boolean
                   pods:
-                    description: "Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the permission to patch `pods/status`. Default: false."
+                    description: "Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the permission to patch `pods/status`. With `nodeRules`, the speakers also avoid the pods of a failed node themselves, which needs no control plane. Default: false."
                     type: boolean
                   routes:
                     description: "Makes the surviving speakers lower their MED, so that a router without BFD stops using a dead node's routes. Default: false."

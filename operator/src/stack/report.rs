@@ -446,7 +446,8 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     };
     let mut condition_updates = conditions::condition_updates(&outcome.applied, observed_state);
     condition_updates.push((ConditionType::NotYetSupported, not_yet_supported(stack, outcome)));
-    condition_updates.push((ConditionType::FastFailoverUnavailable, outcome.fast_failover.clone()));
+    let fast_failover = conditions::fast_failover(&outcome.fast_failover, observed_state);
+    condition_updates.push((ConditionType::FastFailoverUnavailable, fast_failover));
     let suspended = stack.is_suspended.then(|| ConditionUpdate::Is(true, Reason::Suspended, SUSPENDED.to_owned()));
     condition_updates.push((ConditionType::Suspended, suspended.unwrap_or(ConditionUpdate::Absent)));
     let has_planned = outcome.planned.is_some() && outcome.applied.errors.is_empty();

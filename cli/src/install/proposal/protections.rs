@@ -29,17 +29,17 @@ pub(super) fn add(survey: &Survey, is_production: bool, proposal: &mut Proposal)
     proposal
         .line("  # The operator holds back a change that would leave an address without a node, interface or peer.");
     proposal.line("  rollout: Guarded");
-    let mut marks_pods = false;
+    let mut avoids_pods = false;
     if is_production {
         proposal.line("  # The operator also holds back a removal, until a commit approves it in `approved`.");
         proposal.line("  requireApproval: true");
         add_node_rules(survey, proposal);
-        marks_pods = can_mark_pods(survey, proposal);
+        avoids_pods = can_avoid_pods(survey, proposal);
         proposal.warnings.extend(too_few_announcers(survey).map(str::to_owned));
     }
-    proposal.line("  # Addresses leave a node through which no Service answers.");
-    if marks_pods {
-        proposal.line("  # A dead node's pods leave their Services within seconds.");
+    proposal.line("  # Addresses leave a node that does not forward.");
+    if avoids_pods {
+        proposal.line("  # New connections avoid the pods of a failed node.");
         require(&MARKING, proposal);
         proposal.line("  fastFailover: {paths: true, pods: true}");
     } else {
@@ -71,11 +71,13 @@ fn add_node_rules(survey: &Survey, proposal: &mut Proposal) {
     }
 }
 
-fn can_mark_pods(survey: &Survey, proposal: &mut Proposal) -> bool {
-    let (count, needed) = (speakers(survey.nodes.iter()), Checks::MIN_SPEAKERS);
+/// A node rule needs only one other node, and marking needs a majority.
+fn can_avoid_pods(survey: &Survey, proposal: &mut Proposal) -> bool {
+    let has_node_rules = survey.platform.relay_obstacle().is_none();
+    let (count, needed) = (speakers(survey.nodes.iter()), if has_node_rules { 2 } else { Checks::MIN_SPEAKERS });
     if count < needed {
         let why = format!(
-            "it needs {needed} speakers to confirm a death, and the nodes can run {count}; turn it on after adding \
+            "it needs {needed} speakers, and the nodes can run {count}; turn it on after adding \
              nodes, or spec.speakers.tolerations for tainted ones"
         );
         leave_out(MARKING.field, &why, proposal);

@@ -287,9 +287,11 @@ fn production_stack_on_calico_warns_of_the_ebpf_mode() {
 }
 
 #[test]
-fn production_stack_marks_no_pods_on_one_or_two_nodes() {
-    for (count, warning) in [(1, "only one node"), (2, "only two nodes")] {
-        let output = init(&linux_nodes(count), "--production").unwrap();
+fn production_stack_avoids_pods_on_two_nodes_only_with_node_rules() {
+    assert_eq!(init(&linux_nodes(2), "--production").unwrap().stack["spec"]["fastFailover"]["pods"], true);
+    let on_cilium = Survey { platform: platform("cilium", &[]), ..linux_nodes(2) };
+    for (survey, warning) in [(linux_nodes(1), "only one node"), (on_cilium, "only two nodes")] {
+        let output = init(&survey, "--production").unwrap();
         assert_eq!(output.stack["spec"]["fastFailover"], json!({"paths": true}));
         assert_contains(&output.warnings, &["spec.fastFailover.pods is left out", warning]);
         assert!(!output.warnings.contains("--fast-failover"), "{}", output.warnings);
@@ -304,7 +306,7 @@ fn production_stack_counts_only_the_nodes_that_get_a_speaker() {
         ("node.kubernetes.io/not-ready", "linux", true),
         ("node.kubernetes.io/not-ready", "windows", false),
     ] {
-        let mut survey = linux_nodes(3);
+        let mut survey = linux_nodes(2);
         survey.nodes[0]["spec"] = json!({"taints": [{"key": taint, "effect": "NoSchedule"}]});
         survey.nodes[0]["metadata"]["labels"]["kubernetes.io/os"] = json!(os);
         let stack = init(&survey, "--production").unwrap().stack;

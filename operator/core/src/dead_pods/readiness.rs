@@ -32,7 +32,7 @@ impl Checks {
 #[must_use]
 pub fn condition(checks: Checks, cluster: &Cluster) -> ConditionUpdate {
     let unavailable = |reason, cause: &str| {
-        ConditionUpdate::Is(true, reason, format!("spec.fastFailover.pods has no effect: {cause}"))
+        ConditionUpdate::Is(true, reason, format!("spec.fastFailover.pods marks no pods: {cause}"))
     };
     if checks.is_permitted == Some(false) {
         return unavailable(
@@ -44,7 +44,7 @@ pub fn condition(checks: Checks, cluster: &Cluster) -> ConditionUpdate {
     if !Checks::has_enough_speakers(cluster) {
         return unavailable(
             Reason::TooFewSpeakers,
-            "fewer than three speakers run, and two must confirm the death of a third",
+            "fewer than three speakers run, and two must confirm the death of a third; with spec.nodeRules, two speakers can avoid each other's pods",
         );
     }
     match (checks.is_permitted, checks.reaches_kubelets) {

@@ -395,5 +395,16 @@ fn counted(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
+/// The condition `FastFailoverUnavailable`, from the one about `marking`. The node rule needs no majority, so where it
+/// works, a small cluster has nothing to fix.
+#[must_use]
+pub fn fast_failover(marking: &ConditionUpdate, observed: &ObservedState<'_>) -> ConditionUpdate {
+    let mut notes = observed.holdings.iter().flat_map(|holdings| &holdings.warnings);
+    let avoids_pods =
+        observed.has_node_rules && notes.all(|it| it.reason != AnnouncementReason::PodsNotAvoided.as_str());
+    let lacks_majority = matches!(marking, ConditionUpdate::Is(_, Reason::TooFewSpeakers, _));
+    if lacks_majority && avoids_pods { ConditionUpdate::Absent } else { marking.clone() }
+}
+
 #[cfg(test)]
 mod tests;
