@@ -224,7 +224,7 @@ e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.
 e2e-networks: $(addprefix network-,$(NETWORKS)) ## Run the main lab tests on the other pod networks; only one: NETWORKS=cilium
 
 network-flannel: image debug-image
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS) $(NETWORK_TESTS)
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS) $(NETWORK_TESTS) failed_nodes::
 
 # The first test of each mode runs alone, because its agents compile the BPF programs for all later ones.
 # So does each lab with three API servers: with its agents, it needs two cores.

@@ -27,8 +27,9 @@ use crate::wait::{DEFAULT_TIMEOUT, until};
 pub const ARM64_BINARY: &str = "LBSTACK_ARM64";
 /// The bridge of a second network, 10.99.100.0/24 and fd00:99:100::/64. A trunk carries it without a tag.
 pub const NATIVE: &str = "native";
-/// The addresses of podinfo.
-const BACKEND: [(&str, &str); 2] = [("IPv4", "10.244.200.1"), ("IPv6", "fd00:10:244:200::1")];
+/// The addresses of podinfo in each family. The EndpointSlices place the first on node `a`, and the second on `b`.
+const BACKEND: [(&str, [&str; 2]); 2] =
+    [("IPv4", ["10.244.200.1", "10.244.200.2"]), ("IPv6", ["fd00:10:244:200::1", "fd00:10:244:200::2"])];
 /// The functions that [`Setup::script`] can call.
 const FUNCTIONS: &str = include_str!("hosts/network.sh");
 
@@ -69,7 +70,7 @@ pub struct Hosts<'lab> {
 
 impl<'lab> Hosts<'lab> {
     /// Starts the nodes in a lab with [`crate::large::lab_options`], and waits for their speakers. The stack has this
-    /// `spec`, with node rules.
+    /// `spec`, with node rules and `fastFailover.pods`.
     ///
     /// # Errors
     /// A guest does not boot, its script fails, or a speaker does not become ready.
@@ -82,7 +83,7 @@ impl<'lab> Hosts<'lab> {
         let guests = [boot("a", 1, setup.architecture)?, boot("b", 2, Architecture::Amd64)?];
         let cluster = Cluster::install(lab)?;
         lab.apply(&fs::read_to_string(repository().join("kustomize/components/node-rules/rbac.yaml"))?)?;
-        spec["nodeRules"] = json!(true);
+        (spec["nodeRules"], spec["fastFailover"]) = (json!(true), json!({"pods": true}));
         cluster.apply_stack(spec)?;
         // No kubelet would end a pod of the earlier template, so the rollout would never finish.
         until("the DaemonSet with node rules", DEFAULT_TIMEOUT, || {
@@ -114,7 +115,7 @@ impl<'lab> Hosts<'lab> {
     /// The Service does not get them in time.
     pub fn create_service(&self, pool: &str) -> Result<[IpAddr; 2]> {
         let lab = self.cluster.lab;
-        for (family, address) in BACKEND {
+        for (family, [on_a, on_b]) in BACKEND {
             let name = format!("{pool}-{}", family.to_lowercase());
             let slice = json!({
                 "apiVersion": "discovery.k8s.io/v1",
@@ -122,7 +123,7 @@ impl<'lab> Hosts<'lab> {
                 "metadata": {"name": name, "labels": {"kubernetes.io/service-name": pool}},
                 "addressType": family,
                 "ports": [{"name": "", "port": 9898}],
-                "endpoints": [{"addresses": [address], "conditions": {"ready": true}}],
+                "endpoints": [{"addresses": [on_a], "nodeName": "a"}, {"addresses": [on_b], "nodeName": "b"}],
             });
             lab.apply(&slice.to_string())?;
         }
@@ -135,7 +136,7 @@ impl<'lab> Hosts<'lab> {
             Ok(serde_json::from_value(json!([ingress[0]["ip"], ingress[1]["ip"]]))?)
         })?;
         for guest in self.guests.iter().filter(|guest| !guest.has_kube_proxy()) {
-            let ([ipv4, ipv6], [(_, to_ipv4), (_, to_ipv6)]) = (addresses, BACKEND);
+            let ([ipv4, ipv6], [(_, [to_ipv4, _]), (_, [to_ipv6, _])]) = (addresses, BACKEND);
             guest.run(&format!(
                 "nft 'table inet {pool} {{
                     chain translate {{
@@ -176,7 +177,10 @@ fn native_addresses(device: &str, last: u8) -> [String; 3] {
 }
 
 fn start_backend(lab: &Lab) -> Result<Process> {
-    network::batch(None, BACKEND.map(|(_, address)| format!("addr add {address} dev lo")))?;
+    network::batch(
+        None,
+        BACKEND.iter().flat_map(|(_, addresses)| addresses).map(|address| format!("addr add {address} dev lo")),
+    )?;
     lab.spawn("podinfo", lab.site().command("podinfo").args(["--port=9898", "--http-server-timeout=30m"]))
 }
 

@@ -7,6 +7,7 @@ pub mod api_server;
 pub mod canary;
 pub mod control_plane;
 pub mod dead_pods;
+pub mod death;
 pub mod definitions;
 pub mod first_commit;
 mod health;

@@ -9,6 +9,7 @@ mod bgp;
 mod chaos;
 mod cilium;
 mod conformance;
+mod failed_nodes;
 mod fitness;
 mod hosts;
 mod ingress;
@@ -17,6 +18,7 @@ mod lab;
 mod large;
 mod layer2;
 mod node_rules;
+mod production;
 mod quiet;
 mod reachability;
 mod reconfiguration;
@@ -45,6 +47,7 @@ fn main() {
         single_node::SUITE,
         stack::SUITE,
     ];
+    suites.extend(failed_nodes::SUITES);
     suites.extend(upgrade::SUITES);
     if PodNetwork::selected().is_ok_and(PodNetwork::is_cilium) {
         suites.push(cilium::SUITE);

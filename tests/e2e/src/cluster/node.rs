@@ -177,15 +177,6 @@ impl Node {
         pod_network::set_health_address(&self.directory, address)
     }
 
-    /// Sets the URL of kube-proxy's API server and its environment variables (`NAME=VALUE`), from its next start.
-    ///
-    /// # Errors
-    /// The node has no kube-proxy.
-    pub fn set_kube_proxy_client(&self, server: &str, variables: &[&str]) -> Result<()> {
-        self.site.set_server(&format!("proxy-{}", self.name()), server)?;
-        pod_network::write_kube_proxy_command(&self.site, &self.directory, variables)
-    }
-
     /// Cuts the power: takes the link down, kills all processes at once, and deletes the network namespace.
     ///
     /// # Errors

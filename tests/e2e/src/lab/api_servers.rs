@@ -11,6 +11,7 @@ use super::Lab;
 use crate::cluster::control_plane::{ETCD, on_nodes};
 use crate::cluster::node::Node;
 use crate::network::API_PORT;
+use crate::network::client::Client;
 use crate::wait::{DEFAULT_TIMEOUT, until};
 
 impl Lab {
@@ -44,6 +45,24 @@ impl Lab {
             let server = format!("--server=https://{address}:{API_PORT}");
             let ready = || self.kubectl(&[&server, "get", "--raw=/readyz", "--request-timeout=2s"]).map(drop);
             until(&format!("the API server at {address} to be ready"), DEFAULT_TIMEOUT, ready)
+        })
+    }
+
+    /// Starts a node's kube-proxy again, with the API server at this URL. It waits for the first sync, because the health
+    /// port answers before the new process has a connection.
+    ///
+    /// # Errors
+    /// The node has no kube-proxy, or that does not sync.
+    pub fn restart_kube_proxy(&self, name: &str, server: &str) -> Result<()> {
+        let node = self.node(name)?;
+        self.site().set_server(&format!("proxy-{name}"), server)?;
+        self.signal_on(&node, "kube-proxy", Signal::SIGKILL)?;
+        until(&format!("the first sync of the kube-proxy on {name}"), DEFAULT_TIMEOUT, || {
+            let metrics = Client::new(node.netns()?).curl("http://127.0.0.1:10249/metrics")?;
+            let mut syncs =
+                metrics.lines().filter(|it| it.starts_with("kubeproxy_sync_proxy_rules_duration_seconds_count"));
+            ensure!(syncs.any(|line| !line.ends_with(" 0")), "its metrics count none");
+            Ok(())
         })
     }
 

@@ -8,8 +8,7 @@ pub mod report;
 mod tests;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::ops::Range;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,7 +19,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use hyper::Uri;
 use jiff::Timestamp;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -35,8 +34,6 @@ use report::{Answer, Attempt, Failure, Report};
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(900);
 /// The timeout for the page after connecting. It is long, because an overloaded machine delays the server process.
 pub const PAGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Linux chooses its own source ports above these.
-const FRESH_PORTS: Range<u16> = 1024..32768;
 
 /// A running probe. Dropping it stops it, and [`Probe::stop`] also returns its report.
 pub struct Probe {
@@ -53,15 +50,6 @@ impl Probe {
     /// The URL is not of that form, or the thread cannot be started.
     pub fn start(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
         Self::spawn(netns, Target::parse(url)?, every)
-    }
-
-    /// Like [`Probe::start`], but takes its source ports in turn. Linux may repeat a port within seconds, and conntrack
-    /// then sends the new connection to the pod that left the earlier one unanswered.
-    ///
-    /// # Errors
-    /// As [`Probe::start`].
-    pub fn start_with_fresh_ports(netns: &Netns, url: &str, every: Duration) -> Result<Self> {
-        Self::spawn(netns, Target { has_fresh_ports: true, ..Target::parse(url)? }, every)
     }
 
     /// Like [`Probe::start`] for an `https://` URL. It trusts the certificate authority in the file `authority`.
@@ -104,7 +92,6 @@ struct Target {
     address: SocketAddr,
     request: String,
     tls: Option<TlsConnector>,
-    has_fresh_ports: bool,
 }
 
 impl Target {
@@ -117,20 +104,7 @@ impl Target {
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nAccept: */*\r\n\r\n");
         let address = SocketAddr::new(ip, uri.port_u16().unwrap_or(80));
-        Ok(Target { address, request, tls: None, has_fresh_ports: false })
-    }
-
-    async fn connect(&self) -> io::Result<TcpStream> {
-        static TAKEN: AtomicUsize = AtomicUsize::new(0);
-        let (socket, any) = match self.address {
-            SocketAddr::V4(_) => (TcpSocket::new_v4()?, IpAddr::from(Ipv4Addr::UNSPECIFIED)),
-            SocketAddr::V6(_) => (TcpSocket::new_v6()?, IpAddr::from(Ipv6Addr::UNSPECIFIED)),
-        };
-        if self.has_fresh_ports {
-            let port = FRESH_PORTS.cycle().nth(TAKEN.fetch_add(1, Ordering::Relaxed));
-            socket.bind(SocketAddr::new(any, port.unwrap_or_default()))?;
-        }
-        socket.connect(self.address).await
+        Ok(Target { address, request, tls: None })
     }
 }
 
@@ -176,7 +150,7 @@ async fn attempt(target: Arc<Target>) -> Attempt {
 }
 
 async fn fetch(target: &Target) -> Result<Vec<u8>, Failure> {
-    let stream = within(CONNECT_TIMEOUT, target.connect()).await?;
+    let stream = within(CONNECT_TIMEOUT, TcpStream::connect(target.address)).await?;
     within(PAGE_TIMEOUT, async {
         match &target.tls {
             Some(tls) => {

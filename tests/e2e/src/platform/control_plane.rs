@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
+use super::death::{DeathProbes, Failed};
 use super::served::{NAMESPACE as SHOP, Served};
 use super::service::ANNOUNCED;
 use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, spec, workload};
@@ -25,7 +26,7 @@ const NEW_SERVICE: &str = "after-the-cut";
 #[derive(Debug)]
 pub struct Cost {
     /// The connections that failed, of 100 a second.
-    pub failed: usize,
+    pub failed: Failed,
     /// Whether the dead pod's endpoint stopped being ready before another controller manager led.
     pub was_endpoint_marked: bool,
     /// Until the survivors had resumed all watches that the dead node served.
@@ -63,7 +64,7 @@ impl Platform<'_> {
         lab.move_leaders_to(node)?;
         self.wait_marking_possible()?;
         served.wait_owner_is(node, DEFAULT_TIMEOUT)?;
-        let probe = served.probe()?;
+        let probes = DeathProbes::start(self, node)?;
         sleep(BEFORE);
         ensure!(self.is_endpoint_ready(node)?, "{node} has no ready pod");
         let cut = Timestamp::now();
@@ -80,7 +81,7 @@ impl Platform<'_> {
             let [named, announced] = [named, announced].map(|it| it.join().map_err(|_| anyhow!("a wait panicked")));
             anyhow::Ok((was_marked?, named??, announced??))
         })?;
-        let failed = probe.stop()?.failed();
+        let failed = probes.stop()?;
         served.answers()?;
         let watches = watches::resumed_after(lab, node, cut)?;
         let cost = Cost { failed, was_endpoint_marked, watches, named, announced };

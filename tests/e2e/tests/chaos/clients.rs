@@ -49,7 +49,7 @@ struct Long {
 impl<'w, 'lab> Clients<'w, 'lab> {
     pub(super) fn start(world: &'w World<'lab>) -> Result<Self> {
         let url = |target: &Target| format!("http://{}/", SocketAddr::new(target.address, 80));
-        let short = world.targets.iter().map(|it| Probe::start_with_fresh_ports(&it.client, &url(it), SHORT_INTERVAL));
+        let short = world.targets.iter().map(|it| Probe::start(&it.client, &url(it), SHORT_INTERVAL));
         let (short, long) = (short.collect::<Result<_>>()?, open(world));
         ensure!(long.len() == world.targets.len() * PAUSES.len(), "only {} long connections opened", long.len());
         Ok(Self { world, short, long })

@@ -6,28 +6,28 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use e2e::faults::forwarding::ForwardingFault;
 use e2e::faults::{self, status};
-use e2e::platform::condition;
 use jiff::Timestamp;
 
 use super::operations::boot;
 use super::step::{Fault, Operation, Step};
-use super::world::{APP, Target, World, lock, router_configuration};
+use super::world::{APP, Target, World, lock};
 use crate::bgp::cluster::items;
+use crate::production::router_configuration;
 
-/// A dead node's addresses and routes move within this time.
+/// A dead node's addresses and routes move, and its pods are avoided, within this time.
 const FAILOVER: Duration = Duration::from_secs(2);
 /// BFD comes up within this time of a new session. FRR reports a session's age in whole seconds.
 const BFD_START: Duration = Duration::from_secs(4);
-/// A dead node's pods leave their Services within this time.
-const MARKING: Duration = Duration::from_secs(5);
+/// The service proxies catch up within this time after the API server is back.
+const CATCH_UP: Duration = Duration::from_secs(5);
 /// A node that does not forward is taken out within this time, even if it ran the operator's leader.
 const TAKE_OUT: Duration = Duration::from_secs(30);
 /// Only probes find such a node, so the time limits of the status start this much later.
 const PROBING: Duration = Duration::from_secs(20);
 /// The routes are back within this time after a router's short restart.
 const RECONNECT: Duration = Duration::from_secs(15);
-/// After a node's first false alarm, the operator marks none of its pods for this time. Each further one doubles it.
-const FIRST_PAUSE: Duration = Duration::from_secs(60);
+/// A firewall stays for long enough to show that clients are served without its node.
+const FIREWALL_LENGTH: Duration = Duration::from_secs(35);
 /// How long a fault lasts. That is more than the operator's Lease, and less than a node's grace period.
 const LENGTH: Duration = Duration::from_secs(15);
 
@@ -56,17 +56,15 @@ pub(super) fn run(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
 }
 
 fn death(world: &World<'_>, node: &str, cause: fn(&World<'_>, &str) -> Result<()>) -> Result<Vec<Outage>> {
-    let (is_paused, from) = (is_marking_paused(world, node), Timestamp::now());
+    let from = Timestamp::now();
     let lacks_bfd = thread::scope(|scope| {
         let session = scope.spawn(|| keeps_new_session(world, node));
         cause(world, node)?;
         session.join().map_err(|_| anyhow!("the look at the router panicked"))?
     })?;
     let rerouted = if lacks_bfd { Timestamp::now() + RECONNECT } else { from };
-    let marked = if is_paused { Timestamp::now() } else { from } + MARKING;
     Ok(vec![
         Outage { from, to: from + FAILOVER, affects: |_| true, is_partial: false },
-        Outage { from, to: marked, affects: |it| !it.is_local, is_partial: false },
         Outage { from, to: rerouted, affects: |it| it.is_routed, is_partial: true },
     ])
 }
@@ -77,12 +75,6 @@ fn keeps_new_session(world: &World<'_>, node: &str) -> Result<bool> {
     let address = world.lab.node(node)?.host().ipv4().to_string();
     let neighbor = lock(&world.router).as_ref().context("no router")?.daemon.neighbor(&address)?;
     Ok(neighbor["bgpTimerUpMsec"].as_u64().is_some_and(|age| Duration::from_millis(age) <= FAILOVER + BFD_START))
-}
-
-/// The kubelet needs some seconds to prove an alarm false, so the pause starts late.
-fn is_marking_paused(world: &World<'_>, node: &str) -> bool {
-    let alarms = lock(&world.false_alarms).get(node).cloned().unwrap_or_default();
-    alarms.last().is_some_and(|at| at.elapsed() < FIRST_PAUSE * (1 << (alarms.len() - 1)).min(60) + LENGTH)
 }
 
 fn power_cut(world: &World<'_>, node: &str) -> Result<()> {
@@ -96,33 +88,21 @@ fn unplug(world: &World<'_>, node: &str) -> Result<()> {
     world.note(format_args!("node {node} is unplugged"));
     let fault = faults::Fault::Unplugged.inject(&world.platform, node)?;
     sleep(LENGTH);
-    // Within the node's grace period, only the operator makes a pod unready.
-    let pods = world.lab.get_json(&["pods", "-n", APP, &format!("--field-selector=spec.nodeName={node}")])?;
-    let is_marked = items(&pods["items"]).any(|pod| condition(pod, "Ready").0 == "False");
     drop(fault);
-    lock(&world.false_alarms).entry(node.to_owned()).or_default().extend(is_marked.then(Instant::now));
     Ok(())
 }
 
-/// The firewall also cuts off the node's own pods, which stay in their Services.
 fn firewall(world: &World<'_>, node: &str) -> Result<Vec<Outage>> {
-    let has_pod = || world.pods().map(|pods| pods.values().any(|it| it == node));
-    let (had_pod, from) = (has_pod()?, Timestamp::now());
+    let from = Timestamp::now();
     world.note(format_args!("node {node} drops forwarded packets"));
     ForwardingFault::Firewall.inject(world.lab, node)?;
     let unknown = status::unknown("no probe has found the firewall yet");
     sleep(PROBING);
     drop(unknown);
     status::injected(format!("a firewall on {node}"));
-    sleep(TAKE_OUT.saturating_sub(PROBING) + MARKING);
+    sleep(FIREWALL_LENGTH.saturating_sub(PROBING));
     ForwardingFault::Firewall.repair(world.lab, node)?;
-    let pods = (had_pod || has_pod()?).then(|| Outage {
-        from: from + TAKE_OUT,
-        to: Timestamp::now(),
-        affects: |it| !it.is_local,
-        is_partial: true,
-    });
-    Ok(pods.into_iter().chain([Outage { from, to: from + TAKE_OUT, affects: |_| true, is_partial: false }]).collect())
+    Ok(vec![Outage { from, to: from + TAKE_OUT, affects: |_| true, is_partial: false }])
 }
 
 /// A pod whose termination has just begun exits on time, although no service proxy has heard of it.
@@ -133,7 +113,7 @@ fn freeze_api_server(world: &World<'_>) -> Result<Vec<Outage>> {
     };
     let (was_terminating, from) = (is_terminating()?, Timestamp::now());
     pause_api_server(world, LENGTH)?;
-    let outage = Outage { from, to: Timestamp::now() + MARKING, affects: |_| true, is_partial: true };
+    let outage = Outage { from, to: Timestamp::now() + CATCH_UP, affects: |_| true, is_partial: true };
     Ok(Vec::from_iter((was_terminating || is_terminating()?).then_some(outage)))
 }
 

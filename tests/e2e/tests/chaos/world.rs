@@ -5,32 +5,30 @@ use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use crds::names::annotation::ADDRESS_POOL;
 use e2e::cluster::node::set_pod_weight;
 use e2e::faults::status;
-use e2e::gitops::flux::Delivery;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
-use e2e::network::router::{Frr, Router, example};
+use e2e::network::router::{Frr, Router};
 use e2e::platform::rolling::with_pre_stop;
 use e2e::platform::service::{ANNOUNCED, REACHABLE};
-use e2e::platform::{DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, condition, workload};
+use e2e::platform::{NAMESPACE, Platform, condition, workload};
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::step::{NODES, Place};
 use crate::bgp::cluster::items;
-use crate::node_rules::cluster::FRR;
+use crate::production::{install, router_configuration, stack};
 
 /// The name of the application, and of its namespace.
 pub(super) const APP: &str = "web";
 /// One node has no pod, so that a drain has somewhere to go.
 const REPLICAS: u32 = 3;
-const PASSWORD: &str = "chaos";
 /// Outlasts a fault, and the longest pause of a node that `fastFailover.paths` has taken out.
 const TIMEOUT: Duration = Duration::from_secs(400);
 
@@ -39,7 +37,6 @@ pub(super) struct Target {
     pub(super) service: String,
     pub(super) address: IpAddr,
     pub(super) is_routed: bool,
-    pub(super) is_local: bool,
     pub(super) client: Netns,
 }
 
@@ -53,8 +50,6 @@ pub(super) struct World<'lab> {
     pub(super) stack: Mutex<Value>,
     /// The name of the node at each [`Place`].
     pub(super) nodes: Mutex<Vec<String>>,
-    /// When each node has returned from a pulled cable.
-    pub(super) false_alarms: Mutex<BTreeMap<String, Vec<Instant>>>,
     timeline: Mutex<Vec<String>>,
 }
 
@@ -73,10 +68,6 @@ pub(super) fn eventually<T>(what: &str, mut check: impl FnMut() -> Result<T>) ->
         eprintln!("lab: still waiting: {error:#}");
         until(what, TIMEOUT.saturating_sub(DEFAULT_TIMEOUT), slowly)
     })
-}
-
-pub(super) fn router_configuration() -> String {
-    format!("{FRR}neighbor nodes password {PASSWORD}\nneighbor nodes bfd\n")
 }
 
 impl<'lab> World<'lab> {
@@ -101,7 +92,6 @@ impl<'lab> World<'lab> {
             router: Mutex::new(Some(router)),
             stack: Mutex::new(stack),
             nodes: Mutex::new(lab.all_nodes().iter().map(|node| node.name().to_owned()).collect()),
-            false_alarms: Mutex::default(),
             timeline: Mutex::default(),
         };
         world.platform.wait_node_rules(true)?;
@@ -179,38 +169,6 @@ impl<'lab> World<'lab> {
     }
 }
 
-/// The switches of the example, with the lab's addresses and a router that has BFD and a password.
-fn stack() -> Result<Value> {
-    let mut stack: Value = serde_yaml::from_str(&example("production.yaml")?)?;
-    let spec = &mut stack["spec"];
-    spec["pools"] = json!([
-        {"name": "lan", "addresses": ["192.168.33.200-192.168.33.209", "fd00:33::200/124"]},
-        {"name": "routed", "addresses": ["192.168.32.16/28", "fd00:32::10/124"]},
-    ]);
-    spec["l2Advertisements"] = json!([{"name": "lan", "ipAddressPools": ["lan"]}]);
-    spec["bgpAdvertisements"] = json!([{"name": "routed", "ipAddressPools": ["routed"]}]);
-    spec["bfdProfiles"] = json!([{"name": "default"}]);
-    spec["bgpPeers"] = json!([{
-        "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
-        "dualStackAddressFamily": true, "bfdProfile": "default", "passwordSecret": {"name": "router"},
-    }]);
-    Ok(stack)
-}
-
-fn install(platform: &Platform<'_>, stack: &Value) -> Result<()> {
-    let secret = json!({
-        "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "router", "namespace": NAMESPACE},
-        "type": "kubernetes.io/basic-auth", "stringData": {"password": PASSWORD},
-    });
-    let components = json!(["node-rules", "fast-failover"].map(|it| format!("../../mirrors/lbstack/components/{it}")));
-    let kustomization = format!("{KUSTOMIZATION_FILE}  - secret.yaml\ncomponents: {components}\n");
-    let files = [("kustomization", kustomization), ("stack", stack.to_string()), ("secret", secret.to_string())];
-    let files = files.map(|(name, text)| (format!("{DIRECTORY}/{name}.yaml"), text));
-    let (files, path) = (files.each_ref().map(|(name, text)| (&**name, Some(&**text))), format!("./{DIRECTORY}"));
-    let delivery = Delivery::new(KUSTOMIZATION, &path);
-    platform.gitops.deliver("Add a load balancer", &files, &delivery, 2 * DEFAULT_TIMEOUT).map(drop)
-}
-
 /// A Deployment as the page asks for: its pods run on different nodes, and keep serving while they terminate.
 fn application() -> Value {
     let mut deployment = with_pre_stop(workload::deployment(APP, APP, REPLICAS), 5);
@@ -231,9 +189,8 @@ fn expose(platform: &Platform<'_>, pool: &str, policy: &str, client: &Netns) -> 
     service["spec"]["ipFamilyPolicy"] = json!("RequireDualStack");
     platform.lab.apply(&service.to_string())?;
     platform.wait_address(APP, &name, DEFAULT_TIMEOUT)?;
-    let (is_routed, is_local) = (pool == "routed", policy == "Local");
-    let target = |it: &String| {
-        Ok(Target { service: name.clone(), address: it.parse()?, is_routed, is_local, client: client.clone() })
-    };
+    let is_routed = pool == "routed";
+    let target =
+        |it: &String| Ok(Target { service: name.clone(), address: it.parse()?, is_routed, client: client.clone() });
     platform.addresses(APP, &name)?.iter().map(target).collect()
 }

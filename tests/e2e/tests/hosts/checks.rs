@@ -179,6 +179,7 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
     ensure!(new.is_empty(), "the moves disturbed a speaker:\n{}", new.join("\n"));
 
     segment.fail_over(first, second)?;
+    wait_avoiding(lab, second, setup.proxy_mode != "ipvs")?;
     expect(lab, "power cut, the survivor's connections", &mut through_second, State::Working)?;
     expect(lab, "power cut, the dead node's connections", &mut through_first, State::Reset)?;
     served(client.netns(), addresses)?;
@@ -187,6 +188,17 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
         ensure!(strays.is_empty(), "{address} was announced in the wrong VLAN: {strays:?}");
     }
     Ok(())
+}
+
+/// Waits until the guest avoids the dead node's endpoint, or says why it does not.
+fn wait_avoiding(lab: &Lab, survivor: &Guest, is_possible: bool) -> Result<()> {
+    until("the rule for the dead node's endpoint, or a note", TIMEOUT, || {
+        let rules = survivor.run("nft list ruleset inet")?;
+        let warnings = speaker_status(lab, &survivor.host.name)?["warnings"].to_string();
+        ensure!(rules.contains("chain pods_") == is_possible, "the node has {rules}");
+        ensure!(warnings.contains("PodsNotAvoided") != is_possible, "its warnings are {warnings}");
+        Ok(())
+    })
 }
 
 fn bgp(hosts: &Hosts<'_>, router: &mut Router<'_, Frr>, is_probed: bool) -> Result<()> {

@@ -12,7 +12,7 @@ use crate::{allocation, bgp, connections, control_plane, cut_off, fast_failover,
 /// The rounds of a run whose figures are published.
 pub(crate) const ROUNDS: usize = 3;
 
-const AREAS: [&Area; 9] = [
+const AREAS: [&Area; 8] = [
     &allocation::AREA,
     &layer2::AREA,
     &layer2::ON_CILIUM,
@@ -20,7 +20,6 @@ const AREAS: [&Area; 9] = [
     &connections::AREA,
     &fast_failover::AREA,
     &control_plane::AREA,
-    &control_plane::WORKER,
     &cut_off::AREA,
 ];
 
@@ -110,7 +109,7 @@ mod tests {
 
     #[test]
     fn area_alone_selects_all_its_parts_and_three_rounds() {
-        assert_eq!(read("worker").unwrap(), (vec!["defaults", "pings"], 3));
+        assert_eq!(read("failover").unwrap(), (vec!["pods", "routes", "paths"], 3));
     }
 
     #[test]
@@ -122,7 +121,7 @@ mod tests {
     fn wrong_area_part_or_number_is_named() {
         let error = |line| read(line).unwrap_err().to_string();
         assert!(error("layer3").starts_with("there is no area layer3"));
-        assert_eq!(error("worker scale"), "the parts of worker are defaults, pings, not scale");
-        assert_eq!(error("worker --rounds 0"), "--rounds needs a number above 0, not \"0\"");
+        assert_eq!(error("failover scale"), "the parts of failover are pods, routes, paths, not scale");
+        assert_eq!(error("failover --rounds 0"), "--rounds needs a number above 0, not \"0\"");
     }
 }

@@ -30,7 +30,10 @@ pub(crate) const SUMMARY: [(&str, &str); 10] = [
     ("a speaker's memory (RSS) with 10,000 Services", "speaker_10k_mib"),
     ("an operator's memory (RSS) with 10,000 Services", "operator_10k_mib"),
     ("an idle speaker's share of a core with 10,000 Services", "speaker_10k_idle_percent"),
-    ("failed connections, of 100 a second, when a worker with a pod dies, with `fastFailover.pods`", "dead_pod_failed"),
+    (
+        "failed connections, of 100 a second, when a worker with a pod dies, with the production switches",
+        "dead_pod_failed",
+    ),
     ("the same when that node leads the whole control plane", "leaders_cut_failed"),
     ("failed connections while the speakers are upgraded", "rollout_failed"),
     ("`plan` for an image bump in a repository of 2,000 files", "plan_bump_s"),
@@ -108,7 +111,8 @@ const CONNECTIONS: &[Row] = &[
 
 const FAST_FAILOVER: &[Row] = &[
     ("`pods` on: until the dead node's pod is not ready", "dead_pod_marked_ms", &[Median(1_000.0)]),
-    ("`pods` on: failed connections", "dead_pod_failed", &[Median(70.0)]),
+    ("`pods` on: failed connections to its own address", "dead_pod_failed", &[Median(45.0)]),
+    ("`pods` on: failed connections to another node's address", "dead_pod_other_failed", &[Median(15.0)]),
     ("`routes` on: until FRR reroutes, without BFD", "no_bfd_failover_ms", &[Median(1_000.0)]),
     ("`paths` on, one Service: until a layer-2 client is served again", "paths_1_layer2_s", &[Worst(15.0)]),
     ("`paths` on, one Service: until a BGP client is served again", "paths_1_bgp_s", &[Worst(15.0)]),
@@ -117,12 +121,17 @@ const FAST_FAILOVER: &[Row] = &[
 ];
 
 const CONTROL_PLANE: &[Row] = &[
-    ("failed connections", "leaders_cut_failed", &[Median(150.0), Worst(300.0)]),
+    ("failed connections to its own address", "leaders_cut_failed", &[Median(45.0), Worst(300.0)]),
+    ("failed connections to another node's address", "leaders_cut_other_failed", &[Median(15.0)]),
     ("until every survivor's watches work again", "leaders_cut_watches_s", &[Worst(5.0)]),
     ("until the conditions name the death", "leaders_cut_named_s", &[Worst(15.0)]),
     ("until a Service that is created after the cut is `Announced`", "leaders_cut_announced_s", &[Worst(30.0)]),
-    ("failed connections through a worker whose kube-proxy used the dead server", "worker_failed", &[]),
-    ("the same with HTTP/2 timeouts of 2 s on that kube-proxy", "worker_pings_failed", &[]),
+    (
+        "a worker's kube-proxy used the dead server: failed connections to the server's address",
+        "worker_failed",
+        &[Median(45.0)],
+    ),
+    ("the same to the worker's address", "worker_other_failed", &[Median(15.0)]),
 ];
 
 const API_SERVER: &[Row] = &[

@@ -142,13 +142,10 @@ fn kube_proxy(site: &Site, host: &Host, directory: &Path, mode: &str) -> Result<
         "metricsBindAddress": "127.0.0.1:10249",
     });
     write_json(&directory.join(KUBE_PROXY_FILE), &configuration)?;
-    write_kube_proxy_command(site, directory, &[])
-}
-
-pub(super) fn write_kube_proxy_command(site: &Site, directory: &Path, variables: &[&str]) -> Result<()> {
-    let mut command = Vec::from_iter(["env"].iter().chain(variables).map(ToString::to_string));
-    command.push(site.tools.path("kube-proxy").display().to_string());
-    command.push(format!("--config={}", directory.join(KUBE_PROXY_FILE).display()));
+    let command = [
+        site.tools.path("kube-proxy").display().to_string(),
+        format!("--config={}", directory.join(KUBE_PROXY_FILE).display()),
+    ];
     write_command(directory, "kube-proxy", &command)
 }
 

@@ -1,35 +1,35 @@
-//! `fastFailover.pods`: how many connections fail when a node dies that owns the address and runs one of three pods.
+//! `fastFailover.pods` with node rules: how many connections fail when a worker dies that runs one of three pods.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::platform::dead_pods::REASON;
+use e2e::platform::death::{DeathProbes, Failed};
 use e2e::platform::served::{NAMESPACE, Served};
-use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform};
 use futures::{StreamExt as _, TryStreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::{ListParams, WatchEvent, WatchParams};
-use serde_json::json;
 
+use crate::control_plane::sample_failed;
 use crate::report::{Report, millis};
 
 /// How long the client connects before the cut. The operator's and the nodes' watches settle in that time.
 const BEFORE: Duration = Duration::from_secs(3);
-/// How long it continues after the pod is not ready. kube-proxy needs up to a second to follow. Single connections
-/// can fail even later, when they reuse a source port whose conntrack entry leads to the dead pod.
+/// How long it continues after the pod is not ready. kube-proxy needs up to a second to follow.
 const AFTER: Duration = Duration::from_secs(4);
 
 pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result<()> {
     // The address returns to this node after each cut.
     let node = Served::shared(platform)?.wait_owner()?;
-    platform.permit_marking(true)?;
-    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": true}}))?;
+    platform.prepare_for_power_cuts()?;
+    platform.wait_marking_possible()?;
     for _ in 0..rounds {
         let (failed, marked) = power_cut(platform, &node)?;
-        platform.lab.log(format_args!("{failed} connections failed; not ready after {marked:.0?}"));
-        report.sample("dead_pod_failed", failed as f64);
+        platform.lab.log(format_args!("{failed:?}; not ready after {marked:.0?}"));
+        sample_failed(report, "dead_pod", failed);
         report.sample("dead_pod_marked_ms", millis(marked));
         platform.lab.node(&node)?.power_on()?;
         platform.lab.wait_node(&node, true, DEFAULT_TIMEOUT)?;
@@ -40,11 +40,12 @@ pub(super) fn power_cuts(platform: &Platform<'_>, rounds: usize, report: &mut Re
 }
 
 /// Returns the failed connections, and the time from just before the cut until a watch shows the pod as not ready.
-fn power_cut(platform: &Platform<'_>, node: &str) -> Result<(usize, Duration)> {
+fn power_cut(platform: &Platform<'_>, node: &str) -> Result<(Failed, Duration)> {
     let (lab, served) = (platform.lab, Served::shared(platform)?);
     served.wait_owner_is(node, DEFAULT_TIMEOUT)?;
+    platform.end_hold_downs()?;
     let pod = platform.pod_on((NAMESPACE, "web"), node)?;
-    let probe = served.probe()?;
+    let probes = DeathProbes::start(platform, node)?;
     let not_ready = lab.runtime().spawn(not_ready(Api::namespaced(lab.kube(), NAMESPACE), pod.clone()));
     sleep(BEFORE);
     let cut = Instant::now();
@@ -52,9 +53,9 @@ fn power_cut(platform: &Platform<'_>, node: &str) -> Result<(usize, Duration)> {
     let (at, reason) = lab.block_on(not_ready)??;
     ensure!(at > cut && reason == REASON, "{pod} was not ready too early, or for the reason {reason:?}");
     sleep(AFTER);
-    let seen = probe.stop()?;
+    let failed = probes.stop()?;
     served.answers()?;
-    Ok((seen.failed(), at - cut))
+    Ok((failed, at - cut))
 }
 
 /// Waits until the pod is not ready; returns the time and the reason.
