@@ -34,6 +34,8 @@ pub fn flush_conntrack(node: &Node, address: IpAddr) -> Result<()> {
     match node.netns()?.run("conntrack", &["--delete", "--orig-dst", &address.to_string()]) {
         // conntrack exits with 1 both on failure and when there was nothing to delete.
         Err(error) if format!("{error:#}").contains(" 0 flow entries have been deleted") => Ok(()),
+        // conntrack gives up at an entry that has expired since its listing, as those of the speakers' probes often do.
+        Err(error) if format!("{error:#}").contains("such conntrack doesn't exist") => flush_conntrack(node, address),
         deleted => deleted.map(drop),
     }
 }
