@@ -118,6 +118,12 @@ mod tests {
     }
 
     #[test]
+    fn every_row_of_the_page_has_a_figure() {
+        let page = fs::read_to_string(repository().join(PAGE)).unwrap();
+        assert_eq!(page.lines().find(|line| line.contains("| not measured")), None);
+    }
+
+    #[test]
     fn summary_repeats_rows_of_the_page() {
         let page = fs::read_to_string(repository().join(PAGE)).unwrap();
         assert!(page.contains(&summary(&page, &SUMMARY).unwrap()));
