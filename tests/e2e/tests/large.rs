@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::large::{self, Cluster};
+use e2e::wait::{DEFAULT_TIMEOUT, until};
 
 const NODES: u8 = 10;
 /// The writes of lbstack for one new Service: its address, `Announced` and `Reachable`, two events, the statuses of the
@@ -27,6 +28,12 @@ fn new_service(lab: &Lab) -> Result<()> {
     cluster.grow_to(NODES.into())?;
     cluster.create_services("earlier", 30)?;
     cluster.wait_recorded("earlier")?;
+    // The controller manager finds new CRDs within 30 s, and its watches then start with an event for each object.
+    until("the controller manager to watch lbstack's kinds beside the operator", DEFAULT_TIMEOUT, || {
+        let watches = cluster.traffic()?.watches;
+        ensure!(watches.get("bfdprofiles") >= Some(&2.0), "the open watches are {watches:?}");
+        Ok(())
+    })?;
     cluster.settle()?;
     let (cost, ()) = cluster.cost_of(|cluster| {
         cluster.create_services("new", 1)?;
