@@ -7,12 +7,13 @@
 mod single;
 
 use std::collections::BTreeSet;
-use std::env;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::process::{self, Command, Stdio};
+use std::sync::RwLock;
 use std::time::Instant;
+use std::{env, thread};
 
 use anyhow::{Result, bail, ensure};
 use libtest_mimic::{Arguments, Trial};
@@ -37,8 +38,10 @@ pub struct Suite {
     pub lab: fn() -> LabOptions,
 }
 
-/// Lab tests mostly wait, so this many labs fit on two cores.
-const LABS: usize = 3;
+/// The most labs that run side by side. Each needs a processor, or its pods stall for seconds while another lab starts.
+const MAX_LABS: usize = 3;
+/// Each running test holds this lock; one that needs the whole machine holds it for writing.
+static MACHINE: RwLock<()> = RwLock::new(());
 /// The first argument of the process that runs one test. The test's name and its directory follow.
 const SINGLE: &str = "--single";
 
@@ -52,7 +55,7 @@ pub fn main(suites: &[Suite]) -> ! {
         single::run(*test, &(suite.lab)(), directory.as_ref());
     }
     let (mut arguments, filters) = parse(env::args());
-    arguments.test_threads.get_or_insert(LABS);
+    arguments.test_threads.get_or_insert(thread::available_parallelism().map_or(1, usize::from).min(MAX_LABS));
     let names = Vec::from_iter(tests.iter().map(|(name, ..)| name.as_str()));
     exit_on_error(check_filters(&arguments, &filters, &names));
     tests.retain(|(name, ..)| selected(&arguments, &filters, name));
@@ -60,12 +63,15 @@ pub fn main(suites: &[Suite]) -> ! {
         let order = number("LBSTACK_ORDER").unwrap_or_else(process::id);
         eprintln!("LBSTACK_ORDER={order} repeats this order. Each test writes its log to target/lab/.");
         tests.sort_by_key(|(name, ..)| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, name)));
+        tests.sort_by_key(|(_, suite, _)| (suite.lab)().needs_whole_machine);
         // A build beside running labs would starve them.
         let sets = BTreeSet::from_iter(tests.iter().flat_map(|(_, suite, _)| (suite.lab)().tool_sets).copied());
         exit_on_error(Tools::prepare(&Vec::from_iter(sets)));
     }
     let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
-    let trials = rounds.flat_map(|round| tests.iter().map(move |(name, ..)| trial(name.clone(), round)));
+    let trials = rounds.flat_map(|round| {
+        tests.iter().map(move |(name, suite, _)| trial(name.clone(), (suite.lab)().needs_whole_machine, round))
+    });
     libtest_mimic::run(&arguments, trials.collect()).exit();
 }
 
@@ -89,12 +95,13 @@ fn number(variable: &str) -> Option<u32> {
 }
 
 /// A test that passes leaves a file in the directory `LBSTACK_PASSED`, and is ignored while that file exists.
-fn trial(name: String, round: u32) -> Trial {
+fn trial(name: String, is_alone: bool, round: u32) -> Trial {
     let title = if round == 1 { name.clone() } else { format!("{name}_{round}") };
     let (directory, network) = (directory(&title), env::var("LBSTACK_NETWORK").unwrap_or_default());
     let passed = env::var_os("LBSTACK_PASSED").map(|it| PathBuf::from(it).join(network + &title));
     let has_passed = passed.as_ref().is_some_and(|file| file.exists());
     let run = move || {
+        let _turn = (is_alone.then(|| MACHINE.write()), (!is_alone).then(|| MACHINE.read()));
         run_in_process(&name, directory).map_err(|error| format!("{error:#}"))?;
         let Some(file) = passed else { return Ok(()) };
         file.parent().map(fs::create_dir_all).transpose()?;
