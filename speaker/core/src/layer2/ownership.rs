@@ -168,9 +168,11 @@ impl Ownership {
             }
             let owner = view.answering.get(&address);
             let is_reported_in_use = view.services.holders(address).iter().any(|service| service.in_use);
+            // A member that answers has already probed. It would answer this node's probes too, and never yield.
+            let is_preempted = self.preempts && self.states.get(address).is_some_and(|it| it.owner.member().is_some());
             let facts = Facts {
                 was_announced: reported.announces(address),
-                may_be_in_use: is_reported_in_use || self.new_addresses.contains(address),
+                may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified,
@@ -245,10 +247,10 @@ impl Ownership {
         self.states.owner_expiry
     }
 
-    /// When a probe or a claim times out. [`Ownership::handle_election`] must be called then.
+    /// When a probe, a claim or the cold start's preemption times out. [`Ownership::handle_election`] must be called then.
     #[must_use]
     pub fn probe_timeout(&self) -> Option<Instant> {
-        self.states.probe_timeout()
+        self.states.probe_timeout().into_iter().chain(self.cold_start.preempts_until().filter(|_| self.preempts)).min()
     }
 
     /// Corrects the election's result by what the network has shown.

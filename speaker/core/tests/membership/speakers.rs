@@ -1,6 +1,8 @@
 //! Runs up to 500 complete speakers: membership, election and ARP together.
 
-use crate::cluster::{Outcome, Scenario, Setup};
+use std::time::Duration;
+
+use crate::cluster::{Cluster, Outcome, Scenario, Setup};
 
 /// One second in nanoseconds: the longest time for which an address may have two answerers or none.
 const SECOND: u64 = 1_000_000_000;
@@ -164,5 +166,21 @@ fn idle_node_sends_less_than_60_datagrams_and_12_kb_a_second_with_all_headers() 
         let outcome = run_checked(Scenario::Idle { seconds: 10 }, Setup::new(nodes, 1).losing(loss));
         assert!(outcome.packets <= 60.0 && outcome.bytes <= 12_000.0, "{} and {}", outcome.packets, outcome.bytes);
         assert!(outcome.packets > 20.0, "implausibly few datagrams: {}", outcome.packets);
+    }
+}
+
+#[test]
+fn first_install_without_preemption_ends_with_one_owner_that_each_status_shows() {
+    for (seed, gap) in (0..).zip([100, 400, 700, 1_000, 1_500, 3_000, 12_000]) {
+        for lag in [0, 300] {
+            let mut cluster =
+                Cluster::install(Setup::new(3, seed), Duration::from_millis(gap), Duration::from_millis(lag));
+            cluster.run_for(Duration::from_secs(8));
+            assert_eq!(
+                (cluster.misreported(), cluster.answers.count() - cluster.answers.with(1)),
+                (0, 0),
+                "gap {gap}, lag {lag}"
+            );
+        }
     }
 }

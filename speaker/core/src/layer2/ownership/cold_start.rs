@@ -27,6 +27,10 @@ pub(super) enum ColdStart {
 }
 
 impl ColdStart {
+    pub(super) fn preempts_until(self) -> Option<Instant> {
+        if let Self::Possible { fit_since, .. } = self { fit_since.map(|since| since + PREEMPTION) } else { None }
+    }
+
     /// Returns whether this node preempts now. Until owners are verified, it may not know all members.
     pub(super) fn preempts(
         &mut self,
@@ -48,7 +52,7 @@ impl ColdStart {
                 let is_due = now < *until && lead.is_some() && own.is_fit();
                 // A node without a service proxy counts as fit until that of another node has started.
                 *fit_since = fit_since.filter(|_| !own.reports_fault()).or(is_due.then_some(now));
-                return fit_since.is_some_and(|since| now < since + PREEMPTION);
+                return self.preempts_until() > Some(now);
             }
             (Self::Possible { .. } | Self::Over, _) => {}
         }

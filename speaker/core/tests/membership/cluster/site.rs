@@ -86,6 +86,12 @@ impl Site {
         }
     }
 
+    /// Turns preemption off, and makes every address one that no node has announced yet.
+    pub(super) fn make_first_install(&mut self) {
+        Arc::make_mut(&mut self.configuration).settings.addresses_stay = true;
+        self.services = self.services.iter().map(|it| Service { allocation: 1, ..Service::clone(it) }).collect();
+    }
+
     /// The cluster as the API server shows it to a node.
     pub(super) fn view(&self, node: &NodeName) -> View {
         View {

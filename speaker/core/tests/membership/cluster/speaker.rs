@@ -1,6 +1,4 @@
 //! One complete speaker: the membership, announcer and responder that the product runs, wired together without IO.
-//!
-//! The API server shows every speaker as ready and never changes within a run.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -9,6 +7,7 @@ use std::time::Instant;
 
 use speaker_core::fitness::Verdict;
 use speaker_core::layer2::announcer::{self, Announcer, Link, Observation, Plan};
+use speaker_core::layer2::election::Announcements;
 use speaker_core::layer2::{Frame, FrameKind, Output, Responder, Take, Wanted};
 use speaker_core::membership::crypto::BootId;
 use speaker_core::membership::gossip::Seed;
@@ -42,6 +41,8 @@ pub(super) struct Speaker {
     plan: Plan,
     next_tick: Instant,
     answered: BTreeSet<IpAddr>,
+    /// The addresses that its status shows as announced.
+    reported: Announcements,
     effects: Vec<Effect>,
 }
 
@@ -66,12 +67,17 @@ impl Speaker {
             plan: Plan::default(),
             next_tick: now + announcer::TICK,
             answered: BTreeSet::new(),
+            reported: Announcements::default(),
             effects: Vec::new(),
             node,
         };
-        speaker.observe(site, now);
-        speaker.drain(site, now);
+        speaker.handle_site(site, now);
         speaker
+    }
+
+    pub(super) fn handle_site(&mut self, site: &Site, now: Instant) {
+        self.observe(site, now);
+        self.drain(site, now);
     }
 
     pub(super) fn handle_datagram(&mut self, site: &Site, (from, bytes): (SocketAddr, &mut [u8]), now: Instant) {
@@ -114,6 +120,11 @@ impl Speaker {
         std::mem::take(&mut self.effects)
     }
 
+    /// The number of addresses about which its status and its responder disagree.
+    pub(super) fn misreported(&self) -> usize {
+        BTreeSet::from_iter(self.reported.announced()).symmetric_difference(&self.answered).count()
+    }
+
     pub(super) fn incarnation(&self) -> Incarnation {
         self.membership.incarnation()
     }
@@ -132,12 +143,8 @@ impl Speaker {
                 Some(announcer::Output::ObservationNeeded) => self.observe(site, now),
                 Some(announcer::Output::Membership(input)) => self.configure_membership(&input, now),
                 Some(announcer::Output::Plan(plan, _)) => self.apply(plan, now),
-                Some(
-                    announcer::Output::ApiServer(_)
-                    | announcer::Output::Owned(_)
-                    | announcer::Output::Report(_)
-                    | announcer::Output::Left,
-                ) => {}
+                Some(announcer::Output::Report(report)) => self.reported = report.announcements,
+                Some(announcer::Output::ApiServer(_) | announcer::Output::Owned(_) | announcer::Output::Left) => {}
             }
         }
     }
@@ -223,8 +230,8 @@ impl Speaker {
                 Output::InUse { address, mac } | Output::Conflict { address, mac, .. } => {
                     panic!("{} takes {mac} for a foreign host with {address}", self.node)
                 }
-                // Like the responder's driver, report a member's announcement only for an address that is probed for.
-                Output::Heard { address, .. } if !self.probes(address) => continue,
+                // Like the responder's driver, report a member's announcement only if the announcer needs it.
+                Output::Heard { address, .. } if !self.plan.listening && !self.probes(address) => continue,
                 Output::Taken { .. }
                 | Output::TakenBack { .. }
                 | Output::Heard { .. }

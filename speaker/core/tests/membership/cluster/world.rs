@@ -124,6 +124,29 @@ impl Cluster {
         cluster
     }
 
+    /// Installs speakers without preemption in a cluster that has Services. Each starts `gap` after the one before. The
+    /// API server shows only the started ones, and the others learn of each one `lag` after its start.
+    pub(crate) fn install(setup: Setup, gap: Duration, lag: Duration) -> Self {
+        let mut cluster = Self::empty(setup);
+        let all = std::mem::take(&mut cluster.site.speakers);
+        cluster.site.make_first_install();
+        for node in 0..setup.nodes {
+            cluster.start(node);
+            cluster.run_for(lag);
+            cluster.site.speakers.endpoints = all.endpoints[..=node].into();
+            cluster.site.speakers.published = all.published.clone().into_iter().take(node + 1).collect();
+            let now = cluster.instant();
+            (0..=node).for_each(|node| cluster.act(node, |speaker, site| speaker.handle_site(site, now)));
+            cluster.run_for(gap.saturating_sub(lag));
+        }
+        cluster
+    }
+
+    /// The number of addresses that a node reports without answering for them, or the reverse.
+    pub(crate) fn misreported(&self) -> usize {
+        self.stations.iter().filter_map(|it| it.speaker.as_ref()).map(Speaker::misreported).sum()
+    }
+
     fn empty(setup: Setup) -> Self {
         let addresses = (2 * setup.nodes).max(64);
         Self {
