@@ -24,6 +24,7 @@ mod chain;
 mod connect;
 mod nodes;
 mod pods;
+mod redirect;
 pub(crate) mod render;
 mod trace;
 mod warnings;

@@ -12,6 +12,7 @@ use operator_core::address::{Protocol as Transport, ServicePort};
 
 use super::chain::{Chain, Facts, Link, State, Target};
 use super::pods::PROBE;
+use super::redirect;
 
 /// Long enough for one retransmission of the SYN, which follows after 1 s (RFC 6298 §2.1).
 const TIMEOUT: Duration = Duration::from_millis(2_500);
@@ -19,20 +20,24 @@ const TIMEOUT: Duration = Duration::from_millis(2_500);
 const PARALLEL: usize = 32;
 const STEP: &str = "Connect";
 
-/// One link for each port of each address.
-pub(super) struct Attempts(Vec<(Transport, Link)>);
+pub(super) struct Attempts {
+    /// One link for each port of each address.
+    ports: Vec<(Transport, Link)>,
+    redirects: Vec<Link>,
+}
 
 impl Attempts {
     pub(super) fn make(facts: &Facts<'_>, targets: &[Target]) -> Self {
         let ports =
             Vec::from_iter(targets.iter().flat_map(|target| target.ports.keys().map(move |port| (target, *port))));
         let results = ports.iter().zip(ports.chunks(PARALLEL).flat_map(connect_all));
-        Self(results.map(|(&(target, port), result)| (port.protocol, link(facts, target, port, result))).collect())
+        let links = results.map(|(&(target, port), result)| (port.protocol, link(facts, target, port, result)));
+        Self { ports: links.collect(), redirects: targets.iter().filter_map(|it| redirected(facts, it)).collect() }
     }
 
     /// Turns failed probes into warnings if every TCP port has accepted this machine, because a probe only stands for a client.
     pub(super) fn overrule_probes(&self, links: &mut [Link]) {
-        let mut tcp = self.0.iter().filter(|(transport, _)| *transport == Transport::Tcp).peekable();
+        let mut tcp = self.ports.iter().filter(|(transport, _)| *transport == Transport::Tcp).peekable();
         if tcp.peek().is_some() && tcp.all(|(_, link)| link.state == State::Ok) {
             for link in links.iter_mut().filter(|link| link.step == PROBE && link.state == State::Broken) {
                 link.state = State::Warning;
@@ -43,7 +48,7 @@ impl Attempts {
 
     /// Adds the links, and sets [`Chain::reachable`].
     pub(super) fn add_to(self, chain: &mut Chain) {
-        let mut links = Vec::from_iter(self.0.into_iter().map(|(_, link)| link));
+        let mut links = Vec::from_iter(self.ports.into_iter().map(|(_, link)| link));
         for link in links.iter_mut().filter(|link| chain.fails_behind_node && link.state == State::Broken) {
             link.fix = Some("fix the links above first".to_owned());
         }
@@ -52,8 +57,17 @@ impl Attempts {
         }
         let checked = || links.iter().filter(|link| link.state != State::Info);
         chain.reachable = checked().next().map(|_| checked().all(|link| link.state == State::Ok));
-        chain.links.extend(links);
+        chain.links.extend(self.redirects.into_iter().chain(links));
     }
+}
+
+fn redirected(facts: &Facts<'_>, &Target { address, ref protocols, .. }: &Target) -> Option<Link> {
+    let gateway = protocols.contains(&Protocol::Bgp).then(|| redirect::gateway(address))??;
+    let via = facts.node_with(gateway).map_or_else(|| gateway.to_string(), |node| format!("node {node}"));
+    let message = format!(
+        "an ICMP redirect makes this machine send the traffic for {address} to {via}, so it follows no drain or failover"
+    );
+    Some(Link { state: State::Warning, ..Link::broken(STEP, message, Some(redirect::FIX)) })
 }
 
 fn connect_all(ports: &[(&Target, ServicePort)]) -> Vec<io::Result<IpAddr>> {
@@ -135,7 +149,7 @@ fn likely_causes(error: ErrorKind, protocols: &BTreeSet<Protocol>) -> String {
         }
         Protocol::Bgp => {
             "the router has accepted the route (FRR shows `(Policy)` in `show bgp summary` until it has an inbound \
-             policy), and this machine's traffic passes that router"
+             policy), and this machine's traffic passes that router, which must send no ICMP redirects"
         }
     });
     let general =
