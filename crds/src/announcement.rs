@@ -190,6 +190,15 @@ reasons! {
     PodsNotAvoided = "PodsNotAvoided", Info,
         "no node rule avoids the pods of a failed node, so they get connections until they are marked as not ready",
         "marking needs three nodes and a working control plane; the rule needs kube-proxy in nftables or iptables mode";
+
+    // A node has turned its relay off.
+    RelayUnsupported = "RelayUnsupported", Info,
+        "the node's kernel cannot pass segments to other nodes, so open TCP connections are reset when they move to it",
+        "list nft_dup_ipv4 and nft_dup_ipv6, or nft_compat and xt_TEE, in /etc/modules-load.d, if the kernel has them";
+    RelayBlocked = "RelayBlocked", Warning,
+        "the segments that a node passes on do not arrive, so open TCP connections are reset when they move to it",
+        "let untracked TCP packets from any source to the pools pass the node's outbound firewall, its queue (`tc -s \
+         qdisc` shows drops) and the switch, or annotate the stack with lbstack.dev/keep-connections=false";
 }
 
 impl AnnouncementReason {

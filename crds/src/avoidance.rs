@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use crate::names::annotation::FAST_FAILOVER;
+use crate::names::annotation::{FAST_FAILOVER, opts_out};
 
 /// The annotations that turn on topology-aware routing, which predates `spec.trafficDistribution`.
 pub const TOPOLOGY_ANNOTATIONS: [&str; 2] =
@@ -32,13 +32,13 @@ impl Exemption {
     /// The first exemption that applies to a Service with this `sessionAffinity` and `trafficDistribution`.
     #[must_use]
     pub fn of(metadata: &ObjectMeta, affinity: Option<&str>, distribution: Option<&str>) -> Option<Self> {
-        let says = |key: &str, word| Some(metadata.annotations.as_ref()?.get(key)?.trim().eq_ignore_ascii_case(word));
-        let has_hints = TOPOLOGY_ANNOTATIONS.iter().any(|key| says(key, "auto") == Some(true));
+        let value = |key: &str| metadata.annotations.as_ref()?.get(key).map(|it| it.trim());
+        let has_hints = TOPOLOGY_ANNOTATIONS.into_iter().filter_map(value).any(|it| it.eq_ignore_ascii_case("auto"));
         let all = [
             (affinity == Some("ClientIP"), Self::SessionAffinity),
             (distribution.is_some() || has_hints, Self::Topology),
             (metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(OTHER_PROXY)), Self::OtherProxy),
-            (says(FAST_FAILOVER, "true") == Some(false), Self::Annotation),
+            (value(FAST_FAILOVER).is_some_and(opts_out), Self::Annotation),
         ];
         all.into_iter().find_map(|(applies, exemption)| applies.then_some(exemption))
     }

@@ -93,6 +93,9 @@ pub struct Content {
     /// `reachabilityProbes` is false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_probes: bool,
+    /// The stack's annotation `lbstack.dev/keep-connections` turns the relay off for all Services.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_relay: bool,
     /// How this configuration reaches the speakers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub rollout: Rollout,

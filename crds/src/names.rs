@@ -98,7 +98,7 @@ pub mod annotation {
     pub const ALWAYS_ANNOUNCE: &str = "lbstack.dev/always-announce";
     /// On a Service: `true` lets `fastFailover.pods` mark all its pods, and `false` exempts them.
     pub const FAST_FAILOVER: &str = "lbstack.dev/fast-failover";
-    /// On a Service: `false` stops the node rules from keeping its open connections through a move.
+    /// On a Service, or on the stack for all: `false` stops the node rules from keeping TCP connections through a move.
     pub const KEEP_CONNECTIONS: &str = "lbstack.dev/keep-connections";
     /// On a Service: `false` turns its reachability probes off, and a list of ports limits them to those.
     pub const REACHABILITY_PROBES: &str = "lbstack.dev/reachability-probes";
@@ -127,6 +127,13 @@ pub mod annotation {
     pub const HELM_RELEASE: &str = "meta.helm.sh/release-name";
     /// Set by `kubectl apply`: the object as the user wrote it.
     pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+    /// Whether a value of [`FAST_FAILOVER`] or [`KEEP_CONNECTIONS`] turns that protection off. Anything but `true` does,
+    /// because the author of `no` or `off` meant that.
+    #[must_use]
+    pub fn opts_out(value: &str) -> bool {
+        !value.trim().eq_ignore_ascii_case("true")
+    }
 }
 
 /// Field managers. No name may begin with `kubectl`, because Flux takes over the fields of such managers.

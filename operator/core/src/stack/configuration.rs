@@ -103,13 +103,16 @@ pub fn evaluate(
     };
     let present = active.map_or(&empty, |configuration| &configuration.content);
     let direct = direct_objects(manifests, |kind, name| is_of_stack(part, present, kind, name));
-    let accepted = accept(&AcceptInput {
+    let mut accepted = accept(&AcceptInput {
         stack: part,
         namespace: namespace(presence, present),
         direct: &direct,
         present,
         holdings,
     });
+    if let StackPresence::Here(stack) = presence {
+        accepted.content.skips_relay = stack.skips_relay();
+    }
     errors.extend(accepted.errors);
     let spec = merged.filter(|_| errors.is_empty());
     let is_wanted = match presence {

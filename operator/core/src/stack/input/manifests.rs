@@ -70,6 +70,11 @@ impl Stack {
         }
     }
 
+    /// Whether its annotation turns the relay of open connections off.
+    pub fn skips_relay(&self) -> bool {
+        self.object["metadata"]["annotations"][annotation::KEEP_CONNECTIONS].as_str().is_some_and(annotation::opts_out)
+    }
+
     /// Kind and name, for messages.
     pub fn title(&self) -> String {
         title(&self.name)
