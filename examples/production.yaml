@@ -11,7 +11,7 @@ metadata:
 spec:
   rollout: Guarded # A commit that would withdraw an address by mistake is held back.
   requireApproval: true # So is a removal, until a commit approves it.
-  nodeRules: true # Open connections survive when their address moves.
+  nodeRules: true # Open TCP connections survive when their address moves.
   fastFailover:
     pods: true # New connections avoid the pods of a failed node.
     paths: true # A node that does not forward gives up its addresses.

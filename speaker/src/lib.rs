@@ -35,7 +35,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use api_client::error::chain;
 pub use args::Args;
-use futures::future::LocalBoxFuture;
+use futures::future::{LocalBoxFuture, OptionFuture};
 use kube::{Api, Client};
 use runtime::health::{Health, Part, Readiness};
 use runtime::http::{BindError, Endpoints};
@@ -145,7 +145,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let (links, reports) = (host.links.clone(), bgp.reports.clone());
     let probe_results = reachability::start(&mut tasks, passes.clone());
     let inputs = node_rules::Inputs { snapshots, links, api_server, passes, reports };
-    let rules = node_rules::start(&mut tasks, args, inputs, relay_ready, rules_ready);
+    let (rules, drain) = node_rules::start(&mut tasks, args, inputs, relay_ready, rules_ready);
 
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
@@ -167,7 +167,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     };
     membership.stop(ending);
     bgp.stop(ending).await?;
-    node_rules::linger(args, ending).await;
+    OptionFuture::from(drain.map(|it| it.finish(ending))).await;
     tracing::info!(ending = ending.as_str(), "stopped");
     Ok(())
 }

@@ -3,7 +3,6 @@
 //! The tables are named after the pod, so the old and the new speaker of a rollout each have their own. A failure becomes
 //! a warning and stops no announcement. Without the switch, this task only reports asymmetric return paths.
 
-use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +17,11 @@ use speaker_core::incremental::Memo;
 use speaker_core::layer2::election::{Announcements, elect};
 use speaker_core::membership::member_table::before_joining;
 use speaker_core::node_rules::avoidance::{Avoidance, Obstacle};
-use speaker_core::node_rules::relay::{Lists, Relay};
-use speaker_core::node_rules::{self as policy, Input, NodeRules, Rules, Table, UnusedGateway};
+use speaker_core::node_rules::relay::self_test::{Faults, Plan};
+use speaker_core::node_rules::relay::{Lists, Relay, RelayRules};
+use speaker_core::node_rules::{self as policy, DataPath, Input, NodeRules, Rules, Table};
 use speaker_core::nodes::failures::FailedNodes;
-use speaker_core::view::{InterfaceFilter, InterfaceName, NodeName, View};
+use speaker_core::view::{InterfaceFilter, NodeName, View};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{self, JoinSet};
 use tokio::time::{self, Instant};
@@ -31,7 +31,7 @@ use crate::args::Args;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::observe;
 use crate::cluster::snapshot::{Snapshot, Snapshots};
-use crate::handover::{self, shutdown::Ending};
+use crate::handover;
 use crate::host::alarm::now;
 use crate::host::links::{Link, Links, has_calico_ebpf, has_cilium, has_ipvs};
 use crate::layer2::announcer::{Pass, Passes};
@@ -41,37 +41,21 @@ mod conntrack;
 mod drain;
 mod expressions;
 mod failed_nodes;
+mod hangs;
 mod netlink;
 mod owned_table;
+mod self_test;
+mod tcp;
+mod warnings;
 
 use batch::TableFamily;
-use owned_table::OwnedTable;
+use drain::Drain;
+use owned_table::{OwnedTable, RETRY};
+pub(crate) use warnings::WARNINGS;
 
 /// After a computation, the task pauses for `factor` times its duration, so that thousands of new Services cost little.
 const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
-/// The wait after the kernel has refused the rules. An administrator may load a missing module meanwhile.
-const RETRY: Duration = Duration::from_secs(10);
-
-/// The other speakers drop this one up to 350 ms after it has left. They may be in a pause then, and must still write
-/// their rules.
-const LINGER: Duration = Duration::from_secs(1);
-
-/// Each table with its content, the oldest kernel that has all that it needs, and its modules. The kernel loads them on
-/// demand, but SELinux does not let a container cause that.
-const TABLES: [(TableFamily, Needs); 4] = [
-    (TableFamily::Inet, ("the rules", "5.13", "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet and nft_fib_inet")),
-    (TableFamily::Netdev, ("the rules for gateways", "5.16", "nft_numgen and nft_fwd_netdev")),
-    (TableFamily::Ip, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv4 and nft_reject_ipv4")),
-    (TableFamily::Ip6, ("the rules that keep open connections", "5.13", "nft_ct, nft_dup_ipv6 and nft_reject_ipv6")),
-];
-type Needs = (&'static str, &'static str, &'static str);
-
-/// The reasons that [`Warnings`] can have.
-pub(crate) const WARNINGS: [AnnouncementReason; 3] = [
-    AnnouncementReason::NodeRulesNotApplied,
-    AnnouncementReason::AsymmetricReturnPath,
-    AnnouncementReason::PodsNotAvoided,
-];
+const TABLES: [TableFamily; 4] = [TableFamily::Inet, TableFamily::Netdev, TableFamily::Ip, TableFamily::Ip6];
 
 /// The latest warnings; `None` before the first decision.
 pub(crate) type Warnings = watch::Receiver<Option<Vec<Warning>>>;
@@ -107,32 +91,28 @@ pub(crate) fn start(
     inputs: Inputs,
     may_announce: oneshot::Sender<()>,
     ready: Part,
-) -> Outputs {
-    let tables = args.node_rules.then(|| TABLES.map(|(family, _)| OwnedTable::new(family, &args.pod_name)));
+) -> (Outputs, Option<Drain>) {
+    let tables = args.node_rules.then(|| TABLES.map(|family| OwnedTable::new(family, &args.pod_name)));
     let mut task = Task { host_address: args.host_ip, tables, ..Task::new(args.node(), inputs, ready) };
     let (counts, open_connections) = watch::channel(None);
     let outputs = Outputs { warnings: task.warnings.subscribe(), open_connections };
+    let drain = Drain { inputs: task.inputs.clone(), lists: task.lists.subscribe() };
+    let counting = drain.clone().count(counts);
     tasks.spawn(async move {
         if task.tables.is_none() {
             task.ready.set();
             _ = may_announce.send(());
             return task.run().await;
         }
+        let testing = self_test::run(task.self_tests.subscribe(), task.faults.clone());
         task.relay_before_joining().await;
         _ = may_announce.send(());
         let offering = handover::relay::offer(task.lists.subscribe());
-        let counting = drain::count(task.inputs.clone(), task.lists.subscribe(), counts);
+        let ending = hangs::end(task.inputs.passes.clone(), task.lists.subscribe());
         let finding = failed_nodes::find(task.inputs.passes.clone(), task.failed.clone());
-        tokio::join!(finding, task.run(), offering, counting);
+        tokio::join!(finding, task.run(), offering, counting, testing, ending);
     });
-    outputs
-}
-
-/// Keeps the rules of a speaker that has left, until the other nodes have stopped relaying through its node.
-pub(crate) async fn linger(args: &Args, ending: Ending) {
-    if args.node_rules && ending != Ending::Superseded {
-        time::sleep(LINGER).await;
-    }
+    (outputs, args.node_rules.then_some(drain))
 }
 
 struct Task {
@@ -143,34 +123,33 @@ struct Task {
     tables: Option<[OwnedTable; 4]>,
     lists: watch::Sender<Lists>,
     relay: Relay,
+    self_tests: watch::Sender<Plan>,
+    faults: watch::Sender<Faults>,
     rules: NodeRules,
     failed: watch::Sender<FailedNodes>,
     avoidance: Avoidance,
     return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,
-    /// Why the last attempt failed.
-    failures: Vec<Warning>,
     warnings: watch::Sender<Option<Vec<Warning>>>,
     ready: Part,
 }
 
 impl Task {
     fn new(node: NodeName, inputs: Inputs, ready: Part) -> Self {
-        let (host_address, tables, lists, relay, rules, failed, avoidance, return_paths, failures, warnings) =
-            Default::default();
         Self {
             node,
-            host_address,
             inputs,
-            tables,
-            lists,
-            relay,
-            rules,
-            failed,
-            avoidance,
-            return_paths,
-            failures,
-            warnings,
             ready,
+            host_address: None,
+            tables: None,
+            lists: watch::Sender::default(),
+            relay: Relay::default(),
+            self_tests: watch::Sender::default(),
+            faults: watch::Sender::default(),
+            rules: NodeRules::default(),
+            failed: watch::Sender::default(),
+            avoidance: Avoidance::default(),
+            return_paths: Memo::default(),
+            warnings: watch::Sender::default(),
         }
     }
 
@@ -185,84 +164,84 @@ impl Task {
             let links = Arc::clone(&self.inputs.links.borrow());
             let mut view = observe::view(&snapshot, &self.node, &links);
             view.members = before_joining(&self.node, &observe::speakers(&snapshot), now());
-            let [ip, ip6] = self.relay(&snapshot, &view, &elect(&view), &links);
-            self.apply([Table::default(), Table::default(), ip, ip6]).await;
+            let relay = self.relay(&snapshot, &view, &elect(&view), &links);
+            self.apply(Rules::default(), relay).await;
         }
     }
 
     async fn run(mut self) {
-        let mut failed = self.failed.subscribe();
+        let (mut failed, mut faults) = (self.failed.subscribe(), self.faults.subscribe());
         loop {
             let started = Instant::now();
             let evaluated = self.evaluate();
             let pause = THROTTLE.after(started.elapsed());
             let timeouts = [self.lists.borrow().poll_timeout(), self.avoidance.poll_timeout()];
             let expiry = evaluated.as_ref().and_then(|_| timeouts.into_iter().flatten().min());
-            if let Some((tables, mut warnings)) = evaluated {
-                self.apply(tables).await;
+            if let Some((rules, relay, warnings)) = evaluated {
+                self.apply(rules, relay).await;
                 self.delete_stale_flows();
-                warnings.extend_from_slice(&self.failures);
-                let warnings = Some(warnings);
-                if *self.warnings.borrow() != warnings {
-                    self.warnings.send_replace(warnings);
-                }
+                self.report(warnings);
                 self.ready.set();
             }
             // Clients wait for the rules that avoid a failed node.
             if time::timeout(pause, failed.changed()).await.is_ok() {
                 continue;
             }
+            let retry = self.refusals().next().map(|_| Instant::now() + RETRY);
             // Every change of the cluster, the links or the API server leads to a new pass.
             tokio::select! {
                 // The announcer ends before the process does, and returning would drop the tables that must linger.
                 changed = self.inputs.passes.changed() => if changed.is_err() { std::future::pending().await },
                 Ok(()) = failed.changed() => {}
+                Ok(()) = faults.changed() => {}
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
-                () = sleep_until(self.failures.first().map(|_| Instant::now() + RETRY)) => {}
+                () = sleep_until(retry) => {}
                 () = sleep_until(expiry.map(Instant::from_std)) => {}
             }
         }
     }
 
-    /// Updates the relay's lists, and returns its tables.
-    fn relay(&mut self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> [Table; 2] {
-        if is_bypassed(links) {
+    /// Updates the relay's lists, and returns its rules.
+    fn relay(&mut self, snapshot: &Snapshot, view: &View, layer2: &Announcements, links: &Links) -> RelayRules {
+        if data_path(links) == DataPath::Ebpf {
             // Lists from before the proxy's start would otherwise keep a timeout that nothing handles.
             self.lists.send_replace(Lists::default());
             return Default::default();
         }
         let mut lists = self.lists.borrow().clone();
         lists.handle_cluster(view, layer2, now());
-        let tables = self.relay.tables(view, &lists, &real_links(links));
+        let rules = self.relay.rules(view, &lists, &real_links(links), data_path(links), &self.faults.borrow());
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {
             self.lists.send_replace(lists);
         }
-        tables
+        rules
     }
 
     /// The rules and the warnings about their limits; `None` before the first decision with a configuration.
-    fn evaluate(&mut self) -> Option<([Table; 4], Vec<Warning>)> {
+    fn evaluate(&mut self) -> Option<(Rules, RelayRules, Vec<Warning>)> {
         let report = self.inputs.reports.borrow_and_update().clone().unwrap_or_default();
         let pass = self.inputs.passes.borrow_and_update().clone().filter(|it| it.snapshot.configuration.is_some())?;
         let Pass { snapshot, view, announcements: layer2, .. } = &*pass;
-        let links = real_links(&pass.links);
-        let (mut rules, [ip, ip6]) = if self.tables.is_some() {
+        let (links, data_path) = (real_links(&pass.links), data_path(&pass.links));
+        let (mut rules, relay) = if self.tables.is_some() {
             let (host_address, api_server) = (self.host_address, self.inputs.api_server.borrow().for_rules());
-            let input = Input { view, layer2, bgp: &report.addresses, links: &links, host_address, api_server };
+            let input =
+                Input { view, layer2, bgp: &report.addresses, links: &links, host_address, api_server, data_path };
             (self.rules.rules(&input), self.relay(snapshot, view, layer2, &pass.links))
         } else {
             Default::default()
         };
-        let mut warnings = self.return_paths.get((layer2.clone(), links, rules.clone()), return_path_warnings);
-        warnings.extend(self.avoid_pods(&pass, &mut rules.inet));
-        Some(([rules.inet, rules.netdev, ip, ip6], warnings))
+        let blocked = warnings::of_self_test(&self.faults.borrow(), &links);
+        let mut warnings = self.return_paths.get((layer2.clone(), links, rules.clone()), warnings::of_return_paths);
+        warnings.extend(self.avoid_pods(&pass, &mut rules.inet).into_iter().chain(blocked));
+        Some((rules, relay, warnings))
     }
 
     /// Adds the rules that avoid the pods of failed nodes, or returns why this node has none.
     fn avoid_pods(&mut self, Pass { view, links, .. }: &Pass, table: &mut Table) -> Option<Warning> {
         let is_wanted = self.tables.is_some() && view.configuration.settings.fast_failover.pods;
-        let obstacle = Obstacle::of(view, is_bypassed(links), has_ipvs(links)).filter(|_| is_wanted);
+        let obstacle = Obstacle::of(view, data_path(links)).filter(|_| is_wanted);
         if is_wanted && obstacle.is_none() {
             self.avoidance.handle_view(view, &self.failed.borrow(), now());
             self.avoidance.append_to(table);
@@ -277,7 +256,7 @@ impl Task {
         let stale = self.avoidance.take_stale_flows();
         if !stale.is_empty() {
             task::spawn_blocking(move || {
-                conntrack::delete(&stale).inspect_err(|error| {
+                conntrack::delete_flows(&stale).inspect_err(|error| {
                     tracing::warn!(%error, "cannot delete the flows to avoided pods; load the module nf_conntrack_netlink");
                 })
             });
@@ -286,34 +265,67 @@ impl Task {
 
     /// Writes on a blocking thread: the kernel makes a batch wait for other writers, such as kube-proxy, and the other
     /// speakers would declare this node dead if the announcer waited too.
-    async fn apply(&mut self, wanted: [Table; 4]) {
-        let is_applied = |tables: &[OwnedTable; 4]| tables.iter().zip(&wanted).all(|(table, it)| table.has(it));
-        let Some(mut tables) = self.tables.take_if(|it| !self.failures.is_empty() || !is_applied(it)) else { return };
-        let writing = task::spawn_blocking(move || {
-            let outcomes = tables.iter_mut().zip(wanted).map(|(table, wanted)| table.apply(wanted));
-            let failures =
-                outcomes.zip(TABLES).filter_map(|(outcome, (_, needs))| Some(refused(needs, &outcome.err()?)));
-            let mut failures = Vec::from_iter(failures);
-            failures.dedup();
-            (tables, failures)
-        });
-        let (tables, failures) = match writing.await {
-            Ok(written) => written,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-            Err(_shutting_down) => return,
-        };
-        match failures.first() {
-            _ if failures == self.failures => {}
-            Some(failure) => tracing::warn!(error = failure.message, "cannot apply the node rules; retrying"),
-            None => tracing::info!("the node rules are applied again"),
+    async fn apply(&mut self, rules: Rules, RelayRules { tables: [ip, ip6], mut self_test }: RelayRules) {
+        let wanted = [rules.inet, rules.netdev, ip, ip6];
+        if let Some(mut tables) = self.tables.take_if(|all| all.iter().zip(&wanted).any(|(table, it)| table.is_due(it)))
+        {
+            let writing = task::spawn_blocking(move || {
+                tables.iter_mut().zip(wanted).for_each(|(table, wanted)| table.apply(wanted));
+                tables
+            });
+            match writing.await {
+                Ok(tables) => self.tables = Some(tables),
+                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+                Err(_shutting_down) => {}
+            }
         }
-        (self.tables, self.failures) = (Some(tables), failures);
+        if let Some([.., ip, ip6]) = &self.tables {
+            self_test.tests.retain(|(_, family), _| if *family == Family::V4 { ip } else { ip6 }.error().is_none());
+            publish(&self.self_tests, self_test);
+        }
+    }
+
+    fn refusals(&self) -> impl Iterator<Item = Warning> {
+        self.tables
+            .iter()
+            .flatten()
+            .zip(TABLES)
+            .filter_map(|(it, table)| Some(warnings::of_refusal(table, it.error()?)))
+    }
+
+    /// Publishes these warnings and the kernel's refusals, and logs when a rule begins or ends to fail.
+    fn report(&self, mut current: Vec<Warning>) {
+        current.extend(self.refusals());
+        current.dedup();
+        let failures = |all: &[Warning]| {
+            let is_refusal = |it: &Warning| it.reason == AnnouncementReason::NodeRulesNotApplied.as_str();
+            Vec::from_iter(all.iter().filter(|it| is_refusal(it) || observe::is_relay_off(it)).map(|it| &*it.message))
+                .join("; ")
+        };
+        match failures(&current) {
+            same if same == failures(self.warnings.borrow().as_deref().unwrap_or_default()) => {}
+            none if none.is_empty() => tracing::info!("the node rules are applied again"),
+            error => tracing::warn!(error, "cannot apply the node rules; retrying"),
+        }
+        publish(&self.warnings, Some(current));
     }
 }
 
-/// Whether an eBPF service proxy tracks the connections, so that the kernel's table knows none of them.
-fn is_bypassed(links: &Links) -> bool {
-    has_cilium(links) || has_calico_ebpf(links)
+/// Sends a value unless the channel has it.
+fn publish<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
+    if *sender.borrow() != value {
+        sender.send_replace(value);
+    }
+}
+
+fn data_path(links: &Links) -> DataPath {
+    if has_cilium(links) || has_calico_ebpf(links) {
+        DataPath::Ebpf
+    } else if has_ipvs(links) {
+        DataPath::Ipvs
+    } else {
+        DataPath::Nat
+    }
 }
 
 /// `speakers.excludeInterfaces` does not apply: the default route often leaves through an excluded interface.
@@ -333,53 +345,11 @@ fn link(link: &Link) -> policy::Link {
     }
 }
 
-fn refused((what, linux, modules): Needs, error: &io::Error) -> Warning {
-    let (what, fix) = if error.kind() == io::ErrorKind::PermissionDenied {
-        ("the rules", "let the speaker pods keep the capability NET_ADMIN".to_owned())
-    } else {
-        (what, format!("use Linux {linux} or newer and list {modules} in /etc/modules-load.d"))
-    };
-    let fix = format!("{fix}, or turn spec.nodeRules off");
-    Warning::new(AnnouncementReason::NodeRulesNotApplied, format!("the kernel refuses {what}: {error}")).with_fix(fix)
-}
-
-fn return_path_warnings((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {
-    let notes = policy::asymmetric(layer2, links, rules);
-    let notes = notes.into_iter().map(|(interface, addresses)| asymmetric(interface).for_addresses(&addresses));
-    let unused = rules.unused_gateways.iter().map(|(why, it)| unused_gateway(why).for_addresses(&it.to_vec()));
-    unused.chain(notes).collect()
-}
-
-fn unused_gateway(why: &UnusedGateway) -> Warning {
-    let (message, fix) = match why {
-        UnusedGateway::NoInterface { advertisement, gateway } => (
-            format!("gateway {gateway} of L2Advertisement {advertisement} is in no subnet of its interfaces"),
-            "correct the advertisement's gateways or interfaces",
-        ),
-        UnusedGateway::SeveralPaths { advertisement } => (
-            format!(
-                "the gateway of L2Advertisement {advertisement} is not used, because the address is also announced on \
-                 another interface or with BGP"
-            ),
-            "announce the address only on the gateway's interface, or remove the advertisement's gateways",
-        ),
-    };
-    Warning::new(AnnouncementReason::NodeRulesNotApplied, message).with_fix(fix)
-}
-
-fn asymmetric(interface: &InterfaceName) -> Warning {
-    let message = format!(
-        "{interface} has no default route, so replies to clients behind a router leave through another interface, where \
-         a firewall may drop them"
-    );
-    Warning::new(AnnouncementReason::AsymmetricReturnPath, message)
-}
-
 /// Computes the rules after each pass, and applies none.
 #[cfg(test)]
 pub(crate) async fn without_kernel(node: NodeName, inputs: Inputs) {
     let (_, [ready]) = runtime::health::Readiness::of(["rules"]);
-    let tables = Some(TABLES.map(|(family, _)| OwnedTable::new(family, "unused")));
+    let tables = Some(TABLES.map(|family| OwnedTable::new(family, "unused")));
     let mut task = Task { tables, ..Task::new(node, inputs, ready) };
     while task.inputs.passes.changed().await.is_ok() {
         task.evaluate();

@@ -7,7 +7,6 @@ use std::time::Duration;
 use crds::reachability::{ProbeResult, ReachableReason};
 use runtime::deadline::sleep_until;
 use socket2::Socket;
-use speaker_core::Mac;
 use speaker_core::bgp::Family;
 use speaker_core::reachability::{Input, Kind, Outcome, Output, Path, Planner, Prober, Report, Segment};
 use tokio::sync::watch;
@@ -16,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::cluster::observe;
 use crate::host::links::{has_calico_ebpf, has_cilium};
-use crate::host::packet_socket::probes::{ProbeSocket, reserve_port};
+use crate::host::packet_socket::probes::{ProbeSocket, receive, reserve_port};
 use crate::layer2::announcer::{Pass, Passes};
 
 /// Changes of the cluster are collected for this long before the targets are computed again.
@@ -113,7 +112,7 @@ impl Task {
         let link =
             pass.links.iter().find(|link| link.name == path.interface.as_str()).ok_or(io::ErrorKind::NetworkDown)?;
         let family = Family::of(path.source);
-        let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::open(family), Ok)?;
+        let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::for_probes(family), Ok)?;
         let socket = self.sockets.entry(family).or_insert(socket);
         if segment.kind == Kind::Syn {
             let (reservation, source) = reserve_port(path.source, link.vrf.as_deref())?;
@@ -122,10 +121,6 @@ impl Task {
         }
         socket.send(&segment.encode(), link.index, path.mac)
     }
-}
-
-async fn receive(socket: Option<&ProbeSocket>) -> io::Result<(Vec<u8>, Mac)> {
-    socket.ok_or(io::ErrorKind::NotConnected)?.receive().await
 }
 
 fn results(report: &Report) -> Vec<ProbeResult> {

@@ -96,6 +96,7 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
         established: [("tor".to_owned(), Family::ALL.into())].into(),
         without_password: Vec::new(),
         has_other_responder: false,
+        lacks_relay: false,
     }
 }
 

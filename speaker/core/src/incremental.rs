@@ -82,6 +82,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         nodes,
         members,
         taken_out,
+        without_relay,
         sessions,
         own_fault,
         node_addresses,
@@ -93,6 +94,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
     Arc::ptr_eq(configuration, &seen.configuration)
         && (node, nodes, members, taken_out) == (&seen.node, &seen.nodes, &seen.members, &seen.taken_out)
         && (sessions, own_fault, node_addresses) == (&seen.sessions, &seen.own_fault, &seen.node_addresses)
+        && *without_relay == seen.without_relay
 }
 
 /// Sets of addresses by key.

@@ -7,6 +7,7 @@
 //! | `api_server` | prerouting, output | Redirects the API server's address to this node's server. |
 //! | `return_path` | egress | Sends replies to the gateway that an advertisement names. |
 //! | [`relay`] | prerouting | Passes the segments of open connections to the node that had them before a move. |
+//! | reset | prerouting | Resets a TCP connection that no node knows. [`hangs`] makes this node forget those to dead pods. |
 //! | [`avoidance`] | prerouting | Keeps new connections away from the pods of a failed node. |
 //!
 //! Every node has the rules of every address, whichever node announces it, so a failover waits for no rule.
@@ -24,6 +25,7 @@ use crate::view::{Interface, InterfaceName, Pool, View};
 
 mod api_server;
 pub mod avoidance;
+pub mod hangs;
 pub mod relay;
 mod return_path;
 mod table;
@@ -48,6 +50,20 @@ pub struct Input<'a> {
     pub host_address: Option<IpAddr>,
     /// The API server on this node.
     pub api_server: Option<LocalApiServer>,
+    /// How this node's service proxy works.
+    pub data_path: DataPath,
+}
+
+/// How a service proxy brings packets to the pods.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum DataPath {
+    /// By DNAT, with nftables or iptables. Conntrack knows every connection.
+    #[default]
+    Nat,
+    /// With IPVS, at the input hook. Conntrack does not know a connection whose replies bypass the node.
+    Ipvs,
+    /// With eBPF. Conntrack knows no connection.
+    Ebpf,
 }
 
 /// An interface of this node.
@@ -108,6 +124,7 @@ impl NodeRules {
             if let Some((holding, pool)) = input.with_rules(&pools, address) {
                 contents.push(Content::Held);
                 contents.extend(input.is_silent(&holding).then_some(Content::Silent));
+                contents.extend(input.leaves_to_proxy(&holding).then_some(Content::LeftToProxy));
                 contents.extend(aggregates_of(input, pool, &holding).map(Content::Aggregates));
                 match return_paths.gateway(pool, &holding) {
                     Ok(number) => contents.extend(number.map(Content::ViaGateway)),
@@ -121,6 +138,7 @@ impl NodeRules {
         (rules.netdev.sets, rules.inet.sets) =
             self.sets.clone().into_iter().partition(|(set, _)| matches!(set.content, Content::ViaGateway(_)));
         refuse_wrong_ports(&mut rules.inet);
+        reset_unknown_segments(&mut rules.inet, input);
         answer_pings(&mut rules.inet, input);
         api_server::forward(&mut rules.inet, input, &pools);
         refuse_aggregates(&mut rules.inet, input);
@@ -141,6 +159,12 @@ impl<'a> Input<'a> {
     /// Whether the address must not answer a ping. A reply would ignore `loadBalancerSourceRanges`.
     fn is_silent(&self, holding: &Holding<'_>) -> bool {
         self.is_announced(holding.address) == Some(false) || holding.services().any(|it| it.has_source_ranges)
+    }
+
+    /// The pod of a `Local` Service is on this node, so it can reset a connection itself, or resume one whose entry expired.
+    fn leaves_to_proxy(&self, holding: &Holding<'_>) -> bool {
+        let is_local = holding.services().all(|service| service.is_local(holding.address));
+        !relay::is_relayed(self.view, holding) || (is_local && holding.is_served_on(&self.view.node))
     }
 
     fn is_routed_here(&self, address: IpAddr) -> bool {
@@ -177,6 +201,18 @@ fn refuse_wrong_ports(table: &mut Table) {
     let (held, silent) = (table.set(Content::Held, Family::V4), table.set(Content::Silent, Family::V4));
     let matches = [Match::Udp, Match::DestinationIn(held), Match::DestinationNotIn(silent), Match::DestinationRemote];
     table.append(Chain::BeforeRouting, Rule::new(matches, Action::PortUnreachable));
+}
+
+/// The service proxy would pass such a segment to any pod, and a dead pod sends no reset. IPVS leaves it to the node.
+fn reset_unknown_segments(table: &mut Table, input: &Input<'_>) {
+    for family in Family::ALL {
+        let (held, left) = (table.set(Content::Held, family), table.set(Content::LeftToProxy, family));
+        let unknown = [Match::New, Match::TcpWithoutSyn, Match::DestinationIn(held), Match::DestinationNotIn(left)];
+        for link in input.links.iter().filter(|_| input.data_path == DataPath::Nat) {
+            let matches = [unknown.as_slice(), &[Match::ArrivedOn(link.interface.name.clone())]].concat();
+            table.append(Chain::AfterRelay, Rule::new(matches, Action::Reset));
+        }
+    }
 }
 
 fn answer_pings(table: &mut Table, input: &Input<'_>) {

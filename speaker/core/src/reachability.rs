@@ -17,6 +17,7 @@ mod sample;
 mod target;
 mod witness;
 
+pub(crate) use packet::HOP_LIMIT;
 pub use packet::{Kind, SEQUENCE_TAG, Segment};
 pub use plan::{Input, Plan, Planner};
 pub use prober::{Finding, Output, Prober, Report};

@@ -4,7 +4,7 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -59,6 +59,8 @@ pub struct View {
     pub members: BTreeMap<NodeName, Member>,
     /// The nodes that `fastFailover.paths` has taken out.
     pub taken_out: Arc<BTreeMap<NodeName, OwnPods>>,
+    /// The nodes that report that their relay is off.
+    pub without_relay: BTreeSet<NodeName>,
     /// The BGP sessions of each speaker.
     pub sessions: BTreeMap<NodeName, Sessions>,
     /// Why this node may not forward, by its own checks.
@@ -155,6 +157,8 @@ pub struct Settings {
     pub node_rules: bool,
     /// `spec.reachabilityProbes` is false.
     pub skips_probes: bool,
+    /// [`Service::skips_relay`] for all Services.
+    pub skips_relay: bool,
 }
 
 impl Settings {
@@ -205,7 +209,7 @@ pub struct Service {
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.
     pub probing: Probing,
-    /// Its ports and pods. A `Local` or exempt Service has none, and only a speaker with node rules stores pods.
+    /// Its ports and pods. A `Local` or exempt Service has no ports, and only a speaker with node rules stores pods.
     pub backends: Backends,
 }
 

@@ -355,6 +355,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             established: speaker.established,
             without_password: Vec::new(),
             has_other_responder: false,
+            lacks_relay: false,
         };
         (NodeName::from(name), Arc::new(published))
     });

@@ -19,8 +19,8 @@ mod record;
 pub(crate) use configuration::configuration;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
-    ServiceFacts, established, has_other_responder, network_grace, node, pods, ready_on, service, slice, speaker,
-    speaker_endpoints,
+    ServiceFacts, established, has_other_responder, is_relay_off, network_grace, node, pods, ready_on, service, slice,
+    speaker, speaker_endpoints,
 };
 pub(crate) use record::{interface, own_record, record};
 
@@ -32,6 +32,12 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
         services: snapshot.services.clone(),
         nodes: snapshot.nodes.iter().map(|(name, facts)| (name.clone(), facts.node.clone())).collect(),
         taken_out: Arc::clone(&snapshot.taken_out),
+        without_relay: snapshot
+            .speakers
+            .iter()
+            .filter(|(_, it)| it.lacks_relay)
+            .map(|(node, _)| node.clone())
+            .collect(),
         sessions: sessions(snapshot),
         node_addresses: node_addresses(snapshot, node, links),
         ..View::default()

@@ -100,6 +100,8 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) node_addresses: Vec<NodeAddress>,
     /// Whether another process on its node listens for ARP.
     pub(crate) has_other_responder: bool,
+    /// Whether it has turned its relay off.
+    pub(crate) lacks_relay: bool,
     /// Its established BGP sessions.
     pub(crate) established: Established,
     /// The peers that it does not connect to, because it lacks their passwords.

@@ -381,9 +381,9 @@ pub(crate) fn has_calico_ebpf(links: &Links) -> bool {
     links.iter().any(|link| link.name == "bpfin.cali")
 }
 
-/// Whether kube-proxy runs in IPVS mode on the host with these interfaces.
+/// Whether kube-proxy or kube-router uses IPVS on the host with these interfaces.
 pub(crate) fn has_ipvs(links: &Links) -> bool {
-    links.iter().any(|link| link.name == "kube-ipvs0")
+    links.iter().any(|link| matches!(&*link.name, "kube-ipvs0" | "kube-dummy-if"))
 }
 
 /// Whether Cilium runs on the host with these interfaces.

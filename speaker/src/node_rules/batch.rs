@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Chain, Rule, Set, Table};
 
-use super::expressions::{self, NFTA_LIST_ELEM, address_bytes, value};
+use super::expressions::{self, Duplicator, NFTA_LIST_ELEM, address_bytes, value};
 use super::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
 
 const NFNL_SUBSYS_NFTABLES: u16 = 10;
@@ -53,16 +53,22 @@ const NFTA_SET_ELEM_KEY: u16 = 1;
 const NFT_TABLE_F_OWNER: u32 = 2;
 
 const NF_INET_PRE_ROUTING: u32 = 0;
+const NF_INET_LOCAL_IN: u32 = 1;
 const NF_INET_FORWARD: u32 = 2;
 const NF_INET_LOCAL_OUT: u32 = 3;
 const NF_NETDEV_EGRESS: u32 = 1;
 
+const BEFORE_RAW_TABLE: i32 = -310;
 const BEFORE_CONNTRACK: i32 = -300;
 /// kube-proxy translates at priority -100, and filters forwarded packets at 0 or earlier.
 const BEFORE_DNAT: i32 = -150;
 const BEFORE_PROXY_DNAT: i32 = -120;
+/// The kernel runs all chains of the type `nat` at -100, whatever their own priority is.
+const LAST_BEFORE_DNAT: i32 = -101;
 const AFTER_DNAT: i32 = -90;
 const AFTER_PROXY_FILTER: i32 = 10;
+/// IPVS takes packets at priority 99.
+const AFTER_IPVS: i32 = 110;
 
 /// An IPv6 element takes 28 bytes, and the list of one message must stay below 64 KiB.
 const ELEMENTS_PER_MESSAGE: usize = 2_000;
@@ -87,14 +93,15 @@ pub(super) fn list_tables(family: TableFamily) -> Vec<u8> {
 pub(super) struct Batch<'a> {
     family: TableFamily,
     table: &'a str,
+    duplicator: Duplicator,
     writer: Writer,
 }
 
 impl<'a> Batch<'a> {
-    pub(super) fn new(family: TableFamily, table: &'a str) -> Self {
+    pub(super) fn new(family: TableFamily, table: &'a str, duplicator: Duplicator) -> Self {
         let mut writer = Writer::default();
         writer.message((NFNL_MSG_BATCH_BEGIN, NLM_F_REQUEST), (0, NFNL_SUBSYS_NFTABLES), |_| {});
-        Self { family, table, writer }
+        Self { family, table, duplicator, writer }
     }
 
     pub(super) fn finish(mut self) -> Vec<u8> {
@@ -174,6 +181,10 @@ impl<'a> Batch<'a> {
 
     fn add_chain(&mut self, chain: &Chain) {
         let hook = match chain {
+            Chain::PreroutingRaw => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_RAW_TABLE)),
+            Chain::BeforeProxy => Some(("filter", NF_INET_PRE_ROUTING, LAST_BEFORE_DNAT - 1)),
+            Chain::AfterRelay => Some(("filter", NF_INET_PRE_ROUTING, LAST_BEFORE_DNAT)),
+            Chain::AfterIpvs => Some(("filter", NF_INET_LOCAL_IN, AFTER_IPVS)),
             Chain::Prerouting => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_DNAT)),
             Chain::OutputRaw => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_CONNTRACK)),
             Chain::Output => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_DNAT)),
@@ -195,10 +206,10 @@ impl<'a> Batch<'a> {
     }
 
     fn add_rule(&mut self, chain: &Chain, rule: &Rule) {
-        let is_inet = matches!(self.family, TableFamily::Inet);
+        let (is_inet, duplicator) = (matches!(self.family, TableFamily::Inet), self.duplicator);
         self.add(NEWRULE, |message| {
             message.text(NFTA_RULE_CHAIN, &chain.to_string());
-            message.nested(NFTA_RULE_EXPRESSIONS, |list| expressions::write(list, rule, is_inet))
+            message.nested(NFTA_RULE_EXPRESSIONS, |list| expressions::write(list, rule, is_inet, duplicator))
         });
     }
 

@@ -1,6 +1,7 @@
 //! Reads and deletes entries of the kernel's table of connections. The constants have their names from
 //! `linux/netfilter/nfnetlink_conntrack.h`.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 
@@ -8,6 +9,7 @@ use rtnetlink::packet_core::{
     NLA_HEADER_SIZE, NLMSG_DONE, NLMSG_ERROR, NetlinkBuffer, NlasIterator, parse_i32, parse_ip,
 };
 use speaker_core::node_rules::avoidance::StaleFlows;
+use speaker_core::node_rules::hangs::{Connection, Progress};
 use speaker_core::view::Port;
 
 use super::expressions::{SCTP, TCP, UDP};
@@ -21,12 +23,18 @@ const HEADER: usize = 4;
 /// `CTA_PROTOINFO`, `CTA_PROTOINFO_TCP`, `CTA_PROTOINFO_TCP_STATE`.
 const TCP_STATE: [u16; 3] = [4, 1, 1];
 const TCP_CONNTRACK_ESTABLISHED: u8 = 3;
+/// The last state in which one side may still send.
+const TCP_CONNTRACK_CLOSE_WAIT: u8 = 5;
+/// `CTA_PROTOINFO_TCP_FLAGS_ORIGINAL`, and one of its bits.
+const CLIENT_FLAGS: [u16; 3] = [4, 1, 4];
+const IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED: u8 = 0x10;
 /// `CTA_STATUS`, and its bit for a completed handshake. A stray segment also makes an entry that is established.
 const STATUS: [u16; 1] = [3];
 const IPS_ASSURED: u8 = 1 << 2;
 const IPS_SEEN_REPLY: u8 = 1 << 1;
 const CTA_TUPLE_ORIG: u16 = 1;
 const CTA_TUPLE_REPLY: u16 = 2;
+const CTA_TIMEOUT: u16 = 7;
 const CTA_ID: u16 = 12;
 const CTA_ZONE: u16 = 18;
 const CTA_TUPLE_IP: u16 = 1;
@@ -40,19 +48,44 @@ const DESTINATION: [u16; 3] = [2, 4, 3];
 pub(super) fn count(counts: impl Fn(IpAddr, IpAddr) -> bool) -> io::Result<u32> {
     let mut total = 0;
     for_each(|_, entry| {
-        total += u32::from(established(entry).is_some_and(|(from, to)| counts(from.ip(), to.ip())));
+        total += u32::from(
+            connection(entry, TCP_CONNTRACK_ESTABLISHED).is_some_and(|it| counts(it.client.ip(), it.service.ip())),
+        );
         Ok(())
     })?;
     Ok(total)
 }
 
+/// The open or half-closed TCP connections that `selects` picks. This call blocks.
+pub(super) fn open_connections(
+    mut selects: impl FnMut(&Connection, Progress) -> bool,
+) -> io::Result<Vec<(Connection, Progress)>> {
+    let (mut selected, full_timeout) =
+        (Vec::new(), timeout_setting("unacknowledged").max(timeout_setting("max_retrans")));
+    for_each(|_, entry| {
+        let found = connection(entry, TCP_CONNTRACK_CLOSE_WAIT).zip(progress(entry, full_timeout));
+        selected.extend(found.filter(|(connection, progress)| selects(connection, *progress)));
+        Ok(())
+    })?;
+    Ok(selected)
+}
+
+/// Deletes the entries of these connections. This call blocks.
+pub(super) fn delete_connections(connections: &BTreeSet<Connection>) -> io::Result<()> {
+    delete(|entry| connection(entry, TCP_CONNTRACK_CLOSE_WAIT).is_some_and(|it| connections.contains(&it)))
+}
+
 /// Deletes the entries of these flows. This call blocks.
-pub(super) fn delete(stale: &StaleFlows) -> io::Result<()> {
+pub(super) fn delete_flows(stale: &StaleFlows) -> io::Result<()> {
+    delete(|entry| is_stale(entry, stale) == Some(true))
+}
+
+fn delete(selects: impl Fn(&[u8]) -> bool) -> io::Result<()> {
     // The replies stay unread. The kernel refuses a request only if its entry has ended meanwhile.
     let socket = open()?;
     for_each(|family, entry| {
         // A request without a tuple would delete all entries.
-        let Some(tuple) = find(entry, &[CTA_TUPLE_ORIG]).filter(|_| is_stale(entry, stale) == Some(true)) else {
+        let Some(tuple) = find(entry, &[CTA_TUPLE_ORIG]).filter(|_| selects(entry)) else {
             return Ok(());
         };
         let mut request = Writer::default();
@@ -88,9 +121,27 @@ fn for_each(mut visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()
     }
 }
 
-fn established(entry: &[u8]) -> Option<(SocketAddr, SocketAddr)> {
-    let is_open = find(entry, &TCP_STATE)? == [TCP_CONNTRACK_ESTABLISHED] && has_status(entry, IPS_ASSURED)?;
-    end(entry, CTA_TUPLE_ORIG, SOURCE).zip(end(entry, CTA_TUPLE_ORIG, DESTINATION)).filter(|_| is_open)
+/// The entry's TCP connection, if it has completed its handshake and has not passed `last_state`.
+fn connection(entry: &[u8], last_state: u8) -> Option<Connection> {
+    let state = find(entry, &TCP_STATE)?.first()?;
+    let is_open = (TCP_CONNTRACK_ESTABLISHED..=last_state).contains(state) && has_status(entry, IPS_ASSURED)?;
+    let (client, service) = (end(entry, CTA_TUPLE_ORIG, SOURCE)?, end(entry, CTA_TUPLE_ORIG, DESTINATION)?);
+    is_open.then_some(Connection { client, service, pod: end(entry, CTA_TUPLE_REPLY, SOURCE)? })
+}
+
+/// Each packet sets an entry with unacknowledged data back to the full timeout. The kernel rounds what is left down.
+fn progress(entry: &[u8], full_timeout: u32) -> Option<Progress> {
+    if find(entry, &CLIENT_FLAGS)?.first()? & IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED == 0 {
+        return Some(Progress::Acknowledged);
+    }
+    let left = u32::from_be_bytes(*find(entry, &[CTA_TIMEOUT])?.first_chunk()?);
+    Some(if full_timeout.saturating_sub(left) > 1 { Progress::Stalled } else { Progress::Sending })
+}
+
+fn timeout_setting(name: &str) -> u32 {
+    const DEFAULT_SECONDS: u32 = 300;
+    let text = std::fs::read_to_string(format!("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_{name}"));
+    text.ok().and_then(|it| it.trim().parse().ok()).unwrap_or(DEFAULT_SECONDS)
 }
 
 fn is_stale(entry: &[u8], stale: &StaleFlows) -> Option<bool> {

@@ -1,46 +1,86 @@
-//! Counts the connections that still pass through this node while it is drained.
+//! The connections that still pass through this node while it is drained: counts them, and ends them with the speaker.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use speaker_core::node_rules::DataPath;
 use speaker_core::node_rules::relay::Lists;
 use speaker_core::view::InterfaceFilter;
 use tokio::sync::watch;
 use tokio::{task, time};
 
-use super::{Inputs, conntrack, is_bypassed};
+use super::{Inputs, conntrack, data_path, tcp};
 use crate::bgp::advertiser::Report;
 use crate::cluster::observe;
+use crate::handover::shutdown::Ending;
 use crate::host::links::Link;
+use crate::layer2::announcer::Pass;
 
 /// Each count reads all of the node's connections, and a new result is a write of the status.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// The other speakers drop this one up to 350 ms after it has left. They may be in a pause then, and must still write
+/// their rules.
+const LINGER: Duration = Duration::from_secs(1);
+/// The pause before each tickle. The second one makes up for a lost segment, or for a node that was late.
+const TICKLES: [Duration; 2] = [Duration::ZERO, Duration::from_millis(600)];
 
-/// Runs for as long as the process does.
-pub(super) async fn count(mut inputs: Inputs, lists: watch::Receiver<Lists>, counts: watch::Sender<Option<u32>>) {
-    let mut is_failing = false;
-    loop {
-        let pass = inputs.passes.borrow_and_update().clone();
-        let Some(pass) = pass.filter(|it| observe::is_drained(&it.snapshot, &it.view.node) && !is_bypassed(&it.links))
-        else {
-            counts.send_if_modified(|count| count.take().is_some());
-            let Ok(()) = inputs.passes.changed().await else { return };
-            continue;
-        };
-        // Clients get the interval to follow the last withdrawal, so that no connection begins after a count of 0.
-        let lists = lists.borrow().clone();
-        let is_routed = |report: &Arc<Report>| report.announced().any(|route| lists.contains(route.address));
-        let attracts_clients = pass.announcements.announced().any(|address| lists.contains(address))
-            || inputs.reports.borrow().as_ref().is_none_or(is_routed);
-        time::sleep(INTERVAL).await;
-        let counting = move || conntrack::count(|from, to| lists.contains(to) && !is_own(&pass.links, from));
-        let Ok(counted) = task::spawn_blocking(counting).await else { return };
-        if let (false, Err(error)) = (std::mem::replace(&mut is_failing, counted.is_err()), &counted) {
-            tracing::warn!(%error, "cannot count the open connections; load the kernel module nf_conntrack_netlink");
+/// The channels that show whether this node is drained, and which connections it keeps.
+#[derive(Clone)]
+pub(crate) struct Drain {
+    pub(super) inputs: Inputs,
+    pub(super) lists: watch::Receiver<Lists>,
+}
+
+impl Drain {
+    /// The latest pass, if this node is drained and conntrack knows its connections.
+    fn pass(&mut self) -> Option<Arc<Pass>> {
+        let pass = self.inputs.passes.borrow_and_update().clone();
+        pass.filter(|it| observe::is_drained(&it.snapshot, &it.view.node) && data_path(&it.links) != DataPath::Ebpf)
+    }
+
+    /// Runs for as long as the announcer does.
+    pub(super) async fn count(mut self, counts: watch::Sender<Option<u32>>) {
+        let mut is_failing = false;
+        loop {
+            // A node without a relay resets the connections, and this node's entries never learn of that.
+            let others_relay = |it: &Arc<Pass>| it.view.without_relay.iter().all(|node| *node == it.view.node);
+            let Some(pass) = self.pass().filter(others_relay) else {
+                super::publish(&counts, None);
+                let Ok(()) = self.inputs.passes.changed().await else { return };
+                continue;
+            };
+            // Clients get the interval to follow the last withdrawal, so that no connection begins after a count of 0.
+            let lists = self.lists.borrow().clone();
+            let is_routed = |report: &Arc<Report>| report.announced().any(|route| lists.contains(route.address));
+            let attracts_clients = pass.announcements.announced().any(|address| lists.contains(address))
+                || self.inputs.reports.borrow().as_ref().is_none_or(is_routed);
+            time::sleep(INTERVAL).await;
+            let counting = move || conntrack::count(|from, to| lists.contains(to) && !is_own(&pass.links, from));
+            let Ok(counted) = task::spawn_blocking(counting).await else { return };
+            if let (false, Err(error)) = (std::mem::replace(&mut is_failing, counted.is_err()), &counted) {
+                tracing::warn!(%error, "cannot count the open connections; load the kernel module nf_conntrack_netlink");
+            }
+            super::publish(&counts, counted.ok().filter(|count| *count > 0 || !attracts_clients));
         }
-        let counted = counted.ok().filter(|count| *count > 0 || !attracts_clients);
-        counts.send_if_modified(|count| std::mem::replace(count, counted) != counted);
+    }
+
+    /// Keeps the rules of a speaker that has left, until the other nodes have stopped relaying to its node. They reset its
+    /// connections from then on, so a drained node, which is about to go, makes each client send a segment.
+    pub(crate) async fn finish(mut self, ending: Ending) {
+        if ending == Ending::Superseded {
+            return;
+        }
+        time::sleep(LINGER).await;
+        let Some(lists) = self.pass().map(|_| self.lists.borrow().clone()) else { return };
+        let open = conntrack::open_connections(|it, _| lists.contains(it.service.ip())).unwrap_or_default();
+        if !open.is_empty() {
+            tracing::info!(connections = open.len(), "ending the connections through this drained node");
+            for pause in TICKLES {
+                time::sleep(pause).await;
+                tcp::tickle(open.iter().map(|(connection, _)| connection));
+            }
+        }
     }
 }
 

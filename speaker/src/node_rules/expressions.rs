@@ -65,6 +65,7 @@ const ETHERNET_SOURCE: Field = (0, 6, 6);
 /// The kernel shows a VLAN tag here even if the driver is to insert it later.
 const ETHERTYPE: Field = (0, 12, 2);
 const ICMP_TYPE: Field = (2, 0, 1);
+const SOURCE_PORT: Field = (2, 0, 2);
 const DESTINATION_PORT: Field = (2, 2, 2);
 const TCP_FLAGS: Field = (2, 13, 1);
 
@@ -105,9 +106,18 @@ const fn protocol(family: Family) -> Protocol {
     }
 }
 
+/// The expression that sends a copy of a packet. Both call the same function of the kernel.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Duplicator {
+    /// nftables' own.
+    Dup,
+    /// The target of iptables, through `nft_compat`. The kernel of Talos has only this one.
+    Tee,
+}
+
 /// Appends the expressions of a rule to a list. nft cannot load a check of the family outside a table `inet`.
-pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule, is_inet: bool) -> &'a mut Writer {
-    let mut program = Program { list, is_inet };
+pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule, is_inet: bool, duplicator: Duplicator) -> &'a mut Writer {
+    let mut program = Program { list, is_inet, duplicator, interface: Vec::new() };
     rule.matches.iter().for_each(|condition| program.condition(condition));
     program.action(rule.action);
     program.list
@@ -128,6 +138,9 @@ pub(super) fn address_bytes(address: IpAddr) -> Vec<u8> {
 struct Program<'a> {
     list: &'a mut Writer,
     is_inet: bool,
+    duplicator: Duplicator,
+    /// The name in the rule's [`Match::ArrivedOn`].
+    interface: Vec<u8>,
 }
 
 impl Program<'_> {
@@ -146,6 +159,7 @@ impl Program<'_> {
                 self.payload(ETHERTYPE).equals(&protocol.ethertype.to_be_bytes())
             }
             Match::ArrivedOn(ref name) => {
+                self.interface = name.as_str().into();
                 self.meta(NFT_META_IIFNAME).equals(format!("{:\0<16}", name.as_str()).as_bytes())
             }
             Match::EchoRequest(family) => {
@@ -157,6 +171,7 @@ impl Program<'_> {
             Match::Port(Port::Tcp(number)) => self.port(TCP, number),
             Match::Port(Port::Udp(number)) => self.port(UDP, number),
             Match::Port(Port::Sctp(number)) => self.port(SCTP, number),
+            Match::SourcePort(number) => self.payload(SOURCE_PORT).equals(&number.to_be_bytes()),
             Match::Source(range) => {
                 self.payload(protocol(Family::of(range.addr())).source);
                 self.mask(&address_bytes(range.netmask())).equals(&address_bytes(range.network()))
@@ -185,6 +200,7 @@ impl Program<'_> {
             Action::Refuse => self.verdict(NFT_GOTO, Some(&Chain::Refuse)),
             Action::Relay => self.verdict(NFT_GOTO, Some(&Chain::Relay)),
             Action::SetHopLimit(family, limit) => self.constant(NFT_REG_1, &[limit]).store(protocol(family).hop_limit),
+            Action::PassTo(neighbor) if self.duplicator == Duplicator::Tee => self.tee(neighbor).verdict(NF_DROP, None),
             Action::PassTo(neighbor) => {
                 self.meta(NFT_META_IIF).constant(NFT_REG_2, &address_bytes(neighbor)).duplicate().verdict(NF_DROP, None)
             }
@@ -345,6 +361,15 @@ impl Program<'_> {
     /// `NFTA_DUP_`: `SREG_ADDR`, `SREG_DEV`. Before routing, the kernel lowers the copy's TTL.
     fn duplicate(&mut self) -> &mut Self {
         self.add("dup", |it| it.number(1, NFT_REG_2).number(2, NFT_REG_1))
+    }
+
+    /// `NFTA_TARGET_`: `NAME`, `REV`, `INFO`. `struct xt_tee_tginfo` has the gateway, the interface and a kernel pointer.
+    fn tee(&mut self, neighbor: IpAddr) -> &mut Self {
+        let mut info = address_bytes(neighbor);
+        info.resize(16, 0);
+        info.extend(&self.interface);
+        info.resize(40, 0);
+        self.add("target", |it| it.text(1, "TEE").number(2, 1).bytes(3, &info))
     }
 
     /// `NFTA_FWD_`: `SREG_DEV`, `SREG_ADDR`, `NFPROTO`.

@@ -1,20 +1,15 @@
 //! The task that drives [`NodeFailures`]: it connects to the kubelets of the nodes whose speakers are down.
 
-use std::io;
-use std::net::IpAddr;
-use std::time::Duration;
-
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use runtime::deadline::sleep_until;
-use socket2::SockRef;
 use speaker_core::nodes::KUBELET_PORT;
 use speaker_core::nodes::failures::{FailedNodes, NodeFailures};
 use speaker_core::view::NodeName;
-use tokio::net::TcpSocket;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
+use super::tcp::connect;
 use crate::host::alarm::now;
 use crate::layer2::announcer::Passes;
 
@@ -28,7 +23,7 @@ pub(super) async fn find(mut passes: Passes, failed: watch::Sender<FailedNodes>)
         }
         while let Some(check) = failures.poll_check(now()) {
             checks.push(
-                async move { (matches!(timeout(check.timeout, connect(check.address)).await, Ok(Ok(()))), check) },
+                async move { (connect((check.address, KUBELET_PORT).into(), check.timeout).await.is_ok(), check) },
             );
         }
         let nodes = failures.nodes();
@@ -43,12 +38,4 @@ pub(super) async fn find(mut passes: Passes, failed: watch::Sender<FailedNodes>)
             () = sleep_until(failures.poll_timeout().map(Instant::from_std)) => {}
         }
     }
-}
-
-/// Answers the SYN-ACK with an RST in place of an ACK. A kubelet would log each connection without a TLS handshake.
-async fn connect(node: IpAddr) -> io::Result<()> {
-    let socket = if node.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    SockRef::from(&socket).set_tcp_quickack(false)?;
-    SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
-    socket.connect((node, KUBELET_PORT).into()).await.map(drop)
 }

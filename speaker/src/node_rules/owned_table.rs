@@ -2,17 +2,23 @@
 //! killed speaker leaves nothing behind, and `nft flush ruleset` spares it.
 
 use std::io::{self, Read};
+use std::time::Duration;
 
 use crds::names::object::SPEAKER;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::Socket;
 use speaker_core::node_rules::Table;
+use tokio::time::Instant;
 
 use super::batch::{Batch, TableFamily, list_tables};
+use super::expressions::Duplicator;
 use super::netlink::open;
 
 /// The length of `struct nlmsghdr`. In an error message, the negated `errno` follows it.
 const HEADER: usize = 16;
+
+/// The wait after the kernel has refused a table. An administrator may load a missing module meanwhile.
+pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 /// A table of this process.
 pub(super) struct OwnedTable {
@@ -21,26 +27,52 @@ pub(super) struct OwnedTable {
     /// The owning socket and the table's content, while the table exists.
     present: Option<(Socket, Table)>,
     has_deleted_stale: bool,
+    duplicator: Duplicator,
+    /// The error of the last attempt, and its time.
+    failure: Option<(io::Error, Instant)>,
 }
 
 impl OwnedTable {
     pub(super) fn new(family: TableFamily, name: &str) -> Self {
-        Self { family, name: name.to_owned(), present: None, has_deleted_stale: false }
+        Self {
+            family,
+            name: name.to_owned(),
+            present: None,
+            has_deleted_stale: false,
+            duplicator: Duplicator::Dup,
+            failure: None,
+        }
     }
 
-    /// Whether [`OwnedTable::apply`] would have nothing to do.
-    pub(super) fn has(&self, wanted: &Table) -> bool {
-        self.has_deleted_stale && self.present.as_ref().map_or(wanted.chains.is_empty(), |(_, it)| it == wanted)
+    /// Why the kernel lacks the wanted table.
+    pub(super) fn error(&self) -> Option<&io::Error> {
+        self.failure.as_ref().map(|(error, _)| error)
+    }
+
+    /// Whether [`OwnedTable::apply`] has something to do.
+    pub(super) fn is_due(&self, wanted: &Table) -> bool {
+        match (&self.present, &self.failure) {
+            // Each attempt makes the kernel run modprobe for the modules that it lacks.
+            (None, Some((_, at))) => wanted.chains.is_empty() || at.elapsed() >= RETRY,
+            (None, None) => !self.has_deleted_stale || !wanted.chains.is_empty(),
+            (Some((_, present)), failure) => failure.is_some() || present != wanted,
+        }
     }
 
     /// Makes the kernel's table equal to `wanted`, and deletes it if that has no chains. After an error, the table is
     /// unchanged. This call blocks.
-    pub(super) fn apply(&mut self, wanted: Table) -> io::Result<()> {
+    pub(super) fn apply(&mut self, wanted: Table) {
+        if self.is_due(&wanted) {
+            self.failure = self.write(wanted).err().map(|error| (error, Instant::now()));
+        }
+    }
+
+    fn write(&mut self, wanted: Table) -> io::Result<()> {
         if !self.has_deleted_stale {
             delete_stale(self.family)?;
             self.has_deleted_stale = true;
         }
-        let batch = || Batch::new(self.family, &self.name);
+        let batch = || Batch::new(self.family, &self.name, self.duplicator);
         match &mut self.present {
             _ if wanted.chains.is_empty() => self.present = None,
             Some((_, present)) if *present == wanted => {}
@@ -52,7 +84,9 @@ impl OwnedTable {
             }
             None => {
                 let socket = open()?;
-                commit(&socket, batch().create(&wanted))?;
+                let create =
+                    |with| commit(&socket, Batch::new(self.family, &self.name, with).create(&wanted)).map(|()| with);
+                self.duplicator = create(Duplicator::Dup).or_else(|error| create(Duplicator::Tee).or(Err(error)))?;
                 self.present = Some((socket, wanted));
             }
         }
@@ -72,7 +106,7 @@ fn delete_stale(family: TableFamily) -> io::Result<()> {
     // A name follows the zero byte of its attribute's type, and ends with another.
     let texts = listing.split(|byte| *byte == 0).filter_map(|bytes| str::from_utf8(bytes).ok());
     for name in texts.filter(|text| text.strip_prefix(SPEAKER).is_some_and(|rest| rest.starts_with('-'))) {
-        if commit(&socket, Batch::new(family, name).delete()).is_ok() {
+        if commit(&socket, Batch::new(family, name, Duplicator::Dup).delete()).is_ok() {
             tracing::info!(table = name, "deleted a stale copy of a speaker's nftables table");
         }
     }

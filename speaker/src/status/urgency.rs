@@ -92,6 +92,7 @@ pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerSt
         || stored.node_addresses != wanted.node_addresses
         || established(stored) != established(wanted)
         || observe::has_other_responder(&stored.warnings) != observe::has_other_responder(&wanted.warnings)
+        || stored.warnings.iter().any(observe::is_relay_off) != wanted.warnings.iter().any(observe::is_relay_off)
 }
 
 /// The status without the counts that change with other nodes' Services. A reason that describes this node, such as

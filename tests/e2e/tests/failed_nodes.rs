@@ -17,7 +17,7 @@ use e2e::network::router::TOOLS;
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 
 use Event::{Cable, Forwarding, ForwardingDuringCordon, PodNetwork, Power, PowerOfProxysServer};
-use clients::Clients;
+use clients::{Clients, Held};
 use cluster::{Cluster, SURVIVOR};
 
 mod clients;
@@ -76,11 +76,16 @@ fn check(lab: &Lab, event: Event, victim: &str, seconds: u64) -> Result<()> {
     }
     let own_pod = (event == PodNetwork).then(|| cluster.probe_single_replica()).transpose()?;
     cluster.ensure_rules(false)?;
-    let clients = Clients::start(&cluster)?;
+    let (mut held, clients) = (Held::open(&cluster)?, Clients::start(&cluster)?);
     let unknown = status::unknown("the control plane is down, or no probe has found the fault yet");
     let repair = inject(&cluster, event, victim)?;
+    // Probes need so long to find a fault that TCP's backoff would delay an earlier request by more than the limit.
+    let is_death = matches!(event, Power | PowerOfProxysServer | Cable);
+    is_death.then(|| held.request());
     until("the other nodes to take over", Duration::from_secs(seconds), || cluster.ensure_taken_over())?;
     clients.ensure_served_during(|| {
+        (!is_death).then(|| held.request());
+        held.ensure_no_hang(victim)?;
         if event == PowerOfProxysServer {
             cluster.wait_marked()?;
         }

@@ -1,5 +1,6 @@
 //! Speakers on a distribution's kernel, with the cards, bonds and VLANs of servers. All setups share the same checks.
 
+use crds::announcement::AnnouncementReason::{RelayBlocked, RelayUnsupported};
 use e2e::harness::{Suite, Test};
 use e2e::hosts::Cable::{Bridge, Loop};
 use e2e::hosts::{Architecture, NATIVE, Setup};
@@ -8,7 +9,7 @@ use e2e::large;
 use e2e::network::BRIDGE;
 use serde_json::json;
 
-use checks::{Stack, check};
+use checks::{Stack, check, without_relay};
 
 mod checks;
 
@@ -32,7 +33,9 @@ const TESTS: &[(&str, Test)] = &[
     ("long::e1000", |lab| check(lab, &Setup { card: "e1000", ..PLAIN }, Stack::Layer2)),
     ("long::ipvs", |lab| check(lab, &Setup { proxy_mode: "ipvs", ..PLAIN }, Stack::Layer2)),
     ("long::vrf", |lab| check(lab, &VRF, Stack::WithPeer(json!({"vrf": "red", "defaultGateway": "IPv4"})))),
-    ("long::kernel_without_nft_dup_keeps_the_other_rules", |lab| checks::without_relay(lab, &WITHOUT_DUP)),
+    ("long::kernel_without_dup_keeps_connections_with_tee", |lab| check(lab, &WITHOUT_DUP, Stack::Layer2)),
+    ("long::kernel_without_dup_and_tee_gets_a_note", |lab| without_relay(lab, &WITHOUT_DUP_AND_TEE, RelayUnsupported)),
+    ("long::fq_with_chrony_turns_the_relay_off", |lab| without_relay(lab, &FQ_WITH_CHRONY, RelayBlocked)),
 ];
 
 const ARM64_TESTS: &[(&str, Test)] = &[("long::speaker_works_beside_amd64_speakers", |lab| {
@@ -92,3 +95,15 @@ const VRF: Setup = Setup {
 
 const WITHOUT_DUP: Setup =
     Setup { script: "rm /lib/modules/*/kernel/net/ipv?/netfilter/nft_dup_*; untagged eth0", ..PLAIN };
+
+const WITHOUT_DUP_AND_TEE: Setup =
+    Setup { script: "rm /lib/modules/*/kernel/net/ipv?/netfilter/nf*_dup_*; untagged eth0", ..PLAIN };
+
+/// chrony makes the kernel stamp each packet with its arrival time, and `fq` takes that for the departure time of a copy.
+const FQ_WITH_CHRONY: Setup = Setup {
+    script: "untagged eth0
+        tc qdisc add dev eth0 root fq
+        echo root:x:0:0::/: >> /etc/passwd
+        chronyd -x -u root 'cmdport 0' 'pidfile /run/chronyd.pid'",
+    ..PLAIN
+};

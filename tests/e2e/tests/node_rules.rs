@@ -6,6 +6,7 @@ use e2e::lab::LabOptions;
 mod addresses;
 pub(crate) mod cluster;
 mod connections;
+mod hangs;
 mod lifecycle;
 mod packets;
 mod return_path;
@@ -15,6 +16,7 @@ pub(crate) const SUITE: Suite = Suite {
     areas: &[
         ("addresses", addresses::TESTS),
         ("connections", connections::TESTS),
+        ("hangs", hangs::TESTS),
         ("return_path", return_path::TESTS),
         ("lifecycle", lifecycle::TESTS),
     ],

@@ -61,7 +61,7 @@ fn add_node_rules(survey: &Survey, proposal: &mut Proposal) {
     if let Some(finding) = survey.platform.relay_obstacle() {
         return leave_out(NET_ADMIN.field, &finding.to_string(), proposal);
     }
-    proposal.line("  # Open connections survive when their address moves.");
+    proposal.line("  # Open TCP connections survive when their address moves.");
     require(&NET_ADMIN, proposal);
     proposal.line("  nodeRules: true");
     if survey.platform.runs_calico() {

@@ -207,7 +207,15 @@ impl Speaker {
         let link =
             |(interface, index)| node_rules::Link { interface, index, mtu: 1500, default_routes: vec![], vrf: None };
         let (links, bgp) = (&Vec::from_iter(interfaces.iter().cloned().zip(2..).map(link)), &routes.addresses);
-        let rules = rules.rules(&node_rules::Input { view, layer2, bgp, links, host_address: None, api_server: None });
+        let rules = rules.rules(&node_rules::Input {
+            view,
+            layer2,
+            bgp,
+            links,
+            host_address: None,
+            api_server: None,
+            data_path: Default::default(),
+        });
         self.lists.handle_cluster(view, layer2, now);
         let input = reachability::Input { view, layer2, reroutes: false, has_cilium: false, pods: &[], interfaces };
         self.prober.handle_plan(planner.plan(&input), now);
@@ -216,7 +224,7 @@ impl Speaker {
             format!("{routes:?}"),
             format!("{rules:?}"),
             format!("{:?} {:?}", self.lists.save(now), self.lists.poll_timeout()),
-            format!("{:?}", relay.tables(view, &self.lists, links)),
+            format!("{:?}", relay.rules(view, &self.lists, links, Default::default(), &Default::default())),
             format!("{:?}", self.prober.targets()),
         ]
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use ipnet::IpNet;
 
-use super::{Action, Chain, Match, Rule, Table};
+use super::{Action, Chain, DataPath, Match, Rule, Table};
 use crate::incremental::Tracker;
 use crate::nodes::failures::FailedNodes;
 use crate::view::{KubeProxy, Port, PortName, Service, View};
@@ -31,13 +31,14 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
-    /// The obstacle on this node, whose interfaces show eBPF and IPVS.
+    /// The obstacle on this node.
     #[must_use]
-    pub fn of(view: &View, has_ebpf: bool, has_ipvs: bool) -> Option<Self> {
+    pub fn of(view: &View, data_path: DataPath) -> Option<Self> {
         // The record of an unfit node does not show whether it has kube-proxy, but those of the others do.
         let mut records = view.members.values().filter_map(|member| member.record.as_ref());
-        let has_kube_proxy = !has_ebpf && records.any(|record| record.kube_proxy == KubeProxy::Healthy);
-        if has_kube_proxy { has_ipvs.then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
+        let has_kube_proxy =
+            data_path != DataPath::Ebpf && records.any(|record| record.kube_proxy == KubeProxy::Healthy);
+        if has_kube_proxy { (data_path == DataPath::Ipvs).then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
     }
 }
 

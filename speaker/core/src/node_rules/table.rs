@@ -39,8 +39,16 @@ impl Table {
 /// chain that it leads to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Chain {
+    /// Sees arriving packets before connection tracking and the host's firewall do.
+    PreroutingRaw,
     /// Filters arriving packets before DNAT.
     Prerouting,
+    /// Sees the arriving packets that no other program has taken before DNAT.
+    BeforeProxy,
+    /// Follows [`Chain::BeforeProxy`] of every table. A node has the tables of two speakers in a rollout.
+    AfterRelay,
+    /// Sees the packets for this node that IPVS has not taken.
+    AfterIpvs,
     /// Sees the node's own packets before connection tracking does.
     OutputRaw,
     /// Filters the node's own packets before DNAT.
@@ -66,6 +74,10 @@ pub enum Chain {
 impl fmt::Display for Chain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::PreroutingRaw => f.write_str("raw_prerouting"),
+            Self::BeforeProxy => f.write_str("filter_before_proxy"),
+            Self::AfterRelay => f.write_str("filter_after_relay"),
+            Self::AfterIpvs => f.write_str("filter_after_ipvs"),
             Self::Prerouting => f.write_str("filter_prerouting"),
             Self::OutputRaw => f.write_str("raw_output"),
             Self::Output => f.write_str("filter_output"),
@@ -103,8 +115,8 @@ pub enum Content {
     ViaGateway(usize),
     /// The addresses whose unknown segments go from the interface with this index to this neighbor.
     RelayedTo(u32, IpAddr),
-    /// The addresses of `Local` Services without an endpoint on this node.
-    Unserved,
+    /// The held addresses whose unknown segments the service proxy gets.
+    LeftToProxy,
 }
 
 impl Content {
@@ -123,7 +135,7 @@ impl fmt::Display for Set {
             Content::Aggregates(length) => write!(f, "aggregates_{length}_{family}"),
             Content::ViaGateway(number) => write!(f, "via_gateway_{number}_{family}"),
             Content::RelayedTo(index, next) => write!(f, "relay_{index}_{}", next.to_string().replace(['.', ':'], "_")),
-            Content::Unserved => write!(f, "unserved_{family}"),
+            Content::LeftToProxy => write!(f, "left_to_proxy_{family}"),
         }
     }
 }
@@ -166,6 +178,8 @@ pub enum Match {
     Tcp,
     /// The packet goes to this port.
     Port(Port),
+    /// The packet comes from this port. An earlier condition must have checked its protocol.
+    SourcePort(u16),
     /// The packet comes from this range. An earlier condition must have checked its family.
     Source(IpNet),
     /// A random one of this many packets.
@@ -213,7 +227,7 @@ pub enum Action {
     Relay,
     /// Sets the TTL or hop limit, and continues with the next rule.
     SetHopLimit(Family, u8),
-    /// Sends the packet to this neighbor on the interface where it arrived, and lowers its TTL or hop limit by one.
+    /// Sends the packet to this neighbor on the interface of [`Match::ArrivedOn`], and lowers its TTL or hop limit by one.
     PassTo(IpAddr),
     /// Hides the packet from connection tracking, and so from NAT.
     Untrack,

@@ -96,6 +96,7 @@ impl World {
             links: &self.links,
             host_address: Some(ip("192.0.2.21")),
             api_server: self.api_server,
+            data_path: DataPath::Nat,
         })
     }
 
@@ -257,4 +258,20 @@ fn api_address_leads_to_the_own_server_while_it_is_ready_or_the_last_resort() {
     assert_eq!(both(&world), [Vec::new(), owner]);
     world.announce_on(&["eth1"]);
     assert_eq!(both(&world), [own.clone(), own]);
+}
+
+#[test]
+fn node_resets_an_unknown_segment_unless_only_its_own_pod_can_get_it_or_the_service_opts_out() {
+    let is_reset = |change: fn(&mut Service)| {
+        let mut world = World::new();
+        world.service.endpoints = ["b".into()].into_iter().collect();
+        change(&mut world.service);
+        assert!(world.rules().inet.chains[&Chain::AfterRelay].iter().all(|rule| rule.action == Action::Reset));
+        world.elements(Content::LeftToProxy).is_empty()
+    };
+    assert!(is_reset(|_| ()) && is_reset(|it| it.traffic_policy = TrafficPolicy::Local));
+    assert!(!is_reset(|it| it.skips_relay = true));
+    assert!(!is_reset(|it| {
+        (it.traffic_policy, it.endpoints) = (TrafficPolicy::Local, [View::default().node].into_iter().collect());
+    }));
 }

@@ -5,33 +5,35 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use pnet::packet::ip::IpNextHeaderProtocols::Tcp;
 use pnet::packet::ipv4::{self, Ipv4Flags, Ipv4Packet, MutableIpv4Packet};
 use pnet::packet::ipv6::{Ipv6Packet, MutableIpv6Packet};
-use pnet::packet::tcp::TcpFlags::{ACK, RST, SYN};
+use pnet::packet::tcp::TcpFlags::{ACK, FIN, RST, SYN};
 use pnet::packet::tcp::{self, MutableTcpPacket, TcpPacket};
 
 /// The upper half of every probe's sequence number. A kernel filter finds the answers by it.
 pub const SEQUENCE_TAG: u16 = u16::from_be_bytes(*b"lb");
 
 /// Enough to reach a pod in another rack. A probe that loops between a node and a router soon expires.
-const HOP_LIMIT: u8 = 16;
+pub(crate) const HOP_LIMIT: u8 = 16;
+/// Linux's default.
+const DEFAULT_HOP_LIMIT: u8 = 64;
 const IPV4_HEADER: u8 = 20;
 const IPV6_HEADER: u8 = 40;
 const TCP_HEADER: u8 = 20;
 const WINDOW: u16 = 1_024;
 
-/// One segment of a probe.
+/// One segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Segment {
     /// The sender.
     pub source: SocketAddr,
     /// The receiver.
     pub destination: SocketAddr,
-    /// Its role in the handshake.
+    /// Its role.
     pub kind: Kind,
-    /// The sequence number of the probe's SYN.
+    /// The sequence number of the probe's SYN, or the acknowledgment number outside a handshake.
     pub probe: u32,
 }
 
-/// The role of a segment in the handshake (RFC 9293 §3.5).
+/// The role of a segment. The first four belong to a handshake (RFC 9293 §3.5).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// The probe.
@@ -42,6 +44,11 @@ pub enum Kind {
     Refusal,
     /// Ends the half-open connection after a SYN-ACK.
     Reset,
+    /// A segment of no connection.
+    Ack,
+    /// A segment outside the window, which the receiver must acknowledge (RFC 9293 §3.10.7.4). It has the flag FIN, because
+    /// the sender's conntrack would take a plain ACK for a new connection, and change its port.
+    Tickle,
 }
 
 impl Segment {
@@ -55,7 +62,10 @@ impl Segment {
             Kind::SynAck => (SYN | ACK, 0, next),
             Kind::Refusal => (RST | ACK, 0, next),
             Kind::Reset => (RST, next, 0),
+            Kind::Ack => (ACK, 0, self.probe),
+            Kind::Tickle => (FIN | ACK, 0, self.probe),
         };
+        let hop_limit = if self.kind == Kind::Tickle { DEFAULT_HOP_LIMIT } else { HOP_LIMIT };
         let mut segment = [0; TCP_HEADER as usize];
         let mut tcp = MutableTcpPacket::new(&mut segment).expect(FITS);
         tcp.set_source(self.source.port());
@@ -73,7 +83,7 @@ impl Segment {
             ip.set_header_length(IPV4_HEADER / 4);
             ip.set_total_length((IPV4_HEADER + TCP_HEADER).into());
             ip.set_flags(Ipv4Flags::DontFragment);
-            ip.set_ttl(HOP_LIMIT);
+            ip.set_ttl(hop_limit);
             ip.set_next_level_protocol(Tcp);
             ip.set_source(source);
             ip.set_destination(destination);
@@ -87,7 +97,7 @@ impl Segment {
         ip.set_version(6);
         ip.set_payload_length(TCP_HEADER.into());
         ip.set_next_header(Tcp);
-        ip.set_hop_limit(HOP_LIMIT);
+        ip.set_hop_limit(hop_limit);
         ip.set_source(source);
         ip.set_destination(destination);
         [&header[..], &segment].concat()
@@ -109,6 +119,7 @@ impl Segment {
             [true, false, true] => (Kind::SynAck, tcp.get_acknowledgement().wrapping_sub(1)),
             [false, true, true] => (Kind::Refusal, tcp.get_acknowledgement().wrapping_sub(1)),
             [false, true, false] => (Kind::Reset, tcp.get_sequence().wrapping_sub(1)),
+            [false, false, true] => (Kind::Ack, tcp.get_acknowledgement()),
             _ => return None,
         };
         let (source, destination) = ((source, tcp.get_source()).into(), (destination, tcp.get_destination()).into());
@@ -126,7 +137,6 @@ fn ipv6(socket: SocketAddr) -> Ipv6Addr {
 /// Whether a received packet has passed a router, as that of a pod behind the sending node has. A pod on the node's own
 /// network answers with Linux's default hop limit, and even through a node that forwards nothing.
 pub(super) fn is_forwarded(packet: &[u8]) -> bool {
-    const DEFAULT_HOP_LIMIT: u8 = 64;
     let offset = if packet.first().is_some_and(|byte| byte >> 4 == 4) { 8 } else { 7 };
     packet.get(offset) != Some(&DEFAULT_HOP_LIMIT)
 }

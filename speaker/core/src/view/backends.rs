@@ -1,4 +1,4 @@
-//! The ports and ready pods of a Service, which a node needs only to [avoid](crate::node_rules::avoidance) some of them.
+//! The ports and ready pods of a Service, which only the node rules need, when a node has failed.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -15,13 +15,15 @@ pub struct Backends {
     pub slices: Few<Arc<PodSlice>>,
 }
 
-/// The ready endpoints of one EndpointSlice.
+/// The serving endpoints of one EndpointSlice.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PodSlice {
     /// The number that each of the Service's ports has in these pods.
     pub ports: Few<(PortName, u16)>,
-    /// Each pod's address and node. An endpoint outside the cluster has no node.
+    /// Each ready pod's address and node. An endpoint outside the cluster has no node.
     pub pods: Box<[(IpAddr, Option<NodeName>)]>,
+    /// The same for the pods that terminate.
+    pub terminating: Box<[(IpAddr, Option<NodeName>)]>,
 }
 
 /// The name that links a Service's port with a slice's, as a hash to save memory.

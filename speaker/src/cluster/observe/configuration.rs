@@ -55,6 +55,7 @@ pub(crate) fn configuration(document: &str) -> Result<Accepted, ConfigurationErr
             api_server_extra_ports: content.api_server.iter().flat_map(|it| &it.extra_ports).copied().collect(),
             node_rules: content.node_rules,
             skips_probes: content.skips_probes,
+            skips_relay: content.skips_relay,
         },
         l2_advertisements,
         bgp_advertisements: resolve::advertisements(&content)?,

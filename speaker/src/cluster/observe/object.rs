@@ -81,7 +81,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
-        skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| !it.trim().eq_ignore_ascii_case("true")),
+        skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| annotation::opts_out(it)),
         health_check_port: object.spec.health_check_node_port,
         probing: probing(object, exemption.is_some_and(Exemption::pins_clients)),
         ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
@@ -125,12 +125,15 @@ pub(crate) fn slice(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeNa
     if object.address_type == "IPv6" { endpoints.for_ipv6() } else { endpoints }
 }
 
-/// The ready pods of a slice, and their ports.
+/// The serving pods of a slice, and their ports.
 pub(crate) fn pods(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeName) -> PodSlice {
-    let ready = object.endpoints.iter().flatten().filter(|it| conditions(it).is_ready());
-    let pod = |it: &Endpoint| Some((it.addresses.first()?.parse().ok()?, it.node_name.as_deref().map(&mut intern)));
+    let serving = object.endpoints.iter().flatten().filter(|it| conditions(it).usable());
+    let mut pod = |it: &Endpoint| Some((it.addresses.first()?.parse().ok()?, it.node_name.as_deref().map(&mut intern)));
     let ports = object.ports.iter().filter_map(|it| Some((it.name.as_deref().unwrap_or_default().into(), it.port?)));
-    PodSlice { ports: ports.collect(), pods: ready.filter_map(pod).collect() }
+    let [pods, terminating] = [true, false].map(|is_ready| {
+        serving.clone().filter(|it| conditions(it).is_ready() == is_ready).filter_map(&mut pod).collect()
+    });
+    PodSlice { ports: ports.collect(), pods, terminating }
 }
 
 /// How many ready endpoints of a slice are on a node.
@@ -212,6 +215,7 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
         written: status.member,
         node_addresses: status.node_addresses,
         has_other_responder: has_other_responder(&status.warnings),
+        lacks_relay: status.warnings.iter().any(is_relay_off),
         established: established(&status.bgp),
         without_password: status.bgp.sessions.into_iter().filter(lacks_password).map(|session| session.peer).collect(),
     }
@@ -219,6 +223,11 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
 
 pub(crate) fn has_other_responder(warnings: &[crds::speaker::Warning]) -> bool {
     warnings.iter().any(|warning| warning.reason == AnnouncementReason::AnotherResponder.as_str())
+}
+
+pub(crate) fn is_relay_off(warning: &crds::speaker::Warning) -> bool {
+    let reason = AnnouncementReason::parse(&warning.reason);
+    matches!(reason, Some(AnnouncementReason::RelayUnsupported | AnnouncementReason::RelayBlocked))
 }
 
 /// Releases up to 0.6.0 stored this only in the text of the error.

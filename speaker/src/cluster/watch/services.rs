@@ -188,7 +188,7 @@ impl Services {
 
     fn backends_of(&self, name: &ServiceName, ports: Few<(Port, PortName)>) -> Backends {
         let slices = self.slices_of(name).filter_map(|(_, (_, pods))| pods.clone());
-        Backends { slices: slices.filter(|_| !ports.is_empty()).collect(), ports }
+        Backends { slices: slices.collect(), ports }
     }
 
     /// The endpoints of a Service, and its IPv6 endpoints if they differ.

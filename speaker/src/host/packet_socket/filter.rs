@@ -11,7 +11,6 @@ use std::net::Ipv4Addr;
 
 use socket2::SockFilter;
 use speaker_core::bgp::Family;
-use speaker_core::reachability::SEQUENCE_TAG;
 
 /// The longest frame that is received: an Ethernet header and a standard payload. The options of a neighbor
 /// solicitation may fill it, and the checksum covers them all.
@@ -103,17 +102,17 @@ fn pass_if_among(addresses: &[Ipv4Addr]) -> impl Iterator<Item = SockFilter> {
     })
 }
 
-/// Passes the TCP segments with SYN or RST that acknowledge a reachability probe. Its socket has no link-layer header, and
-/// an answer has no IP options.
-pub(super) fn probe_answers(family: Family) -> [SockFilter; 8] {
+/// Passes the TCP segments that have one of these flags, and whose acknowledgment number starts with the tag. The socket has
+/// no link-layer header, and the packets have no IP options.
+pub(super) fn tagged_segments(family: Family, tag: u16, flags: u8) -> [SockFilter; 8] {
     let (protocol, tcp) = if family == Family::V4 { (9, 20) } else { (6, 40) };
     [
         SockFilter::new(LOAD_HALF, 0, 0, tcp + 8), // acknowledgement number
-        SockFilter::new(JUMP_EQUAL, 0, 5, SEQUENCE_TAG.into()),
+        SockFilter::new(JUMP_EQUAL, 0, 5, tag.into()),
         SockFilter::new(LOAD_BYTE, 0, 0, protocol),
         SockFilter::new(JUMP_EQUAL, 0, 3, libc::IPPROTO_TCP as u32),
         SockFilter::new(LOAD_BYTE, 0, 0, tcp + 13), // flags
-        SockFilter::new(JUMP_IF_ANY, 0, 1, 0x06),
+        SockFilter::new(JUMP_IF_ANY, 0, 1, flags.into()),
         PASS,
         DROP,
     ]

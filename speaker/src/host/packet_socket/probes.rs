@@ -1,4 +1,4 @@
-//! Sends the TCP segments of reachability probes, and receives their answers before netfilter sees them.
+//! Sends the TCP segments of reachability probes and of the relay's self-test, and receives them before netfilter does.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -7,6 +7,8 @@ use std::net::{IpAddr, SocketAddr};
 use socket2::{Domain, Socket, Type};
 use speaker_core::Mac;
 use speaker_core::bgp::Family;
+use speaker_core::node_rules::relay::self_test;
+use speaker_core::reachability::SEQUENCE_TAG;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -19,6 +21,8 @@ use crate::host::{readable, vrf};
 const CAPACITY: usize = 80;
 /// An answer may return through another interface, such as an overlay's.
 const ALL_INTERFACES: u32 = 0;
+const SYN_OR_RST: u8 = 0x06;
+const ACK: u8 = 0x10;
 
 /// A socket for the IP packets of one family. The kernel adds and removes the link-layer header.
 pub(crate) struct ProbeSocket {
@@ -27,10 +31,18 @@ pub(crate) struct ProbeSocket {
 }
 
 impl ProbeSocket {
-    pub(crate) fn open(family: Family) -> io::Result<Self> {
+    pub(crate) fn for_probes(family: Family) -> io::Result<Self> {
+        Self::open(family, SEQUENCE_TAG, SYN_OR_RST)
+    }
+
+    pub(crate) fn for_self_test(family: Family) -> io::Result<Self> {
+        Self::open(family, self_test::TAG, ACK)
+    }
+
+    fn open(family: Family, tag: u16, flags: u8) -> io::Result<Self> {
         let ethertype = if family == Family::V4 { libc::ETH_P_IP } else { libc::ETH_P_IPV6 };
         let socket = Socket::new(Domain::PACKET, Type::DGRAM.nonblocking(), None)?;
-        socket.attach_filter(&filter::probe_answers(family))?;
+        socket.attach_filter(&filter::tagged_segments(family, tag, flags))?;
         socket.bind(&link_layer_address(ALL_INTERFACES, ethertype, Mac::ZERO))?;
         Ok(Self { socket: readable::register(socket)?, ethertype })
     }
@@ -50,6 +62,11 @@ impl ProbeSocket {
         let [mac @ .., _, _] = unsafe { sender.view_as::<libc::sockaddr_ll>() }.sll_addr;
         Ok((packet, Mac(mac)))
     }
+}
+
+/// [`ProbeSocket::receive`] for a socket that may be closed.
+pub(crate) async fn receive(socket: Option<&ProbeSocket>) -> io::Result<(Vec<u8>, Mac)> {
+    socket.ok_or(io::ErrorKind::NotConnected)?.receive().await
 }
 
 /// Reserves a source port until the socket is dropped.

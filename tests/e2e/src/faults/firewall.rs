@@ -93,6 +93,14 @@ impl Firewall {
         Ok(Self::installed(netns, "netdev"))
     }
 
+    /// Drops the outgoing TCP segments that are neither new, established nor related, as a hardened host does.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn drop_untracked_segments(netns: &Netns) -> Result<Self> {
+        Self::install(netns, &[("output", "meta l4proto tcp ct state invalid,untracked")], "drop")
+    }
+
     fn install(netns: &Netns, matches: &[(&str, &str)], action: &str) -> Result<Self> {
         let mut rules = "create table inet lossy".to_owned();
         for (hook, matched) in matches {

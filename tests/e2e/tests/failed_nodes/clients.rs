@@ -1,14 +1,15 @@
-//! The clients of every address: new TCP connections, lasting UDP flows, and a host outside the source ranges.
+//! The clients of every address: new and open TCP connections, lasting UDP flows, and a host outside the source ranges.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::network::Plug;
+use e2e::observers::connections::{Connections, RESPONSE_LIMIT};
 use e2e::observers::probe::Probe;
 use jiff::Timestamp;
 
-use super::cluster::{Cluster, ROUTED, Target};
+use super::cluster::{Cluster, OTHER, ROUTED, Target};
 
 pub(super) const INTERVAL: Duration = Duration::from_millis(200);
 pub(super) const UDP_PORT: u16 = 53;
@@ -55,6 +56,34 @@ impl<'a> Clients<'a> {
         }
         for probe in self.excluded.0 {
             ensure!(probe.answered() == 0, "a client outside the source ranges was served: {}", probe.stop()?);
+        }
+        Ok(())
+    }
+}
+
+/// Open TCP connections to each target.
+pub(super) struct Held<'a>(&'a Cluster<'a>, Vec<Connections>);
+
+impl<'a> Held<'a> {
+    pub(super) fn open(cluster: &'a Cluster<'a>) -> Result<Self> {
+        let all = cluster.targets.iter().map(|it| Connections::open(it.client.netns(), &[it.address], FLOWS));
+        Ok(Self(cluster, all.collect::<Result<_>>()?))
+    }
+
+    pub(super) fn request(&mut self) {
+        self.1.iter_mut().for_each(|held| held.request("/version"));
+    }
+
+    /// Checks that each request gets a response or a reset, and a response if the connection does not need `victim`.
+    pub(super) fn ensure_no_hang(self, victim: &str) -> Result<()> {
+        let began = Instant::now();
+        for (Target { service, address, .. }, mut held) in self.0.targets.iter().zip(self.1) {
+            let counts = held.wait_responses(RESPONSE_LIMIT.saturating_sub(began.elapsed()));
+            let summary =
+                format!("open connections to {service} at {address}: {counts}, after {:.1?}", began.elapsed());
+            let unaffected = held.counts(|it| *service == OTHER && it.node != victim);
+            ensure!(counts.hung == 0 && unaffected.reset == 0, "{summary}");
+            self.0.platform.lab.log(summary);
         }
         Ok(())
     }

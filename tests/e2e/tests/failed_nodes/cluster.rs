@@ -29,7 +29,7 @@ const ECHO_PORT: u16 = 5353;
 /// The pools, each with a Service of its name. The failing node owns the addresses of the first, and [`SURVIVOR`] those of
 /// the second.
 const OWNED: &str = "owned";
-const OTHER: &str = "other";
+pub(super) const OTHER: &str = "other";
 pub(super) const ROUTED: &str = "routed";
 
 /// One address of a Service, and its client.
@@ -138,12 +138,13 @@ impl<'lab> Cluster<'lab> {
         lab.client().probe(&url(self.platform.wait_address(APP, "single", DEFAULT_TIMEOUT)?.parse()?), INTERVAL)
     }
 
-    /// Drops what the failing node and the others forward to each other's pods, as a blocked overlay does.
+    /// Drops what the failing node and the others send to each other's pods, as a blocked overlay does.
     pub(super) fn cut_pod_network(&self) -> Result<()> {
         for (from, to) in self.survivors.iter().flat_map(|other| [(other, &self.victim), (&self.victim, other)]) {
             let pods = to.host().pods().context("the host is not a node")?;
             let rules = format!("ip daddr {} drop; ip6 daddr {} drop;", pods.ipv4(), pods.ipv6());
-            let table = format!("table inet cut {{ chain pods {{ type filter hook forward priority 0; {rules} }}; }}");
+            let table =
+                format!("table inet cut {{ chain pods {{ type filter hook postrouting priority 0; {rules} }}; }}");
             from.netns()?.run("nft", &[&table])?;
         }
         Ok(())

@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use anyhow::{Context, Result, ensure};
+use crds::announcement::{AnnouncementReason, Severity};
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use e2e::hosts::{Guest, Hosts, NATIVE, Setup};
 use e2e::lab::Lab;
@@ -89,21 +90,36 @@ pub(super) fn check(lab: &Lab, setup: &Setup, stack: Stack) -> Result<()> {
     with_dump(&hosts, run)
 }
 
-pub(super) fn without_relay(lab: &Lab, setup: &Setup) -> Result<()> {
+/// Checks that the guests name this reason, keep their other rules, and reset the connections that move.
+pub(super) fn without_relay(lab: &Lab, setup: &Setup, reason: AnnouncementReason) -> Result<()> {
     let hosts = Hosts::start(lab, setup, Stack::Layer2.spec())?;
     with_dump(&hosts, || {
         wait_members(lab, &hosts)?;
         let addresses = hosts.create_service(ON_LINK)?;
-        let message = until("the stack to report the missing rules", TIMEOUT, || {
-            let (status, reason, message) = condition(&lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"])?, "Degraded");
-            let is_named = message.contains("NodeRulesNotApplied on node") && message.contains("nft_dup_ipv");
-            ensure!(status == "True" && is_named, "Degraded is {status}, {reason}: {message}");
-            Ok(message)
-        })?;
-        lab.log(&message);
         wait_reachable(&hosts, ON_LINK, addresses)?;
-        served(lab.client().netns(), addresses).map(drop)
+        for name in ["a", "b"] {
+            lab.log(until(&format!("node {name} to report {reason}"), TIMEOUT, || {
+                let warnings = speaker_status(lab, name)?["warnings"].to_string();
+                ensure!(warnings.contains(reason.as_str()), "its warnings are {warnings}");
+                Ok(warnings)
+            })?);
+        }
+        let (mut held, (first, second)) = (served(lab.client().netns(), addresses)?, owner_and_standby(&hosts)?);
+        lab.set_draining(&first.host.name, true)?;
+        Segment { lab, addresses, asker: lab.add_client("asker", 1)? }.only_answer_from(second)?;
+        expect(lab, "drain", &mut held, State::Reset)?;
+        until("Degraded to follow the reason's severity", TIMEOUT, || {
+            let (status, _, message) = condition(&lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"])?, "Degraded");
+            let is_note = reason.severity() == Severity::Info;
+            ensure!(if is_note { status != "True" } else { message.contains(reason.as_str()) }, "it says {message}");
+            Ok(())
+        })
     })
+}
+
+fn owner_and_standby<'h>(hosts: &'h Hosts<'_>) -> Result<(&'h Guest, &'h Guest)> {
+    let [a, b] = &hosts.guests;
+    Ok(if speaker_status(hosts.cluster.lab, "a")?["announcingCount"] == 2 { (a, b) } else { (b, a) })
 }
 
 /// Adds the guests' network state to the logs if the checks fail.
@@ -153,8 +169,7 @@ fn layer2(hosts: &Hosts<'_>, setup: &Setup) -> Result<()> {
         ensure!(all.len() - earlier.len() <= hosts.guests.len(), "the first joins caused:\n{}", all.join("\n"));
         earlier = all;
     }
-    let [a, b] = &hosts.guests;
-    let (first, second) = if speaker_status(lab, "a")?["announcingCount"] == 2 { (a, b) } else { (b, a) };
+    let (first, second) = owner_and_standby(hosts)?;
     segment.only_answer_from(first)?;
     let mut through_first = served(client.netns(), addresses)?;
 

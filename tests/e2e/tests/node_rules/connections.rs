@@ -35,7 +35,7 @@ const EVERYWHERE: &str = "everywhere";
 
 /// Something that happens to a node, or to its pod of [`EVERYWHERE`].
 #[derive(Clone, Copy, Debug)]
-enum Event {
+pub(super) enum Event {
     Drain(&'static str),
     EndDrain(&'static str),
     Exclude(&'static str),
@@ -94,10 +94,10 @@ fn post_to_pod(platform: &Platform<'_>, node: &str, path: &str) -> Result<()> {
 }
 
 /// A client of one Service.
-struct Traffic<'p> {
+pub(super) struct Traffic<'p> {
     platform: &'p Platform<'p>,
     client: Netns,
-    addresses: Vec<IpAddr>,
+    pub(super) addresses: Vec<IpAddr>,
     announced: Announced<'p>,
 }
 
@@ -108,13 +108,13 @@ enum Announced<'p> {
 
 impl<'p> Traffic<'p> {
     /// Node `c` owns the addresses, and runs none of the pods.
-    fn on_layer2(platform: &'p Platform<'p>) -> Result<Self> {
+    pub(super) fn on_layer2(platform: &'p Platform<'p>) -> Result<Self> {
         let served = Served::dual_stack(platform)?;
         let (client, addresses) = (platform.lab.client().netns().clone(), served.addresses().to_vec());
         Ok(Self { platform, client, addresses, announced: Announced::Layer2(served) })
     }
 
-    fn open(&self) -> Result<Connections> {
+    pub(super) fn open(&self) -> Result<Connections> {
         Connections::open(&self.client, &self.addresses, PER_ADDRESS)
     }
 
@@ -127,12 +127,12 @@ impl<'p> Traffic<'p> {
         }
     }
 
-    fn take(&self, (event, nodes): Step) -> Result<()> {
+    pub(super) fn take(&self, (event, nodes): Step) -> Result<()> {
         event.cause(self.platform)?;
         self.wait_nodes(nodes)
     }
 
-    fn expect(&self, what: &str, counts: Counts, state: State) -> Result<()> {
+    pub(super) fn expect(&self, what: &str, counts: Counts, state: State) -> Result<()> {
         self.platform.lab.log(format_args!("{what}: {counts}"));
         counts.ensure_all(state).context(what.to_owned())
     }

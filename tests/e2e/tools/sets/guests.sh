@@ -23,7 +23,7 @@ unpack_guest() {
         -o APT::Architecture="$1" -o APT::Architectures="$1")
       apt-get "${options[@]}" update
       apt-get "${options[@]}" install --download-only --no-install-recommends --yes \
-        busybox-static dash iproute2 nftables iptables ipset kmod netbase
+        busybox-static dash iproute2 nftables iptables ipset kmod netbase chrony
       for package in apt/archives/*.deb; do dpkg-deb --extract "$package" root; done
       apt-get "${options[@]}" download "$(apt-cache "${options[@]}" depends "linux-image-$1" | awk '$1 == "Depends:" { print $2 }')"
       dpkg-deb --extract linux-image-*.deb kernel
@@ -38,7 +38,7 @@ unpack_guest() {
 copy_modules() (
   cd "$1"/kernel/lib/modules/* || exit
   release=${PWD##*/}
-  wanted='net/(8021q|bridge|netfilter|ipv[46]/netfilter|9p/9pnet_virtio)|fs/9p|crypto/crc32c|drivers/(virtio|char/virtio_console)'
+  wanted='net/(8021q|bridge|netfilter|sched/sch_fq|ipv[46]/netfilter|9p/9pnet_virtio)|fs/9p|crypto/crc32c|drivers/(virtio|char/virtio_console)'
   wanted+='|drivers/net/(bonding|dummy|veth|virtio_net|vrf|ethernet/intel/e1000/)'
   [ -e modules.dep ] || depmod --basedir "$1/kernel" "$release"
   { grep -E "^kernel/($wanted)" modules.dep | tr -s ': ' '\n' | sort -u; printf '%s\n' modules.{order,builtin*}; } \

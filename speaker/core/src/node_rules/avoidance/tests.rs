@@ -30,7 +30,11 @@ impl World {
     fn table(&mut self, ready: &[u8], failed: &[(u8, Failure)]) -> Table {
         let slices = [pod, |node| IpAddr::from([node; 16])].map(|address| {
             let pods = ready.iter().map(|node| (address(*node), Some(node.to_string().into()))).collect();
-            Arc::new(PodSlice { ports: [("dns".into(), 5353), ("http".into(), 8080)].into(), pods })
+            Arc::new(PodSlice {
+                ports: [("dns".into(), 5353), ("http".into(), 8080)].into(),
+                pods,
+                terminating: [].into(),
+            })
         });
         self.service.backends =
             Backends { ports: PORTS.map(|(port, name)| (port, name.into())).into(), slices: slices.into() };

@@ -1,6 +1,6 @@
-//! For each address, the nodes that may have connections to it: those that announce it, or did so within the last hour.
+//! For each address, the nodes that may have connections to it: those that announce it, or have done so.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -15,10 +15,12 @@ use crate::incremental::{SharedMap, Tracker};
 use crate::layer2::election::{AddressDecision, Announcements};
 use crate::view::{NodeName, View};
 
-/// How long a node stays in a list after its last announcement.
+/// A segment can visit this many nodes, so only a longer list drops any.
+const CAPACITY: usize = MAX_HOPS as usize + 1;
+/// How long a node stays in a longer list after its last announcement.
 pub(super) const RETENTION: Duration = Duration::from_hours(1);
 
-/// The nodes of one address, each with the time at which it leaves; `None` while it announces.
+/// The nodes of one address, each with the time from which it may be dropped; `None` while it announces.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct List(BTreeMap<NodeName, Option<Instant>>);
 
@@ -29,21 +31,20 @@ impl List {
         later.chain(self.0.range::<NodeName, _>(..node)).map(|(name, _)| name)
     }
 
-    fn update<'a>(&self, announcing: impl Iterator<Item = &'a NodeName>, now: Instant) -> Self {
-        let former = self.0.iter().map(|(node, until)| (node.clone(), until.or(Some(now + RETENTION))));
-        let mut nodes = BTreeMap::from_iter(former.filter(|(_, until)| *until > Some(now)));
-        nodes.extend(announcing.map(|node| (node.clone(), None)));
-        Self(nodes)
+    fn update<'a>(&self, announcing: impl Iterator<Item = &'a NodeName>, view: &View, now: Instant) -> Self {
+        let mut nodes = BTreeMap::from_iter(self.0.iter().map(|(node, until)| (node, until.or(Some(now + RETENTION)))));
+        announcing.for_each(|node| _ = nodes.insert(node, None));
+        let expired = nodes.iter().filter(|(_, until)| until.is_some_and(|it| it <= now));
+        let dead_and_oldest_first =
+            BTreeSet::from_iter(expired.map(|(node, until)| (view.node_state(node).is_alive(), *until, *node)));
+        for (.., node) in dead_and_oldest_first.into_iter().take(nodes.len().saturating_sub(CAPACITY)) {
+            nodes.remove(node);
+        }
+        Self(nodes.into_iter().map(|(node, until)| (node.clone(), until)).collect())
     }
 
     fn expiry(&self) -> Option<Instant> {
-        self.0.values().copied().flatten().min()
-    }
-
-    /// A speaker without a predecessor has seen no earlier move, so it lists every node, if a segment can visit them all.
-    fn assumed(view: &View) -> Self {
-        let can_visit_all = view.members.keys().filter(|node| **node != view.node).count() <= MAX_HOPS.into();
-        Self(view.members.keys().filter(|_| can_visit_all).map(|node| (node.clone(), None)).collect())
+        self.0.values().copied().flatten().min().filter(|_| self.0.len() > CAPACITY)
     }
 }
 
@@ -58,7 +59,7 @@ pub struct Lists {
     is_known: bool,
     tracker: Tracker<()>,
     layer2: SharedMap<IpAddr, AddressDecision>,
-    /// Until then, any draining node may have had an address unseen. Only a speaker that could assume nothing needs this.
+    /// Until then, any draining node may have had an address unseen. Only a speaker without a predecessor needs this.
     uninformed_until: Option<Instant>,
 }
 
@@ -73,11 +74,13 @@ pub struct SavedList {
 }
 
 impl Lists {
-    /// Adds the nodes that announce now, and removes those whose hour is over.
+    /// Adds the nodes that announce now, and shortens the lists that are too long.
     pub fn handle_cluster(&mut self, view: &View, layer2: &Announcements, now: Instant) {
         let (addresses, cluster) = (self.changed(view, layer2, now), Cluster::new(view));
-        let first = Arc::new(if self.is_known { List::default() } else { List::assumed(view) });
-        if !std::mem::replace(&mut self.is_known, true) && first.0.is_empty() {
+        // A speaker can miss an owner, as before its node booted, so a small cluster lists every node.
+        let is_small = view.members.keys().filter(|node| **node != view.node).count() < CAPACITY;
+        let (all, first) = (view.members.keys().filter(|_| is_small), Arc::default());
+        if !std::mem::replace(&mut self.is_known, true) {
             self.uninformed_until = Some(now + RETENTION);
         }
         let is_uninformed = self.uninformed_until > Some(now);
@@ -98,7 +101,11 @@ impl Lists {
                 // every node into every list.
                 let unseen =
                     draining.clone().filter(|_| owner == Some(&view.node) && before.0.get(&view.node) != Some(&None));
-                Arc::new(before.update(routed.map(|(node, _)| node.name).chain(owner).chain(unseen), now))
+                Arc::new(before.update(
+                    routed.map(|(node, _)| node.name).chain(owner).chain(unseen).chain(all.clone()),
+                    view,
+                    now,
+                ))
             });
             Some(Arc::clone(list))
         };
@@ -153,12 +160,19 @@ impl Lists {
         self.entries.contains_key(&address)
     }
 
+    /// Whether no connections are kept.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
     /// The lists for the next speaker of this node; `None` while nothing is known.
     #[must_use]
     pub fn save(&self, now: Instant) -> Option<Vec<SavedList>> {
         let mut addresses = BTreeMap::<_, Vec<_>>::new();
         self.entries.iter().for_each(|(address, list)| addresses.entry(list).or_default().push(*address));
-        let seconds = |until: Option<Instant>| until.map_or(RETENTION, |until| until - now).as_secs();
+        let seconds =
+            |until: Option<Instant>| until.map_or(RETENTION, |it| it.saturating_duration_since(now)).as_secs();
         let nodes = |list: &List| list.0.iter().map(|(node, until)| (node.to_string(), seconds(*until))).collect();
         let saved = addresses.into_iter().map(|(list, addresses)| SavedList { nodes: nodes(list), addresses });
         self.is_known.then(|| saved.collect())
@@ -178,8 +192,9 @@ impl Lists {
 }
 
 /// The API server's address mostly moves because its server fails, and its clients should then reconnect.
-fn is_relayed(view: &View, holding: &Holding<'_>) -> bool {
-    !holding.is_api_server(&view.configuration.settings)
+pub(crate) fn is_relayed(view: &View, holding: &Holding<'_>) -> bool {
+    !view.configuration.settings.skips_relay
+        && !holding.is_api_server(&view.configuration.settings)
         && !view.node_addresses.contains_key(&holding.address)
         && !holding.services().any(|service| service.skips_relay)
 }

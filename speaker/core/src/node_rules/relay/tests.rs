@@ -1,6 +1,5 @@
 //! Sends segments through the tables of a whole cluster.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,12 +8,11 @@ use resolved::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
 
 use super::lists::RETENTION;
 use super::*;
-use crate::Mac;
 use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
-    AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Liveness, Member,
-    MemberRecord, Node, NodeAddress, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
+    AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Member, MemberRecord,
+    Node, NodeAddress, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
 };
 
 const ADDRESS: u8 = 200;
@@ -37,6 +35,7 @@ fn link(node: u8) -> Link {
 struct World {
     view: View,
     speakers: BTreeMap<u8, (Lists, Table)>,
+    faults: Faults,
     now: Instant,
 }
 
@@ -58,7 +57,7 @@ impl World {
             ..View::default()
         };
         let speakers = (1..=nodes).map(|node| (node, Default::default())).collect();
-        let mut world = Self { view, speakers, now: epoch() };
+        let mut world = Self { view, speakers, faults: Faults::new(), now: epoch() };
         world.observe();
         world
     }
@@ -97,13 +96,13 @@ impl World {
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
             lists.handle_cluster(view, &elect(view), self.now);
-            [*rules, _] = Relay::default().tables(view, lists, &[link(*node)]);
+            [*rules, _] = Relay::default().rules(view, lists, &[link(*node)], DataPath::Nat, &self.faults).tables;
         }
         self
     }
 
-    /// The nodes that a segment visits if none knows it, and whether the last one resets it.
-    fn path(&self, mut node: u8, mut ttl: u8) -> (Vec<u8>, bool) {
+    /// The nodes that a segment visits if none knows it.
+    fn path(&self, mut node: u8, mut ttl: u8) -> Vec<u8> {
         let mut path = Vec::new();
         'hop: while path.len() < 100 {
             let table = &self.speakers[&node].1;
@@ -123,32 +122,31 @@ impl World {
                     path.push(node);
                     continue 'hop;
                 } else {
-                    return (path, *action == Action::Reset);
+                    return path;
                 }
             }
             break;
         }
-        (path, false)
+        path
     }
 
     /// The other nodes that a client's segment reaches from this one.
     fn reached_from(&self, node: u8) -> Vec<u8> {
-        BTreeSet::from_iter(self.path(node, 64).0).into_iter().filter(|other| *other != node).collect()
+        BTreeSet::from_iter(self.path(node, 64)).into_iter().filter(|other| *other != node).collect()
     }
 }
 
 #[test]
-fn owner_of_an_address_that_has_not_moved_has_no_table_and_standby_nodes_point_at_it() {
+fn owner_of_an_address_that_has_not_moved_passes_nothing_on_and_standby_nodes_point_at_it() {
     let mut world = World::new(30);
     world.move_to(&[7]);
-    assert_eq!(world.speakers[&7].1, Table::default());
-    assert!((1..=30).filter(|node| *node != 7).all(|node| world.path(node, 64) == (vec![7], false)));
+    assert!(world.path(7, 64).is_empty());
+    assert!((1..=30).filter(|node| *node != 7).all(|node| world.path(node, 64) == [7]));
 }
 
 #[test]
-fn former_owners_stay_for_an_hour_also_through_a_rollout() {
+fn former_owners_stay_through_a_rollout_and_after_an_hour() {
     let mut world = World::new(30);
-    let start = world.now;
     world.move_to(&[20]).move_to(&[3]).now += Duration::from_mins(10);
     world.move_to(&[11]);
     for (lists, _) in world.speakers.values_mut() {
@@ -157,11 +155,21 @@ fn former_owners_stay_for_an_hour_also_through_a_rollout() {
         *lists = Lists::restore(serde_json::from_str(&json).unwrap(), world.now);
     }
     assert_eq!(world.observe().reached_from(11), [3, 20]);
-    assert_eq!(world.speakers[&11].0.poll_timeout(), Some(start + RETENTION));
-    world.now = start + RETENTION;
-    assert_eq!(world.observe().reached_from(11), [3]);
+    assert_eq!(world.speakers[&11].0.poll_timeout(), None);
+    world.now += 100 * RETENTION;
+    assert_eq!(world.move_to(&[12]).reached_from(12), [3, 11, 20]);
+}
+
+#[test]
+fn list_of_more_than_nine_drops_its_dead_and_then_its_oldest_nodes_after_an_hour() {
+    let mut world = World::new(12);
+    let start = world.now;
+    (1..=11).for_each(|node| world.move_to(&[node]).now += Duration::from_secs(1));
+    assert_eq!(world.speakers[&11].0.poll_timeout(), Some(start + Duration::from_secs(1) + RETENTION));
+    world.view.members.get_mut(&name(5)).unwrap().liveness = Liveness::Dead;
     world.now += RETENTION;
-    assert_eq!(world.observe().speakers[&11].1, Table::default());
+    assert_eq!(world.observe().reached_from(11), [2, 3, 4, 6, 7, 8, 9, 10]);
+    assert_eq!(world.speakers[&11].0.poll_timeout(), None);
 }
 
 #[test]
@@ -178,20 +186,39 @@ fn node_that_boots_after_a_move_reaches_both_former_owners() {
 #[test]
 fn nodes_that_are_dead_or_do_not_forward_are_skipped() {
     let mut world = World::new(5).with_bgp();
-    assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), (vec![3, 4, 5, 1, 2], false));
+    assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), [3, 4, 5, 1, 2]);
     world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
     Arc::make_mut(&mut world.view.taken_out).insert(name(5), OwnPods::Failing);
-    assert_eq!(world.observe().path(2, 64), (vec![4, 1, 2], false));
+    assert_eq!(world.observe().path(2, 64), [4, 1, 2]);
 }
 
 #[test]
-fn last_node_resets_the_connection_if_it_has_no_pod() {
-    assert_eq!(World::new(3).move_to(&[1]).move_to(&[2]).path(2, 64), (vec![1, 2, 1], true));
+fn small_cluster_reaches_a_node_that_it_never_saw_as_the_owner() {
+    assert_eq!(World::new(3).move_to(&[2]).path(2, 64), [3, 1, 2]);
+}
+
+#[test]
+fn node_without_a_relay_gets_a_segment_only_if_no_other_can() {
+    let mut world = World::new(3);
+    world.move_to(&[2]).view.without_relay.insert(name(3));
+    assert_eq!(world.observe().reached_from(2), [1]);
+    world.view.members.get_mut(&name(1)).unwrap().liveness = Liveness::Dead;
+    assert_eq!(world.observe().reached_from(2), [3]);
+}
+
+#[test]
+fn node_that_hears_nobody_relays_until_its_self_test_fails_and_then_keeps_testing() {
+    let mut world = World::new(2);
+    world.move_to(&[1]).move_to(&[2]).view.members.get_mut(&name(1)).unwrap().liveness = Liveness::Lost;
+    assert_eq!(world.observe().reached_from(2), [1]);
+    world.faults.insert((2, Family::V4), self_test::Fault::Isolated);
+    assert!(world.observe().speakers[&2].1.chains.keys().eq([&Chain::PreroutingRaw]));
 }
 
 #[test]
 fn annotation_and_the_api_server_get_no_rule() {
-    let changes: [fn(&mut View); 2] = [
+    let changes: [fn(&mut View); 3] = [
+        |view| Arc::make_mut(&mut view.configuration).settings.skips_relay = true,
         |view| view.services.edit(|it| it.skips_relay = true),
         |view| Arc::make_mut(&mut view.configuration).settings.api_server = Some(ServiceName::new("shop", "web")),
     ];
@@ -216,6 +243,6 @@ proptest! {
             own.speakers.retain(|other, _| *other == node);
             world.speakers.append(&mut own.move_to(&list).speakers);
         }
-        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).0.len() <= 8)));
+        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).len() <= 8)));
     }
 }

@@ -1,0 +1,85 @@
+//! The warnings and notes about the rules that this node lacks.
+
+use std::io;
+
+use crds::announcement::AnnouncementReason;
+use crds::speaker::Warning;
+use speaker_core::layer2::election::Announcements;
+use speaker_core::node_rules::relay::self_test::{Fault, Faults};
+use speaker_core::node_rules::{self as policy, Rules, UnusedGateway};
+use speaker_core::view::InterfaceName;
+
+use super::batch::TableFamily;
+
+/// All reasons that they can have.
+pub(crate) const WARNINGS: [AnnouncementReason; 5] = [
+    AnnouncementReason::NodeRulesNotApplied,
+    AnnouncementReason::AsymmetricReturnPath,
+    AnnouncementReason::PodsNotAvoided,
+    AnnouncementReason::RelayUnsupported,
+    AnnouncementReason::RelayBlocked,
+];
+
+/// The kernel loads modules on demand, but SELinux does not let a container cause that.
+pub(super) fn of_refusal(table: TableFamily, error: &io::Error) -> Warning {
+    let needs = |linux, modules| format!("use Linux {linux} or newer and list {modules} in /etc/modules-load.d");
+    let (what, fix) = match table {
+        _ if error.kind() == io::ErrorKind::PermissionDenied => {
+            ("the rules", "let the speaker pods keep the capability NET_ADMIN".to_owned())
+        }
+        TableFamily::Inet => {
+            ("the rules", needs("5.13", "nft_ct, nft_nat, nft_chain_nat, nft_reject_inet and nft_fib_inet"))
+        }
+        TableFamily::Netdev => ("the rules for gateways", needs("5.16", "nft_numgen and nft_fwd_netdev")),
+        TableFamily::Ip | TableFamily::Ip6 => {
+            let message = format!("open TCP connections are not kept, because the kernel refuses dup and TEE: {error}");
+            return Warning::new(AnnouncementReason::RelayUnsupported, message);
+        }
+    };
+    let fix = format!("{fix}, or turn spec.nodeRules off");
+    Warning::new(AnnouncementReason::NodeRulesNotApplied, format!("the kernel refuses {what}: {error}")).with_fix(fix)
+}
+
+/// An isolated node needs no warning of its own, because membership reports that.
+pub(super) fn of_self_test(faults: &Faults, links: &[policy::Link]) -> Option<Warning> {
+    let blocked = faults.iter().filter(|(_, fault)| **fault == Fault::Blocked).filter_map(|((index, family), _)| {
+        Some(format!("{} on {}", family.as_str(), links.iter().find(|it| it.index == *index)?.interface.name))
+    });
+    let networks = Some(Vec::from_iter(blocked).join(", ")).filter(|it| !it.is_empty())?;
+    let message = format!(
+        "open TCP connections are not kept, because the test segments that the node passes on do not arrive ({networks})"
+    );
+    Some(Warning::new(AnnouncementReason::RelayBlocked, message))
+}
+
+pub(super) fn of_return_paths((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {
+    let notes = policy::asymmetric(layer2, links, rules);
+    let notes = notes.into_iter().map(|(interface, addresses)| asymmetric(interface).for_addresses(&addresses));
+    let unused = rules.unused_gateways.iter().map(|(why, it)| unused_gateway(why).for_addresses(&it.to_vec()));
+    unused.chain(notes).collect()
+}
+
+fn unused_gateway(why: &UnusedGateway) -> Warning {
+    let (message, fix) = match why {
+        UnusedGateway::NoInterface { advertisement, gateway } => (
+            format!("gateway {gateway} of L2Advertisement {advertisement} is in no subnet of its interfaces"),
+            "correct the advertisement's gateways or interfaces",
+        ),
+        UnusedGateway::SeveralPaths { advertisement } => (
+            format!(
+                "the gateway of L2Advertisement {advertisement} is not used, because the address is also announced on \
+                 another interface or with BGP"
+            ),
+            "announce the address only on the gateway's interface, or remove the advertisement's gateways",
+        ),
+    };
+    Warning::new(AnnouncementReason::NodeRulesNotApplied, message).with_fix(fix)
+}
+
+fn asymmetric(interface: &InterfaceName) -> Warning {
+    let message = format!(
+        "{interface} has no default route, so replies to clients behind a router leave through another interface, where \
+         a firewall may drop them"
+    );
+    Warning::new(AnnouncementReason::AsymmetricReturnPath, message)
+}
