@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
-use e2e::observers::connections::Connections;
+use e2e::observers::connections::{Connections, RESPONSE_LIMIT};
 use e2e::observers::probe::Probe;
 use e2e::observers::probe::report::{Attempt, Report};
 use jiff::Timestamp;
@@ -38,12 +38,20 @@ pub(super) struct Seen {
 struct Long {
     description: String,
     pod: String,
-    /// The pod's node, and the node that translated the connection.
-    nodes: [String; 2],
+    /// The pod's node, and the node that translated the connection; `None` if that died while the connection opened.
+    nodes: Option<[String; 2]>,
     /// Dropping this makes the connection send its last request.
     end: mpsc::Sender<()>,
-    /// Returns how the connection broke.
-    thread: JoinHandle<Option<String>>,
+    thread: JoinHandle<History>,
+}
+
+/// What went wrong on a long connection.
+#[derive(Default)]
+struct History {
+    /// The start and end of each request that got neither a response nor a reset within [`RESPONSE_LIMIT`].
+    stalls: Vec<(Timestamp, Timestamp)>,
+    has_hung: bool,
+    reset_at: Option<Timestamp>,
 }
 
 impl<'w, 'lab> Clients<'w, 'lab> {
@@ -83,9 +91,10 @@ fn open(world: &World<'_>) -> Vec<Long> {
         let connection = held.iter().next()?;
         let (address, port, pod) = (connection.address, connection.client_port()?, connection.pod.clone());
         let key = format!("dst={address} sport={port} ");
-        let (entry, _) =
-            tables.iter().find(|(_, table)| table.lines().any(|it| it.contains(&key) && it.contains("ASSURED")))?;
-        let (nodes, (end, ended)) = ([connection.node.clone(), entry.clone()], mpsc::channel());
+        let entry =
+            tables.iter().find(|(_, table)| table.lines().any(|it| it.contains(&key) && it.contains("ASSURED")));
+        let (nodes, (end, ended)) = (entry.map(|(node, _)| [connection.node.clone(), node.clone()]), mpsc::channel());
+        let entry = entry.map_or("?", |(node, _)| node);
         let description = format!(
             "the connection of {} from port {port} to {address}, through node {entry} to a pod on {}",
             clock(Timestamp::now()),
@@ -96,25 +105,32 @@ fn open(world: &World<'_>) -> Vec<Long> {
     opened.into_iter().filter_map(hold).collect()
 }
 
-fn keep_using(mut held: Connections, pause: Duration, ended: &mpsc::Receiver<()>) -> Option<String> {
+fn keep_using(mut held: Connections, pause: Duration, ended: &mpsc::Receiver<()>) -> History {
+    let mut history = History::default();
     loop {
-        let is_last = ended.recv_timeout(pause) != Err(Timeout);
+        let (is_last, from) = (ended.recv_timeout(pause) != Err(Timeout), Timestamp::now());
         held.request("/version");
-        let counts = held.wait_responses(HUNG);
-        if counts.working == 0 {
-            return Some(format!(
-                "{} at {}",
-                if counts.hung > 0 { "hung" } else { "was reset" },
-                clock(Timestamp::now())
-            ));
-        } else if is_last {
-            return None;
+        let (counts, to) = (held.wait_responses(HUNG), Timestamp::now());
+        history.stalls.extend((to > from + RESPONSE_LIMIT).then_some((from, to)));
+        if is_last || counts.working == 0 {
+            return History { has_hung: counts.hung > 0, reset_at: (counts.reset > 0).then_some(to), ..history };
         }
     }
 }
 
+impl History {
+    /// A request may stall only if it meets an outage within its limit.
+    fn finding(&self, must_survive: bool, outages: &[Outage]) -> Option<String> {
+        let is_excused = |sent: Timestamp| outages.iter().any(|it| it.from <= sent + RESPONSE_LIMIT && sent <= it.to);
+        let stall = self.stalls.iter().rfind(|(from, _)| self.has_hung || !is_excused(*from));
+        let stall = stall.map(|(from, to)| format!("hung from {} to {}", clock(*from), clock(*to)));
+        stall.or(self.reset_at.filter(|_| must_survive).map(|at| format!("was reset at {}", clock(at))))
+    }
+}
+
 impl Seen {
-    /// Describes what the page does not allow. The nodes in `stopped` may have lost their connections.
+    /// Describes what the page does not allow. The nodes in `stopped` may have lost their connections, but no
+    /// connection may hang.
     pub(super) fn findings(self, world: &World<'_>, outages: &[Outage], stopped: &[String]) -> Result<Vec<String>> {
         let mut findings = Vec::new();
         for (target, report) in world.targets.iter().zip(&self.short) {
@@ -128,15 +144,16 @@ impl Seen {
             findings.extend(describe(target, &others));
         }
         let pods = world.pods()?;
-        let is_promised = |it: &Long| pods.contains_key(&it.pod) && !it.nodes.iter().any(|node| stopped.contains(node));
-        let promised = Vec::from_iter(self.long.into_iter().filter(is_promised).map(|long| {
+        let ending = Vec::from_iter(self.long.into_iter().map(|long| {
             drop(long.end);
-            (long.description, long.thread)
+            let has_nodes = long.nodes.is_some_and(|nodes| !nodes.iter().any(|node| stopped.contains(node)));
+            (has_nodes && pods.contains_key(&long.pod), long.description, long.thread)
         }));
-        world.lab.log(format_args!("{} long connections must have survived", promised.len()));
-        for (description, thread) in promised {
-            let broken = thread.join().map_err(|_| anyhow!("a client panicked"))?;
-            findings.extend(broken.map(|how| format!("{description}, {how}")));
+        let promised = ending.iter().filter(|(must_survive, ..)| *must_survive).count();
+        world.lab.log(format_args!("{promised} of {} long connections must have survived", ending.len()));
+        for (must_survive, description, thread) in ending {
+            let history = thread.join().map_err(|_| anyhow!("a client panicked"))?;
+            findings.extend(history.finding(must_survive, outages).map(|how| format!("{description}, {how}")));
         }
         Ok(findings)
     }
