@@ -8,6 +8,7 @@
 
 pub mod error;
 mod proxy;
+mod restore;
 mod retry_after;
 mod utf8;
 pub mod watch;
@@ -140,6 +141,9 @@ async fn send(client: Client, mut request: Request<Body>, throttled: Duration) -
     if request.uri().query().is_some_and(|query| query.contains("sendInitialEvents=true")) {
         let latest = request.uri().to_string().replace("&resourceVersion=0", "");
         *request.uri_mut() = Uri::try_from(latest).map_err(|error| kube::Error::HttpError(error.into()))?;
+    }
+    if let Some(refusal) = restore::refusal(&client, request.uri(), throttled).await? {
+        return Ok(refusal);
     }
     retry_after::send(&client, request, throttled).await
 }

@@ -66,7 +66,9 @@ pub(crate) struct Writer {
     gossip_port: u16,
     /// The last known state of the object in the API server.
     known: Option<Known>,
-    /// The own addresses in that state.
+    /// The version that the watch last showed. It goes back when the datastore is restored.
+    watched_version: Option<u64>,
+    /// The own addresses in the known state.
     reported: OwnAddresses,
     /// When the oldest change appeared that has not been written.
     waiting_since: Option<Instant>,
@@ -97,6 +99,7 @@ impl Writer {
             metrics,
             gossip_port,
             known: None,
+            watched_version: None,
             reported: OwnAddresses::default(),
             waiting_since: None,
             pace: Pace::default(),
@@ -181,7 +184,8 @@ impl Writer {
         let Some(own) = own.filter(|_| decision.informed) else {
             return Ok(None);
         };
-        if !self.known.as_ref().is_some_and(|known| known.is_up_to_date(own)) {
+        let is_restored = own.identity.version < std::mem::replace(&mut self.watched_version, own.identity.version);
+        if is_restored || !self.known.as_ref().is_some_and(|known| known.is_up_to_date(own)) {
             self.known = Some(self.read(&decision.node).await?);
         }
         let Some(known) = &self.known else { return Ok(None) };
