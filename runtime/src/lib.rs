@@ -34,5 +34,6 @@ pub mod metrics;
 pub mod name_service;
 pub mod probe;
 pub mod signals;
+pub mod tcp;
 pub mod telemetry;
 pub mod threads;

@@ -23,7 +23,7 @@ enum Response {
     Marked(String, (Vec<Pod>, bool)),
     SlicesMarked(String, bool),
     Restored(PodRef, Option<Pod>),
-    Checked(Checks),
+    Checked((Checks, Option<ProbeResult>)),
 }
 
 struct Controller<'a> {
@@ -79,9 +79,10 @@ impl Controller<'_> {
             Response::Marked(node, pods) => self.marker.handle_marked(&node, pods, cluster),
             Response::SlicesMarked(node, has_failed) => self.marker.handle_slices_marked(&node, has_failed, now),
             Response::Restored(id, pod) => self.marker.handle_restored(&id, pod.as_ref(), now),
-            Response::Checked(checks) => {
+            Response::Checked((checks, probe)) => {
                 self.checks = checks;
-                self.check_at = Some(Instant::now() + checks::period(checks));
+                self.checks.handle_probe(probe, cluster);
+                self.check_at = Some(Instant::now() + self.checks.period());
             }
         }
     }

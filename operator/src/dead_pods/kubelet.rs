@@ -1,4 +1,4 @@
-//! Asks whether nodes are alive, by opening TCP connections to their kubelets. No data is sent.
+//! Asks whether nodes are alive, by opening TCP connections to their kubelets. The kubelets log nothing.
 //!
 //! The node's kernel answers a SYN, so a busy or crashed kubelet does not make its node look dead.
 
@@ -9,7 +9,6 @@ use operator_core::dead_pods::{Probe, ProbeResult};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 /// How many connections are tried for each address. TCP itself would repeat a lost SYN only after a second.
@@ -32,8 +31,8 @@ async fn answers(addresses: &[SocketAddr]) -> bool {
 /// Other errors, such as "no route to host", do not come from the node.
 async fn attempt(address: SocketAddr, number: u32) -> bool {
     sleep(ATTEMPT_INTERVAL * number).await;
-    match TcpStream::connect(address).await {
-        Ok(_) => true,
+    match runtime::tcp::connect(address, SILENCE).await {
+        Ok(()) => true,
         Err(error) => matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset),
     }
 }

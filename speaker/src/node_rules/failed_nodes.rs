@@ -3,13 +3,13 @@
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use runtime::deadline::sleep_until;
+use runtime::tcp::connect;
 use speaker_core::nodes::KUBELET_PORT;
 use speaker_core::nodes::failures::{FailedNodes, NodeFailures};
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::tcp::connect;
 use crate::host::alarm::now;
 use crate::layer2::announcer::Passes;
 

@@ -65,6 +65,6 @@ async fn round(hangs: &mut Hangs, pass: Arc<Pass>, lists: Lists) -> io::Result<(
 
 /// A pod that refuses the connection is alive, and may still serve its open ones.
 async fn if_silent(pod: SocketAddr) -> Option<SocketAddr> {
-    let error = tcp::connect(pod, ROUND).await.err()?.kind();
+    let error = runtime::tcp::connect(pod, ROUND).await.err()?.kind();
     matches!(error, ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable).then_some(pod)
 }

@@ -1,21 +1,9 @@
 //! The TCP segments that the node rules' tasks send along the host's routes.
 
-use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use socket2::{Domain, SockRef, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use speaker_core::node_rules::hangs::Connection;
-use tokio::net::TcpSocket;
-use tokio::time;
-
-/// Answers the SYN-ACK with an RST in place of an ACK, so that the server has no connection to log.
-pub(super) async fn connect(server: SocketAddr, timeout: Duration) -> io::Result<()> {
-    let socket = if server.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    SockRef::from(&socket).set_tcp_quickack(false)?;
-    SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
-    time::timeout(timeout, socket.connect(server)).await?.map(drop)
-}
 
 /// Sends each client its [`Connection::tickle`]. A client that does not get it learns of the end when it next sends.
 pub(super) fn tickle<'a>(connections: impl IntoIterator<Item = &'a Connection>) {

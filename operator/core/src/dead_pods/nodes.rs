@@ -49,6 +49,15 @@ impl<'a> Deaths<'a> {
         dead * 3 > all
     }
 
+    /// Whether enough nodes for a successful probe are alive in the view of Kubernetes and of every speaker.
+    pub(super) fn leave_enough_controls(&self) -> bool {
+        let suspects =
+            BTreeSet::from_iter(self.cluster.running_speakers().flat_map(|(_, dead)| dead).map(String::as_str));
+        let live =
+            self.cluster.running_speakers().filter(|(node, _)| !self.looks_dead(node) && !suspects.contains(node));
+        live.count() >= MIN_CONTROL_ANSWERS
+    }
+
     /// The kubelets of a few live nodes.
     pub(super) fn controls(&self) -> Vec<Vec<SocketAddr>> {
         let live = self.cluster.running_speakers().filter(|(node, _)| !self.looks_dead(node));

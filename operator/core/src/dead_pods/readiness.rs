@@ -1,9 +1,17 @@
 //! Tells the user, before any node dies, that `fastFailover.pods` could not work.
 
-use super::nodes::MIN_REPORTS;
+use super::nodes::{Deaths, MIN_REPORTS, ProbeResult};
 use super::view::Cluster;
 use crate::stack::status::update::ConditionUpdate;
 use crds::condition::Reason;
+use std::time::Duration;
+
+/// The time between checks while all have passed, and otherwise.
+const PERIOD: Duration = Duration::from_secs(30);
+const PERIOD_AFTER_FAILURE: Duration = Duration::from_secs(3);
+/// The failed probes in a row that make the kubelets unreachable. Together they outlast a stall of a busy machine, and
+/// the time until the speakers report a node that has died.
+const FAILED_PROBES: u8 = 4;
 
 /// The results of the operator's periodic checks. `None` means not known yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,6 +22,8 @@ pub struct Checks {
     pub may_mark_slices: Option<bool>,
     /// The operator reaches the kubelets' port.
     pub reaches_kubelets: Option<bool>,
+    /// How many probes of the kubelets have failed in a row.
+    pub failed_probes: u8,
 }
 
 impl Checks {
@@ -24,6 +34,27 @@ impl Checks {
     #[must_use]
     pub fn has_enough_speakers(cluster: &Cluster) -> bool {
         cluster.running_speakers().count() >= Self::MIN_SPEAKERS
+    }
+
+    /// Takes the result of a probe of the controls, if one ran. A failure that dead nodes explain does not count.
+    pub fn handle_probe(&mut self, result: Option<ProbeResult>, cluster: &Cluster) {
+        match result.map(ProbeResult::reaches_kubelets) {
+            Some(true) => (self.reaches_kubelets, self.failed_probes) = (Some(true), 0),
+            Some(false) if Deaths::of(cluster).leave_enough_controls() => {
+                self.failed_probes = self.failed_probes.saturating_add(1);
+                if self.failed_probes >= FAILED_PROBES {
+                    self.reaches_kubelets = Some(false);
+                }
+            }
+            Some(false) | None => self.failed_probes = 0,
+        }
+    }
+
+    /// The wait before the checks run again. They never end, because a firewall or a role can change at any time.
+    #[must_use]
+    pub fn period(self) -> Duration {
+        let have_passed = self.is_permitted == Some(true) && self.reaches_kubelets == Some(true);
+        if have_passed && self.failed_probes == 0 { PERIOD } else { PERIOD_AFTER_FAILURE }
     }
 }
 

@@ -390,7 +390,7 @@ fn replica_that_lost_the_race_pauses_too_but_counts_nothing() {
 #[test]
 fn condition_names_what_prevents_marking() {
     let reason = |nodes, is_permitted, reaches_kubelets| match condition(
-        Checks { is_permitted, may_mark_slices: Some(false), reaches_kubelets },
+        Checks { is_permitted, may_mark_slices: Some(false), reaches_kubelets, failed_probes: 0 },
         &World::new(nodes).cluster,
     ) {
         ConditionUpdate::Is(_, reason, _) => Ok(reason),
@@ -401,6 +401,38 @@ fn condition_names_what_prevents_marking() {
     assert_eq!(reason("abc", Some(true), Some(false)), Ok(Reason::KubeletsUnreachable));
     assert_eq!(reason("abc", Some(true), Some(true)), Err(ConditionUpdate::Absent));
     assert_eq!(reason("abc", None, None), Err(ConditionUpdate::Unchanged));
+}
+
+/// The checks after probes in which these numbers of controls answered.
+fn probed(world: &World, answers: &[usize]) -> Checks {
+    let mut checks = Checks { is_permitted: Some(true), ..Checks::default() };
+    for &controls in answers {
+        checks.handle_probe(Some(ProbeResult { target: false, controls }), &world.cluster);
+    }
+    checks
+}
+
+#[test]
+fn kubelets_that_have_answered_become_unreachable_after_four_failed_probes_in_a_row() {
+    let after = |answers: &[usize]| {
+        let checks = probed(&World::new("abc"), answers);
+        (checks.reaches_kubelets, checks.period().as_secs())
+    };
+    assert_eq!(after(&[0]), (None, 3));
+    assert_eq!(after(&[3]), (Some(true), 30));
+    assert_eq!(after(&[3, 0, 0, 0, 3, 0]), (Some(true), 3));
+    assert_eq!(after(&[3, 1, 1, 1, 1]), (Some(false), 3));
+    assert_eq!(after(&[3, 1, 1, 1, 1, 3]), (Some(true), 30));
+}
+
+#[test]
+fn dead_nodes_do_not_make_the_kubelets_unreachable() {
+    let mut world = World::new("abc");
+    world.report("ab", "c");
+    assert_eq!(probed(&world, &[3, 2, 2, 2, 2]).reaches_kubelets, Some(true));
+    assert_eq!(probed(&world, &[3, 1, 1, 1, 1]).reaches_kubelets, Some(false), "a live node is silent too");
+    world.report("a", "bc");
+    assert_eq!(probed(&world, &[3, 1, 1, 1, 1]).reaches_kubelets, Some(true));
 }
 
 #[test]

@@ -241,8 +241,10 @@ fn node_lives(lab: &Lab) -> Result<()> {
 /// No kubelet answers the operator, so an unreachable kubelet does not prove that its node is dead.
 fn kubelets_hidden(lab: &Lab) -> Result<()> {
     crate::installed(lab)?;
-    let firewalls = lab.all_nodes().into_iter().map(|node| Firewall::close_port(&node.netns()?, KUBELET_PORT));
-    let firewalls = firewalls.collect::<Result<Vec<_>>>()?;
+    let hide = || -> Result<Vec<Firewall>> {
+        lab.all_nodes().into_iter().map(|node| Firewall::close_port(&node.netns()?, KUBELET_PORT)).collect()
+    };
+    let firewalls = hide()?;
     let shop = Shop::open_without_permission(lab)?;
     shop.platform.permit_marking(true)?;
     shop.wait_endpoints("web", 3)?;
@@ -252,6 +254,12 @@ fn kubelets_hidden(lab: &Lab) -> Result<()> {
     let stopped = Fault::SpeakerFrozen.inject(&shop.platform, "a")?;
     shop.wait_counted(&unreachable, before + 1.0)?;
     drop((stopped, firewalls));
+    shop.platform.wait_marking_possible()?;
+
+    // The kubelets have answered now, so the operator needs up to 40 s to report a new firewall.
+    let firewalls = hide()?;
+    shop.platform.wait_condition((UNAVAILABLE, "True", "KubeletsUnreachable"), DEFAULT_TIMEOUT)?;
+    drop(firewalls);
     shop.platform.wait_marking_possible()?;
     shop.has_marked(&[])?;
     Ok(())
