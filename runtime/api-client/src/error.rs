@@ -6,7 +6,8 @@ use std::error::Error;
 #[must_use]
 pub fn chain(error: &(dyn Error + 'static)) -> String {
     // kube's own text for a refusal adds the whole response in debug format.
-    if let Some(kube::Error::Api(status)) = error.downcast_ref() {
+    let boxed = error.downcast_ref::<Box<kube::Error>>().map(|it| &**it);
+    if let Some(kube::Error::Api(status)) = error.downcast_ref::<kube::Error>().or(boxed) {
         return if status.message.is_empty() { format!("status {}", status.code) } else { status.message.clone() };
     }
     let Some(source) = error.source() else { return error.to_string() };
@@ -28,6 +29,12 @@ mod tests {
     #[derive(Debug, thiserror::Error)]
     #[error("the API request failed")]
     struct Failed(#[source] watcher::Error);
+
+    #[test]
+    fn boxed_refusal_shows_only_its_message() {
+        let refusal = Box::new(kube::Error::Api(Status::failure("exceeded quota", "Forbidden").boxed()));
+        assert_eq!(chain(&refusal), "exceeded quota");
+    }
 
     #[test]
     fn each_cause_appears_once() {
