@@ -19,6 +19,7 @@ use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
 use operator_core::stack::status::degraded::NodesDown;
+use operator_core::stack::status::report::is_current;
 use serde::{Deserialize as _, Serialize};
 
 use super::dead_nodes::{self, DeadNodes, Death};
@@ -150,7 +151,7 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     if let Some(stack) = &live.stack {
         let reported = reported.clone();
         status.stack = stack["metadata"]["name"].as_str().map(str::to_owned);
-        status.is_current = reported.observed_generation == stack["metadata"]["generation"].as_i64();
+        status.is_current = is_current(&reported, stack["metadata"]["generation"].as_i64());
         status.ready =
             status.is_current && reported.conditions.iter().any(|found| is_ready(found) && found.status == "True");
         status.revision = reported.source.and_then(|source| source.revision);

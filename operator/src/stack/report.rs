@@ -421,6 +421,7 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         generation: stack.generation,
         requested_at: stack.requested_at.as_deref(),
         stack_state,
+        has_obstacle: false,
         warning_summary: String::new(),
         steps: Vec::new(),
         condition_updates: Vec::new(),
@@ -453,6 +454,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     let has_planned = outcome.planned.is_some() && outcome.applied.errors.is_empty();
     let is_before_plan = outcome.evaluation.is_none() && !stack.is_suspended;
     Report {
+        has_obstacle: !observed_state.fleet.obstacles.is_empty(),
         warning_summary: degraded::summary(observed_state),
         steps: if has_planned || is_before_plan { steps } else { Vec::new() },
         condition_updates,

@@ -32,6 +32,8 @@ pub struct Report<'a> {
     pub requested_at: Option<&'a str>,
     /// The overall state.
     pub stack_state: StackState,
+    /// A known cause, such as a quota, keeps pods of speakers from starting, so a change may never end.
+    pub has_obstacle: bool,
     /// The result of [`degraded::summary`].
     pub warning_summary: String,
     /// The steps, in order. An empty list leaves the steps in the status unchanged.
@@ -77,7 +79,7 @@ pub fn status(
     let kstatus = debounce.show(&report.stack_state, ready(before), was_stalled, now.instant);
     let mut status = before.clone();
     // While this field lags, kstatus ignores the conditions, and `helm --wait` would not say what it has waited for.
-    if kstatus.is_observed || kstatus.ready.is_some() {
+    if kstatus.is_observed || kstatus.ready.is_some() || report.has_obstacle {
         status.observed_generation = Some(report.generation);
     }
     status.conditions = conditions(before, report, &kstatus, now.wall);
@@ -109,6 +111,13 @@ pub fn ready(status: &LoadBalancerStackStatus) -> Ready {
         Some("False") => Ready::False,
         Some(_) | None => Ready::Unknown,
     }
+}
+
+/// Whether the status gives the result for this generation. During a change, `Ready` may still be that of an older one.
+#[must_use]
+pub fn is_current(status: &LoadBalancerStackStatus, generation: Option<i64>) -> bool {
+    let of_ready = condition::get(&status.conditions, ConditionType::Ready).and_then(|it| it.observed_generation);
+    status.observed_generation == generation && (of_ready == generation || !is_reconciling(status))
 }
 
 /// Whether the `Reconciling` condition is set.

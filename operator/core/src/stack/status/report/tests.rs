@@ -23,6 +23,7 @@ fn report(stack_state: StackState) -> Report<'static> {
         generation: 3,
         requested_at: None,
         stack_state,
+        has_obstacle: false,
         warning_summary: String::new(),
         steps: vec![StepOutcome {
             name: StepName::Membership,
@@ -131,6 +132,17 @@ fn while_work_goes_on_ready_keeps_the_generation_that_it_spoke_of() {
     assert_eq!(done.observed_generation, Some(4));
     assert_eq!(get(&done, ConditionType::Ready).unwrap().observed_generation, Some(4));
     assert_eq!(get(&done, ConditionType::Reconciling), None, "abnormal-true conditions are removed");
+}
+
+#[test]
+fn change_with_an_obstacle_counts_as_observed_so_that_kstatus_shows_the_cause() {
+    let first = over(&LoadBalancerStackStatus::default(), &report(good()), at(0));
+    let working = report(StackState::Progressing("exceeded quota".to_owned(), None));
+    let second = over(&first, &Report { generation: 4, has_obstacle: true, ..working }, at(1));
+    assert_eq!(second.observed_generation, Some(4));
+    assert_eq!(get(&second, ConditionType::Reconciling).unwrap().message, "exceeded quota");
+    assert_eq!(get(&second, ConditionType::Ready).unwrap().observed_generation, Some(3), "kubectl wait reads it");
+    assert!(is_current(&first, Some(3)) && !is_current(&second, Some(4)));
 }
 
 #[test]
