@@ -22,6 +22,7 @@ use crate::output;
 mod calico;
 mod cilium;
 mod control_plane;
+mod cpu_limit;
 mod k3s;
 mod kube_proxy;
 mod kube_router;
@@ -51,6 +52,8 @@ const CHECKS: &[Check] = &[
     calico::announcer,
     kube_router::announcer,
     kube_vip::announcer,
+    calico::hidden_ebpf,
+    cpu_limit::speakers,
 ];
 
 /// The objects that reveal the platform.
@@ -80,6 +83,10 @@ pub(crate) enum Reason {
     SecondAllocator,
     /// Another program announces the addresses of Services.
     SecondAnnouncer,
+    /// The speakers cannot see which service proxy their nodes use.
+    ProxyNotDetected,
+    /// The kernel may throttle the speakers.
+    CpuLimit,
     /// Some objects could not be read, so findings may be missing.
     NotChecked,
 }
@@ -169,6 +176,8 @@ impl Platform {
             let first = lists.find(|list| !list.as_ref().is_ok_and(Vec::is_empty));
             platform.add(plural, first.unwrap_or_else(|| Ok(Vec::new())));
         }
+        let limited = cpu_limit::limited_pod(&platform, cluster);
+        platform.objects.extend(limited);
         platform
     }
 
@@ -200,8 +209,12 @@ impl Platform {
 
     /// The spec of the pods of lbstack's speakers in a namespace, or null.
     pub(crate) fn speaker_pod(&self, namespace: &str) -> Value {
-        let is_ours = |it: &&Value| name(it) == SPEAKER && it["metadata"]["namespace"] == namespace;
-        self.of_kind("DaemonSet").find(is_ours).unwrap_or(&Value::Null)["spec"]["template"]["spec"].clone()
+        let is_ours = |it: &&Value| it["metadata"]["namespace"] == namespace;
+        self.speaker_sets().find(is_ours).unwrap_or(&Value::Null)["spec"]["template"]["spec"].clone()
+    }
+
+    fn speaker_sets(&self) -> impl Iterator<Item = &Value> {
+        self.of_kind("DaemonSet").filter(|it| name(it) == SPEAKER)
     }
 
     fn add(&mut self, what: &str, objects: anyhow::Result<Vec<Value>>) {

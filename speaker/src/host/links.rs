@@ -376,7 +376,8 @@ fn address_in_subnet(message: &AddressMessage) -> Option<IpNet> {
     IpNet::new(address, message.header.prefix_len).ok().filter(|net| net.prefix_len() < net.max_prefix_len())
 }
 
-/// Whether Calico's eBPF mode runs on the host with these interfaces.
+/// Whether Calico's eBPF mode runs on the host with these interfaces. Without `bpfHostNetworkedNATWithoutCTLB` this
+/// interface is absent, and a speaker may not inspect TCX programs, so the command line warns about that setting.
 pub(crate) fn has_calico_ebpf(links: &Links) -> bool {
     links.iter().any(|link| link.name == "bpfin.cali")
 }

@@ -11,7 +11,7 @@ const VERSIONS: &[&str] = &["crd.projectcalico.org/v1", "projectcalico.org/v3"];
 
 /// The resources that the checks need.
 pub(super) fn resources(platform: &Platform) -> Vec<(&'static [&'static str], &'static str)> {
-    let plurals = ["ippools", "kubecontrollersconfigurations", "bgpconfigurations"];
+    let plurals = ["ippools", "kubecontrollersconfigurations", "bgpconfigurations", "felixconfigurations"];
     if platform.runs_calico() { plurals.map(|plural| (VERSIONS, plural)).into() } else { Vec::new() }
 }
 
@@ -29,6 +29,22 @@ pub(super) fn allocator(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     let fix = "to let lbstack serve them, delete that pool, or set controllers.loadBalancer.assignIPs: \
                RequestedServicesOnly in the KubeControllersConfiguration";
     vec![Finding::warning(Reason::SecondAllocator, Product::Calico, message, fix)]
+}
+
+/// Speakers recognize the eBPF mode by the interface `bpfin.cali`, which Calico creates only with this setting.
+pub(super) fn hidden_ebpf(platform: &Platform, _: &Usage) -> Vec<Finding> {
+    const SETTING: &str = "bpfHostNetworkedNATWithoutCTLB";
+    let all = || platform.of_kind("FelixConfiguration");
+    let names = list(all().filter(|it| it["spec"][SETTING] == "Disabled").map(name));
+    if names.is_empty() || !all().any(|it| it["spec"]["bpfEnabled"] == true) {
+        return Vec::new();
+    }
+    let message = format!(
+        "the FelixConfiguration {names} has {SETTING}: Disabled, so speakers do not detect Calico's eBPF mode, and \
+         their probes test the wrong node"
+    );
+    let fix = "set it to Enabled, and until then leave spec.nodeRules and spec.fastFailover.paths off";
+    vec![Finding::warning(Reason::ProxyNotDetected, Product::Calico, message, fix)]
 }
 
 /// Letting Calico announce a pool that lbstack only allocates from is a supported setup.

@@ -196,6 +196,30 @@ fn calico_allocates_from_a_pool_for_load_balancers() {
 }
 
 #[test]
+fn calico_hides_its_ebpf_mode_without_nat_for_the_host_network() {
+    let felix = |is_ebpf: bool, nat: &str| {
+        let spec = json!({"bpfEnabled": is_ebpf, "bpfHostNetworkedNATWithoutCTLB": nat});
+        let objects = vec![json!({"kind": "FelixConfiguration", "metadata": {"name": "default"}, "spec": spec})];
+        Platform { objects, ..Platform::default() }
+    };
+    only(&felix(true, "Disabled"), &usual(), Reason::ProxyNotDetected, "FelixConfiguration default");
+    none(&felix(true, "Enabled"), &usual());
+    none(&felix(false, "Disabled"), &usual());
+}
+
+#[test]
+fn cpu_limit_on_speakers_is_a_note_that_names_its_source() {
+    let resources = json!({"limits": {"cpu": "500m"}});
+    let pod = |spec: Value| Platform { objects: vec![json!({"kind": "Pod", "spec": spec})], ..Platform::default() };
+    let container = |name: &str| pod(json!({"containers": [{"name": name, "resources": resources}]}));
+    assert_eq!(only(&container("speaker"), &usual(), Reason::CpuLimit, "LimitRange").severity, Severity::Note);
+    only(&pod(json!({"resources": resources})), &usual(), Reason::CpuLimit, "of 500m");
+    let limited = stack(json!({"speakers": {"resources": resources}}));
+    only(&container("speaker"), &limited, Reason::CpuLimit, "spec.speakers.resources");
+    none(&container("sidecar"), &usual());
+}
+
+#[test]
 fn calico_announces_a_pool_in_its_bgp_configuration() {
     let calico = platform("calico", &[("[LoadBalancer]", "[Workload]"), ("198.51.100.0/24", "192.0.2.0/24")]);
     only(&calico, &usual(), Reason::SecondAnnouncer, "announce 192.0.2.0/24");
