@@ -11,12 +11,13 @@ spec:
       # LbstackServiceUnreachable and LbstackDegraded have `reason`, on which existing silences rely.
       rules:
         # Each family is counted separately: a large IPv6 range would hide a full IPv4 range.
+        # As in lbstack_problem, a pool with one address of a family is meant to be full.
         - alert: LbstackPoolNearlyFull
           expr: >-
             max by (pool) (last_over_time(lbstack_allocator_ipv4_addresses_in_use_total[2m])
-            / (last_over_time(lbstack_allocator_ipv4_addresses_total[2m]) > 0)) >= 0.9
+            / (last_over_time(lbstack_allocator_ipv4_addresses_total[2m]) > 1)) >= 0.9
             or max by (pool) (last_over_time(lbstack_allocator_ipv6_addresses_in_use_total[2m])
-            / (last_over_time(lbstack_allocator_ipv6_addresses_total[2m]) > 0)) >= 0.9
+            / (last_over_time(lbstack_allocator_ipv6_addresses_total[2m]) > 1)) >= 0.9
             or max by (pool) (label_replace(max_over_time(lbstack_problem{kind="Pool"}[2m]), "pool", "$1", "object", "(.*)") > bool 0)
           for: 10m
           labels: {severity: warning}

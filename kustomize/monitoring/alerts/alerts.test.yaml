@@ -10,6 +10,10 @@ tests:
       - {series: 'lbstack_allocator_ipv6_addresses_in_use_total{pool="dual"}', values: 9x20}
       - {series: 'lbstack_allocator_ipv4_addresses_total{pool="roomy"}', values: 10x20}
       - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="roomy"}', values: 8x20}
+      - {series: 'lbstack_allocator_ipv4_addresses_total{pool="single"}', values: 1x20}
+      - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="single"}', values: 1x20}
+      - {series: 'lbstack_allocator_ipv6_addresses_total{pool="single"}', values: 1x20}
+      - {series: 'lbstack_allocator_ipv6_addresses_in_use_total{pool="single"}', values: 1x20}
       - {series: 'lbstack_allocator_ipv4_addresses_total{pool="removed"}', values: 0x20}
       - {series: 'lbstack_allocator_ipv4_addresses_in_use_total{pool="removed"}', values: 1x20}
     alert_rule_test:
