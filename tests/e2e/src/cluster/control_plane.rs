@@ -1,4 +1,4 @@
-//! Runs etcd, kube-apiserver, kube-controller-manager and kube-scheduler in the lab's root network namespace.
+//! Runs etcd or kine, kube-apiserver, kube-controller-manager and kube-scheduler in the lab's root network namespace.
 //!
 //! Each component has its own identity, so the audit log shows which one made a request. etcd keeps the state across a
 //! restart of the API server.
@@ -43,7 +43,7 @@ impl ControlPlane {
         if !members.is_empty() {
             return Ok(Self { api_server: ApiServer::start(site, on_nodes::own_server(site, members))?, others: None });
         }
-        let etcd = site.spawn("etcd", site.command("etcd").args(flags::etcd(site)))?;
+        let etcd = start_datastore(site)?;
         let api_server = ApiServer::start(site, Vec::new())?;
         let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
         let mut command = site.command("kube-controller-manager");
@@ -72,6 +72,14 @@ impl ControlPlane {
     #[must_use]
     pub fn api_server(&self) -> &ApiServer {
         &self.api_server
+    }
+}
+
+fn start_datastore(site: &Site) -> Result<Process> {
+    if site.tools.network.is_like_k3s() {
+        site.spawn("kine", site.command("kine").args(flags::kine(site, ETCD)))
+    } else {
+        site.spawn("etcd", site.command("etcd").args(flags::etcd(site)))
     }
 }
 
@@ -173,12 +181,15 @@ impl ApiServer {
     fn wait_ready(&self, site: &Site) -> Result<()> {
         let deadline = Instant::now() + DEFAULT_TIMEOUT;
         let url = format!("{}/readyz", crate::network::api_url());
+        // A hardened server refuses anonymous requests.
+        let client = site.authority.client("readiness", "readiness", "lab")?;
         loop {
             // curl starts in a fraction of kubectl's CPU time, which the server needs now.
             let mut probe = site.command("curl");
             probe
                 .args(["--silent", "--fail-with-body", "--max-time", "2", "--cacert"])
                 .arg(site.authority.certificate());
+            probe.arg("--cert").arg(&client.certificate).arg("--key").arg(&client.key);
             let answer = crate::system::command::output(probe.arg(&url));
             let Err(error) = answer else { return Ok(()) };
             if let Some(status) = self.lock().as_ref().and_then(Process::ended) {

@@ -10,7 +10,7 @@ pub(crate) const POD_RANGES: [&str; 2] = ["10.244.0.0/16", "fd00:10:244::/48"];
 pub enum PodNetwork {
     /// The default: the plugin `ptp` with static routes between the nodes, and kube-proxy in nftables mode.
     Ptp,
-    /// The network of k3s: Flannel with VXLAN, and kube-proxy in iptables mode.
+    /// The network of k3s: Flannel with VXLAN, and kube-proxy in iptables mode. See also [`Self::is_like_k3s`].
     Flannel,
     /// Cilium with VXLAN, and without kube-proxy.
     Cilium,
@@ -39,18 +39,23 @@ impl PodNetwork {
         matches!(self, Self::Cilium | Self::CiliumDsr)
     }
 
+    /// Whether the lab has the other parts of a hardened k3s too: a current Kubernetes, kine, and its API server's flags.
+    pub(crate) fn is_like_k3s(self) -> bool {
+        self == Self::Flannel
+    }
+
     /// The name of the program that implements Services.
     #[must_use]
     pub fn service_proxy(self) -> &'static str {
         if self.is_cilium() { "cilium-agent" } else { "kube-proxy" }
     }
 
-    /// The set in `tests/e2e/tools/sets` that has its programs.
-    pub(crate) fn tool_set(self) -> Option<&'static str> {
+    /// The sets in `tests/e2e/tools/sets` that have its programs.
+    pub(crate) fn tool_sets(self) -> &'static [&'static str] {
         match self {
-            Self::Ptp => None,
-            Self::Flannel => Some("flannel"),
-            Self::Cilium | Self::CiliumDsr => Some("cilium"),
+            Self::Ptp => &[],
+            Self::Flannel => &["flannel", "kine"],
+            Self::Cilium | Self::CiliumDsr => &["cilium"],
         }
     }
 }

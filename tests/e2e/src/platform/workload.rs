@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::cluster::image::PODINFO;
+use crate::network::PodNetwork;
 
 /// Builds a podinfo Deployment that spreads its pods over the nodes and has a termination grace period of one second.
 #[must_use]
@@ -78,10 +79,14 @@ pub fn endpoints(namespace: &str, service: &str, nodes: &[&str]) -> Value {
     })
 }
 
-/// The manifest of a namespace.
+/// The manifest of a namespace that admits the pods of tests, even where the default of Pod Security is `restricted`.
 #[must_use]
 pub fn namespace(name: &str) -> Value {
-    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    let mut namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+    if PodNetwork::selected().is_ok_and(PodNetwork::is_like_k3s) {
+        namespace["metadata"]["labels"] = json!({"pod-security.kubernetes.io/enforce": "privileged"});
+    }
+    namespace
 }
 
 /// Joins several objects into one manifest.

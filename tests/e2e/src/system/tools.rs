@@ -38,7 +38,7 @@ impl Tools {
             other => bail!("LBSTACK_ROUTERS is {other}; set it to current, or unset it for the distribution's routers"),
         };
         let network = PodNetwork::selected()?;
-        let sets = [sets, current.as_slice(), network.tool_set().as_slice()].concat();
+        let sets = [sets, current.as_slice(), network.tool_sets()].concat();
         let bin = match std::env::var_os("LBSTACK_LAB_BIN") {
             Some(bin) => PathBuf::from(bin),
             None => PathBuf::from(script("build", &sets)?.trim_end()),

@@ -1,10 +1,10 @@
-# shellcheck shell=bash disable=SC2154 # tools/build sets `bin` and `kubernetes`
+# shellcheck shell=bash disable=SC2154 # tools/build sets `bin`, `kubernetes` and `compiled_kubernetes`
 # The programs that every lab runs: Kubernetes, etcd, containerd, two of Flux's controllers and podinfo.
 
 kubernetes_programs=(kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubectl kubelet)
 containerd_programs=(containerd containerd-shim-runc-v2 ctr)
 
-if has_conda; then
+if [ "$kubernetes" != "$compiled_kubernetes" ]; then
   prefix=$(from_conda "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes")
   for name in "${kubernetes_programs[@]}"; do provide "$prefix/bin/$name"; done
 else
@@ -21,8 +21,7 @@ fi
 # With conda-forge's etcd 3.4, the API server serves no streaming lists.
 provide "$(from_go kubernetes etcd go.etcd.io/etcd/server/v3)"
 
-# Kubernetes 1.36, the version of the Go modules, needs containerd 2, which Debian 12 does not have.
-if has_conda && has_apt; then
+if has_apt; then
   prefix=$(from_debian containerd)
   for name in "${containerd_programs[@]}"; do provide "$prefix/usr/bin/$name"; done
 else

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::network::{API_PORT, api_address, api_names};
-use crate::system::site::Site;
+use crate::system::site::{Site, write};
 
 /// The node monitor grace period. Kubernetes' default of 50 s is too long for tests that wait for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,23 @@ omitStages: [RequestReceived, ResponseStarted]
 rules: [{level: Metadata}]
 ";
 
-/// The URL of etcd, in the network namespace where it runs.
+/// A namespace without a label is `restricted`. Tests run their own pods in `default`.
+const POD_SECURITY: &str = "apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+  - name: PodSecurity
+    configuration:
+      apiVersion: pod-security.admission.config.k8s.io/v1
+      kind: PodSecurityConfiguration
+      defaults: {enforce: restricted, enforce-version: latest}
+      exemptions: {namespaces: [kube-system, default]}
+";
+
+/// kine's defaults, which a file name replaces, but without fsync.
+const SQLITE_OPTIONS: &str =
+    "_journal_mode=WAL&_busy_timeout=30000&_synchronous=OFF&_txlock=immediate&_stmt_cache_size=20&cache=shared";
+
+/// The URL of etcd or kine, in the network namespace where it runs.
 pub(crate) const ETCD: &str = "http://127.0.0.1:2379";
 
 pub(super) fn etcd(site: &Site) -> Vec<String> {
@@ -42,6 +58,14 @@ pub(super) fn etcd(site: &Site) -> Vec<String> {
         format!("--initial-cluster=lab={peers}"),
         "--unsafe-no-fsync".into(),
         "--log-level=warn".into(),
+    ]
+}
+
+pub(super) fn kine(site: &Site, url: &str) -> Vec<String> {
+    vec![
+        format!("--listen-address={}", url.trim_start_matches("http://")),
+        format!("--endpoint=sqlite://{}/kine.db?{SQLITE_OPTIONS}", site.directory.display()),
+        "--metrics-bind-address=0".into(),
     ]
 }
 
@@ -89,8 +113,22 @@ pub(super) fn api_server(site: &Site, name: &str, addresses: &[IpAddr]) -> Resul
         "--profiling=false".into(),
         "--v=1".into(),
     ];
+    if site.tools.network.is_like_k3s() {
+        flags = replace(flags, hardening(site)?);
+    }
     flags.extend(site.api_server_flags.iter().map(ToString::to_string));
     Ok(flags)
+}
+
+fn hardening(site: &Site) -> Result<Vec<String>> {
+    let admission = site.directory.join("admission.yaml");
+    write(&admission, POD_SECURITY)?;
+    Ok(vec![
+        flag("admission-control-config-file", &admission),
+        "--enable-admission-plugins=NodeRestriction,OwnerReferencesPermissionEnforcement".into(),
+        "--anonymous-auth=false".into(),
+        "--tls-min-version=VersionTLS13".into(),
+    ])
 }
 
 pub(super) fn controller_manager(site: &Site, kubeconfig: &Path, grace: Grace) -> Vec<String> {

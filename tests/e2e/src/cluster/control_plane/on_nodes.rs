@@ -48,11 +48,14 @@ pub(super) fn own_server(site: &Site, members: &[Host]) -> Vec<String> {
 }
 
 /// Issues the certificates of a node's API server and returns its flags.
-pub(crate) fn api_server(site: &Site, host: &Host) -> Result<Vec<String>> {
+pub(crate) fn api_server(site: &Site, host: &Host, members: &[Host]) -> Result<Vec<String>> {
     let addresses: [IpAddr; 4] = [host.ipv4().into(), host.ipv6().into(), LAYER2_ADDRESS.into(), ROUTED_ADDRESS.into()];
     let policy = site.directory.join("audit-watches.yaml");
     write(&policy, AUDIT_POLICY)?;
+    // kine listens on only one address.
+    let datastore = if runs_kine(site, members) { etcd_socket(site, host) } else { flags::ETCD.to_owned() };
     let own = vec![
+        format!("--etcd-servers={datastore}"),
         format!("--advertise-address={}", host.ipv4()),
         flag("audit-policy-file", &policy),
         flag("audit-log-path", &audit_log(site, &host.name)),
@@ -76,11 +79,21 @@ pub(crate) fn programs(
         flags.retain(|flag| !flag.starts_with("--leader-elect") && !flag.starts_with("--node-monitor-period"));
         flags
     };
+    let datastore = if runs_kine(site, members) {
+        ("kine", flags::kine(site, &etcd_socket(site, host)))
+    } else {
+        ("etcd", etcd(site, host, members))
+    };
     Ok([
-        ("etcd", etcd(site, host, members)),
+        datastore,
         (ELECTED[0], with_defaults(flags::controller_manager(site, &manager?, grace))),
         (ELECTED[1], with_defaults(flags::scheduler(&scheduler?))),
     ])
+}
+
+/// Several servers cannot share SQLite, so they run etcd, as in k3s.
+fn runs_kine(site: &Site, members: &[Host]) -> bool {
+    site.tools.network.is_like_k3s() && members.len() == 1
 }
 
 fn etcd(site: &Site, host: &Host, members: &[Host]) -> Vec<String> {

@@ -18,7 +18,7 @@ impl Node {
             config::write_command(&self.directory, program, &command)?;
         }
         self.site.set_server(&format!("proxy-{}", self.name()), &on_nodes::api_url(&self.host))?;
-        let flags = on_nodes::api_server(&self.site, &self.host)?;
+        let flags = on_nodes::api_server(&self.site, &self.host, members)?;
         self.api_server_flags.set(flags).map_err(|_| anyhow!("node {} already has an API server", self.name()))
     }
 

@@ -71,7 +71,7 @@ fn boot(node: &Specification) -> Result<std::convert::Infallible> {
     mount_private()?;
     let mut programs = HashMap::new();
     start(node, "containerd", &mut programs)?;
-    start_if_configured(node, "etcd", &mut programs)?;
+    ["etcd", "kine"].iter().try_for_each(|name| start_if_configured(node, name, &mut programs))?;
     while !node.directory.join(GO).exists() {
         supervise(node, &mut programs, Some(WaitPidFlag::WNOHANG))?;
         sleep(Duration::from_millis(10));
