@@ -4,6 +4,7 @@
 
 mod api_servers;
 pub mod console;
+mod datastore;
 mod dump;
 mod objects;
 mod options;
@@ -40,6 +41,7 @@ use crate::system::site::Site;
 use crate::system::tools::repository;
 use crate::wait::DEFAULT_TIMEOUT;
 
+pub use crate::cluster::control_plane::etcd::Backup;
 pub use options::LabOptions;
 pub use pods::PodProcess;
 use registration::Wanted;

@@ -46,6 +46,7 @@ fn main() {
         reconfiguration::SUITE,
         single_node::SUITE,
         stack::SUITE,
+        stack::restore::SUITE,
     ];
     suites.extend(failed_nodes::SUITES);
     suites.extend(upgrade::SUITES);

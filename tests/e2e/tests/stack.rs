@@ -12,6 +12,7 @@ mod leftovers;
 mod lifecycle;
 mod neighbors;
 mod readiness;
+pub(crate) mod restore;
 mod stackless;
 mod user_setups;
 

@@ -19,7 +19,7 @@ use crate::faults::status;
 use crate::network::Host;
 use crate::system::process::Process;
 use crate::system::site::{Site, write};
-use crate::wait::DEFAULT_TIMEOUT;
+use crate::wait::{DEFAULT_TIMEOUT, until};
 
 pub(crate) use flags::ETCD;
 pub use flags::Grace;
@@ -29,7 +29,8 @@ pub use flags::Grace;
 pub struct ControlPlane {
     api_server: ApiServer,
     /// etcd, the controller manager and the scheduler, unless they run [on nodes](on_nodes). Dropping them kills them.
-    others: Option<[Process; 3]>,
+    others: Mutex<Option<[Process; 3]>>,
+    grace: Grace,
 }
 
 impl ControlPlane {
@@ -41,17 +42,32 @@ impl ControlPlane {
     pub fn start(site: &Site, grace: Grace, members: &[Host]) -> Result<Self> {
         site.identity("admin", "admin", "system:masters")?;
         if !members.is_empty() {
-            return Ok(Self { api_server: ApiServer::start(site, on_nodes::own_server(site, members))?, others: None });
+            let api_server = ApiServer::start(site, on_nodes::own_server(site, members))?;
+            return Ok(Self { api_server, others: Mutex::new(None), grace });
         }
         let etcd = start_datastore(site)?;
         let api_server = ApiServer::start(site, Vec::new())?;
-        let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
-        let mut command = site.command("kube-controller-manager");
-        let manager =
-            site.spawn("controller-manager", command.args(flags::controller_manager(site, &manager, grace)))?;
-        let scheduler = site.identity("scheduler", "system:kube-scheduler", "lab")?;
-        let scheduler = site.spawn("scheduler", site.command("kube-scheduler").args(flags::scheduler(&scheduler)))?;
-        Ok(Self { api_server, others: Some([etcd, manager, scheduler]) })
+        let [manager, scheduler] = start_controllers(site, grace)?;
+        Ok(Self { api_server, others: Mutex::new(Some([etcd, manager, scheduler])), grace })
+    }
+
+    /// Stops all four programs, and starts them again with an empty etcd that gets the keys of the backup.
+    pub(crate) fn restore(&self, site: &Site, backup: &etcd::Backup) -> Result<()> {
+        let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        ensure!(others.is_some(), "etcd runs on the nodes");
+        self.api_server.stop()?;
+        let before = etcd::revision(site)?;
+        *others = None;
+        std::fs::remove_dir_all(site.directory.join("etcd")).context("remove etcd's data")?;
+        let datastore = start_datastore(site)?;
+        until("the empty etcd", DEFAULT_TIMEOUT, || etcd::revision(site))?;
+        backup.put(site)?;
+        let after = etcd::revision(site)?;
+        self.api_server.start_again(site)?;
+        let [manager, scheduler] = start_controllers(site, self.grace)?;
+        *others = Some([datastore, manager, scheduler]);
+        ensure!(2 * after < before, "revision {before} became {after} and would soon return; call age_datastore first");
+        Ok(())
     }
 
     /// Freezes etcd during `work`, as if it had lost its quorum. The API server keeps running.
@@ -59,7 +75,8 @@ impl ControlPlane {
     /// # Errors
     /// etcd does not run, or `work` fails.
     pub fn without_etcd<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
-        let [etcd, ..] = self.others.as_ref().context("etcd runs on the nodes")?;
+        let others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        let [etcd, ..] = others.as_ref().context("etcd runs on the nodes")?;
         let _unknown = status::unknown("etcd is frozen");
         self.api_server.outages.begin(Timestamp::now());
         let outcome = etcd.signal(Signal::SIGSTOP).and_then(|()| work());
@@ -81,6 +98,17 @@ fn start_datastore(site: &Site) -> Result<Process> {
     } else {
         site.spawn("etcd", site.command("etcd").args(flags::etcd(site)))
     }
+}
+
+/// Starts the controller manager and the scheduler.
+fn start_controllers(site: &Site, grace: Grace) -> Result<[Process; 2]> {
+    let manager = site.identity("controller-manager", "system:kube-controller-manager", "lab")?;
+    let manager = flags::controller_manager(site, &manager, grace);
+    let scheduler = flags::scheduler(&site.identity("scheduler", "system:kube-scheduler", "lab")?);
+    Ok([
+        site.spawn("controller-manager", site.command("kube-controller-manager").args(manager))?,
+        site.spawn("scheduler", site.command("kube-scheduler").args(scheduler))?,
+    ])
 }
 
 /// The API server, which tests can stop and restart while everything else keeps running.

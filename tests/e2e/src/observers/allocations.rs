@@ -18,6 +18,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Service;
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, ResourceExt};
+use tokio::sync::Notify;
 
 use crate::system::background::Background;
 use crate::wait::DEFAULT_TIMEOUT;
@@ -129,6 +130,7 @@ impl History {
 /// A running watch that records the history. Dropping it stops the watch.
 pub struct AllocationWatch {
     history: Arc<Mutex<History>>,
+    restart: Arc<Notify>,
     // Keeps the watch running.
     _background: Background,
 }
@@ -143,9 +145,23 @@ impl AllocationWatch {
         let client = background.block_on(crate::cluster::kubectl::client(kubeconfig))?;
         let history = Arc::new(Mutex::new(History::default()));
         let (listed, first_list) = mpsc::channel();
-        background.spawn(follow(Api::all(client), Arc::clone(&history), listed));
+        let restart = Arc::new(Notify::new());
+        let (recorded, restarted) = (Arc::clone(&history), Arc::clone(&restart));
+        background.spawn(async move {
+            loop {
+                tokio::select! {
+                    () = follow(Api::all(client.clone()), Arc::clone(&recorded), listed.clone()) => break,
+                    () = restarted.notified() => {}
+                }
+            }
+        });
         first_list.recv_timeout(DEFAULT_TIMEOUT).context("timed out waiting for the initial list of Services")?;
-        Ok(AllocationWatch { history, _background: background })
+        Ok(AllocationWatch { history, restart, _background: background })
+    }
+
+    /// Starts from a new list. After revisions have gone back, a resumed watch would receive nothing.
+    pub(crate) fn list_again(&self) {
+        self.restart.notify_one();
     }
 
     /// The history up to now.
