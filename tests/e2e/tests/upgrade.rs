@@ -1,4 +1,5 @@
-//! An install of an earlier release upgrades to this version by one commit, while clients probe. From 0.3.0 on, it also rolls back.
+//! The oldest and the latest release upgrade to this version by one commit, while clients probe. The latest also rolls
+//! back. Their stored fixtures cover the releases between.
 //!
 //! A release is built only if its test is selected, which `make ci` never does. `LBSTACK_WRITE_FIXTURES=1`
 //! also makes each test rewrite its directory in `tests/fixtures/releases`, which unit tests read.
@@ -47,10 +48,6 @@ impl Release {
 }
 
 const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
-const RELEASE_0_2: Release = Release { version: "0.2.0", commit: "e183123" };
-const RELEASE_0_3: Release = Release { version: "0.3.0", commit: "41575260" };
-const RELEASE_0_4: Release = Release { version: "0.4.0", commit: "3fcdbaaf" };
-const RELEASE_0_5: Release = Release { version: "0.5.0", commit: "6e569861" };
 const RELEASE_0_6: Release = Release { version: "0.6.0", commit: "6374903e" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
@@ -68,23 +65,12 @@ const ROUTER: &str = "router bgp 64501
 ";
 
 const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
-const FROM_0_2: (&str, Test) = ("long::from_0_2_no_bgp_session_resets_and_no_connection_fails", from_0_2);
-const FROM_0_3: (&str, Test) =
-    ("long::from_0_3_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_3));
-const FROM_0_4: (&str, Test) =
-    ("long::from_0_4_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_4));
-const FROM_0_5: (&str, Test) =
-    ("long::from_0_5_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_5));
 const FROM_0_6: (&str, Test) =
     ("long::from_0_6_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_6));
 
 /// Each release takes minutes to build, so each test has a kind of lab with only its own release.
-pub(crate) const SUITES: [Suite; 6] = [
+pub(crate) const SUITES: [Suite; 2] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_2])], lab: || RELEASE_0_2.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_3])], lab: || RELEASE_0_3.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_4])], lab: || RELEASE_0_4.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_5])], lab: || RELEASE_0_5.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_6])], lab: || RELEASE_0_6.lab() },
 ];
 
@@ -92,14 +78,7 @@ fn from_0_1(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     install(&platform, RELEASE_0_1, &spec::usual())?;
     fixtures::write_if_requested(&platform, RELEASE_0_1)?;
-    upgrade(&platform)
-}
-
-fn from_0_2(lab: &Lab) -> Result<()> {
-    let platform = Platform::new(lab)?;
-    let router = Router::<Frr>::start(lab, 2, ROUTER)?;
-    install(&platform, RELEASE_0_2, &routed_spec())?;
-    upgrade_with_sessions(&platform, &router, RELEASE_0_2)?;
+    upgrade(&platform)?;
     cidr_with_leading_zero_is_served(&platform)
 }
 
@@ -153,6 +132,8 @@ fn keeps_sessions(
 }
 
 fn cidr_with_leading_zero_is_served(platform: &Platform<'_>) -> Result<()> {
+    let spec = json!({"pools": [spec::usual_pool()], "valuesFrom": routed_spec()["valuesFrom"]});
+    platform.change_stack("Read values", &stack(&spec)?)?;
     let metadata = json!({"name": "values", "namespace": NAMESPACE});
     let data = json!({"values.yaml": PADDED_VALUES});
     let values = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
