@@ -304,6 +304,11 @@ pub struct SpeakersSpec {
     /// The ports that the speakers open on their nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ports: Option<SpeakerPorts>,
+    /// The name of a Secret in the operator's namespace with `tls.crt`, `tls.key` and `ca.crt`. The metrics port then
+    /// uses TLS, and needs a client certificate of that CA. It is closed while the Secret is missing or invalid.
+    /// Default: plain HTTP.
+    #[serde(default, rename = "metricsTLSSecret", skip_serializing_if = "Option::is_none")]
+    pub metrics_tls_secret: Option<String>,
 }
 
 /// The Node states that start a drain.

@@ -1,7 +1,7 @@
 //! Serves `/metrics`, `/healthz` and `/readyz`.
 //!
-//! No response depends on the API server or contains a secret, so the server uses plain HTTP. A bind error names the
-//! port and the setting that changes it.
+//! No response depends on the API server or contains a secret, so plain HTTP is the default. A [`Port`] can require
+//! TLS. A bind error names the port and the setting that changes it.
 
 use std::{
     io,
@@ -15,6 +15,7 @@ use axum::{
     extract::State,
     http::{StatusCode, header},
     response::{IntoResponse, Response},
+    serve::Listener,
 };
 use tokio::{net::TcpListener, time};
 use tokio_util::sync::CancellationToken;
@@ -25,6 +26,10 @@ use crate::{
 };
 
 mod bounded;
+mod port;
+mod tls;
+
+pub use port::Port;
 
 /// How often [`bind_when_free`] retries.
 const RETRY: Duration = Duration::from_secs(1);
@@ -58,25 +63,30 @@ pub enum BindError {
     },
 }
 
-/// The data sources and routes of the server.
+/// The routes of the server.
 #[derive(Debug, Clone)]
 pub struct Endpoints {
-    metrics: Arc<Metrics>,
-    health: Health,
-    extra_routes: Router,
+    routes: Router,
 }
 
 impl Endpoints {
     /// Creates the three endpoints that every component has.
     #[must_use]
     pub fn new(metrics: Metrics, health: Health) -> Self {
-        Self { metrics: Arc::new(metrics), health, extra_routes: Router::new() }
+        Self::probes(health).with(Router::new().route("/metrics", routing::get(scrape)).with_state(Arc::new(metrics)))
+    }
+
+    /// Creates only `/healthz` and `/readyz`.
+    #[must_use]
+    pub fn probes(health: Health) -> Self {
+        let routes = Router::new().route("/healthz", routing::get(healthz)).route("/readyz", routing::get(readyz));
+        Self { routes: routes.with_state(health) }
     }
 
     /// Adds the component's own routes.
     #[must_use]
     pub fn with(mut self, routes: Router) -> Self {
-        self.extra_routes = self.extra_routes.merge(routes);
+        self.routes = self.routes.merge(routes);
         self
     }
 }
@@ -110,7 +120,7 @@ fn without_ipv6(address: SocketAddr, error: &io::Error) -> Option<SocketAddr> {
 /// Opens the port as soon as it is free. During a rollout on the host network, the old pod still holds it.
 ///
 /// Retries every second and passes each failure to `on_error`. Returns `None` if `stop` is cancelled first.
-pub async fn bind_when_free(
+async fn bind_when_free(
     address: SocketAddr,
     setting: &str,
     stop: &CancellationToken,
@@ -130,12 +140,15 @@ pub async fn bind_when_free(
 /// # Errors
 /// Fails if the listener fails.
 pub async fn serve(listener: TcpListener, endpoints: Endpoints, stop: CancellationToken) -> io::Result<()> {
-    let own = Router::new()
-        .route("/metrics", routing::get(metrics))
-        .route("/healthz", routing::get(healthz))
-        .route("/readyz", routing::get(readyz))
-        .with_state((endpoints.metrics, endpoints.health));
-    let server = axum::serve(bounded::Bounded::new(listener), own.merge(endpoints.extra_routes));
+    serve_on(bounded::Bounded::new(listener), endpoints, stop).await
+}
+
+async fn serve_on(
+    listener: impl Listener<Addr = SocketAddr>,
+    endpoints: Endpoints,
+    stop: CancellationToken,
+) -> io::Result<()> {
+    let server = axum::serve(listener, endpoints.routes);
     let server = server.with_graceful_shutdown(stop.clone().cancelled_owned());
     let deadline = async {
         stop.cancelled().await;
@@ -144,9 +157,7 @@ pub async fn serve(listener: TcpListener, endpoints: Endpoints, stop: Cancellati
     tokio::select! { served = server.into_future() => served, () = deadline => Ok(()) }
 }
 
-type Sources = State<(Arc<Metrics>, Health)>;
-
-async fn metrics(State((metrics, _)): Sources) -> Response {
+async fn scrape(State(metrics): State<Arc<Metrics>>) -> Response {
     match metrics.encode() {
         Ok(text) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response(),
         Err(error) => {
@@ -155,11 +166,11 @@ async fn metrics(State((metrics, _)): Sources) -> Response {
     }
 }
 
-async fn healthz(State((_, health)): Sources) -> (StatusCode, String) {
+async fn healthz(State(health): State<Health>) -> (StatusCode, String) {
     health_response("silent", &health.liveness.expired())
 }
 
-async fn readyz(State((_, health)): Sources) -> (StatusCode, String) {
+async fn readyz(State(health): State<Health>) -> (StatusCode, String) {
     health_response("waiting for", &health.readiness.missing())
 }
 

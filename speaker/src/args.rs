@@ -24,6 +24,9 @@ pub struct Args {
     /// Host address to serve metrics on
     #[arg(long, env = "LBSTACK_METRICS_ADDRESS", default_value = "::")]
     pub metrics_address: IpAddr,
+    /// Directory with tls.crt, tls.key and ca.crt; if set, the metrics port needs a client certificate of that CA
+    #[arg(long, env = "LBSTACK_METRICS_TLS_DIR", value_name = "PATH")]
+    pub metrics_tls_dir: Option<PathBuf>,
     /// Unix socket that `lbstack probe` connects to
     #[arg(long, env = "LBSTACK_PROBE_SOCKET", default_value = "/run/lbstack/probe.sock", value_name = "PATH")]
     pub probe_socket: PathBuf,

@@ -38,7 +38,7 @@ pub use args::Args;
 use futures::future::{LocalBoxFuture, OptionFuture};
 use kube::{Api, Client};
 use runtime::health::{Health, Part, Readiness};
-use runtime::http::{BindError, Endpoints};
+use runtime::http::{Endpoints, Port};
 use runtime::probe;
 use runtime::telemetry::Identity;
 use tokio::sync::{oneshot, watch};
@@ -154,7 +154,8 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {
         let address = SocketAddr::new(args.metrics_address, args.metrics_port);
-        tasks.spawn(serve_http(address, endpoints, shutdown.overlap_check(), stop.clone()));
+        let port = Port { address, setting: "spec.speakers.ports.metrics", tls_dir: args.metrics_tls_dir.clone() };
+        tasks.spawn(port.serve(endpoints, shutdown.overlap_check(), stop.clone()));
     }
 
     let address_change = host::address_change::wait(args.host_ip, host.links);
@@ -198,25 +199,6 @@ fn password_gate(args: &Args, client: Client) -> PasswordGate {
 
 fn status_writer(args: &Args, client: Client, metrics: &Metrics) -> Writer {
     Writer::new(Api::namespaced(client, &args.namespace), metrics.status.clone(), args.gossip_port)
-}
-
-/// Serves the metrics port. If the port is in use, this task waits for it and the speaker runs without it. The port is
-/// closed as soon as `stop` is cancelled, so that the next speaker can open it.
-async fn serve_http(address: SocketAddr, endpoints: Endpoints, overlaps: impl Fn() -> bool, stop: CancellationToken) {
-    let mut has_warned = false;
-    let in_use = move |error: BindError| {
-        // In a rollout, the previous speaker has the port until it stops.
-        let is_expected = matches!(error, BindError::Taken { .. }) && overlaps();
-        if !is_expected && !has_warned {
-            has_warned = true;
-            tracing::warn!(error = chain(&error), "no metrics until the port is free; announcements continue");
-        }
-    };
-    let setting = "spec.speakers.ports.metrics";
-    let Some(listener) = runtime::http::bind_when_free(address, setting, &stop, in_use).await else { return };
-    if let Err(error) = runtime::http::serve(listener, endpoints, stop).await {
-        tracing::warn!(%error, "metrics are no longer served");
-    }
 }
 
 /// Resolves when a task panics. Without that task, the speaker would act on stale state forever. Tasks that finish

@@ -193,6 +193,7 @@ fn stack() -> Vec<(&'static str, Bound)> {
         ("speakers.drainOn.taints", Count(64)),
         ("speakers.drainOn.taints[]", Length(NAME_LENGTH + LABEL_LENGTH + 1)),
         ("speakers.logLevel", Words(&LOG_LEVELS)),
+        ("speakers.metricsTLSSecret", Length(NAME_LENGTH)),
         ("speakers.ports.metrics", Number(0.0, 65535.0)),
         ("speakers.ports.gossip", Number(1.0, 65535.0)),
         ("valuesFrom", Count(16)),

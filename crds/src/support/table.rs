@@ -218,6 +218,7 @@ const STACK: &[Row] = &[
     ("speakers.logLevel", POD),
     ("speakers.ports.metrics", POD),
     ("speakers.ports.gossip", POD),
+    ("speakers.metricsTLSSecret", Proven("operator-core: the_metrics_secret_is_an_optional_volume")),
     ("valuesFrom[].kind", VALUES),
     ("valuesFrom[].name", VALUES),
     ("valuesFrom[].valuesKey", Proven("operator-core: documents_come_in_the_order_of_the_stack")),

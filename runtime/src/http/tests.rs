@@ -145,3 +145,12 @@ async fn get(server: SocketAddr, path: &str) -> (String, String) {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     (head.to_owned(), body.to_owned())
 }
+
+#[tokio::test]
+async fn a_port_for_probes_serves_no_metrics() {
+    let listener = bind("127.0.0.1:0".parse().unwrap(), "--listen").await.unwrap();
+    let server = listener.local_addr().unwrap();
+    tokio::spawn(serve(listener, Endpoints::probes(Health::new(Readiness::of([]).0)), CancellationToken::new()));
+    assert_eq!(get(server, "/readyz").await.1, "ok\n");
+    assert!(get(server, "/metrics").await.0.starts_with("HTTP/1.1 404"));
+}

@@ -7,6 +7,7 @@
 //! (`maxSurge: 1`). The pod template does not name the stack, so renaming a stack restarts no speaker.
 
 use crate::cluster::{GOSSIP_PORT, METRICS_PORT, placement};
+use crate::json::items;
 use crate::stack::object::{Child, Kind, Ownership};
 use crds::LoadBalancerStackSpec;
 use crds::names::{annotation, label, object};
@@ -27,6 +28,7 @@ const STATE_DIR: &str = "/var/lib/lbstack";
 const PROBE_DIR: &str = "/run/lbstack";
 const PROBE_SOCKET: &str = "/run/lbstack/probe.sock";
 const MEMBERSHIP_DIR: &str = "/etc/lbstack/membership";
+const METRICS_TLS_DIR: &str = "/etc/lbstack/metrics-tls";
 
 /// The settings that the speakers inherit from the operator's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -128,7 +130,24 @@ pub fn pod(spec: &SpeakersSpec, own: &OwnPod) -> Value {
     if !secrets.is_empty() {
         pod["imagePullSecrets"] = json!(secrets);
     }
+    if let Some(secret) = &spec.metrics_tls_secret {
+        mount_metrics_secret(&mut pod, secret);
+    }
     placement::apply(spec, pod)
+}
+
+/// The volume is optional, so that a speaker starts without the Secret.
+fn mount_metrics_secret(pod: &mut Value, name: &str) {
+    let secret = json!({"secretName": name, "defaultMode": READ_BY_OWNER, "optional": true});
+    push(&mut pod["volumes"], json!({"name": "metrics-tls", "secret": secret}));
+    let container = &mut pod["containers"][0];
+    let mount = json!({"name": "metrics-tls", "mountPath": METRICS_TLS_DIR, "readOnly": true});
+    push(&mut container["volumeMounts"], mount);
+    push(&mut container["args"], json!(format!("--metrics-tls-dir={METRICS_TLS_DIR}")));
+}
+
+pub(super) fn push(list: &mut Value, item: Value) {
+    *list = items(list).cloned().chain([item]).collect();
 }
 
 /// The speakers' metrics port, or 0 for none.

@@ -1,5 +1,6 @@
 //! What `spec.nodeRules` adds to the speakers' DaemonSet, if the install allows it.
 
+use super::daemonset::push;
 use crate::json::items;
 use crate::stack::object::Child;
 use serde_json::{Value, json};
@@ -32,10 +33,6 @@ pub(super) fn enable(mut daemonset: Child, api_server_port: Option<u64>) -> Chil
 #[must_use]
 pub fn is_enabled(daemonset: &Value) -> bool {
     items(&daemonset["spec"]["template"]["spec"]["containers"][0]["args"]).any(|argument| argument == FLAG)
-}
-
-fn push(list: &mut Value, item: Value) {
-    *list = items(list).cloned().chain([item]).collect();
 }
 
 #[cfg(test)]

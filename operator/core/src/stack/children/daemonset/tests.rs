@@ -160,3 +160,14 @@ fn speakers_run_on_dedicated_k3s_and_rke2_servers_only_for_the_api_servers_addre
     assert!(!runs(json!({})));
     assert!(!runs(json!({"apiServer": api_server, "speakers": {"controlPlane": false}})));
 }
+
+#[test]
+fn the_metrics_secret_is_an_optional_volume() {
+    assert!(!made(json!({})).to_string().contains("metrics-tls"));
+    let set = made(json!({"metricsTLSSecret": "mine"}));
+    let volume = items(&pod_of(&set)["volumes"]).find(|it| it["secret"]["secretName"] == "mine").unwrap();
+    assert_eq!(volume["secret"]["optional"], true);
+    let mount = items(&container_of(&set)["volumeMounts"]).find(|it| it["name"] == volume["name"]).unwrap();
+    let flag = format!("--metrics-tls-dir={}", mount["mountPath"].as_str().unwrap());
+    assert!(items(&container_of(&set)["args"]).any(|it| *it == flag), "{set}");
+}

@@ -125,6 +125,14 @@ fn validate_settings(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'
         let why = format!("is not a log level; write one of {}", LOG_LEVELS.join(", "));
         errors.within("spec.speakers.logLevel", text, Reason::InvalidValue, why);
     }
+    // The API server does not check the name in a pod's volume.
+    let secret = spec.speakers.as_ref().and_then(|speakers| speakers.metrics_tls_secret.as_deref());
+    let is_allowed = |letter| matches!(letter, 'a'..='z' | '0'..='9' | '-');
+    let is_label = |part: &str| !part.is_empty() && part.trim_matches('-') == part && part.chars().all(is_allowed);
+    if let Some(text) = secret.filter(|text| !text.split('.').all(is_label)) {
+        let why = "is not the name of a Secret; write a name such as lbstack-metrics, without a namespace";
+        errors.within("spec.speakers.metricsTLSSecret", text, Reason::InvalidValue, why);
+    }
     for (index, text) in spec.speakers.iter().flat_map(|s| &s.exclude_interfaces).enumerate() {
         if let Err(error) = regex::Regex::new(text) {
             let why = format!("is not a regular expression: {error}; correct it (a plain name is ^name$)");

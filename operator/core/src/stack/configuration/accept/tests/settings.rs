@@ -86,3 +86,13 @@ fn fast_failover_reaches_the_configuration_only_when_switched_on() {
     assert_eq!(stored(json!({"fastFailover": {"paths": true}}))["fastFailover"]["paths"], true);
     assert_eq!(stored(json!({"fastFailover": {"pods": false, "paths": false}})), stored(json!({})));
 }
+
+#[test]
+fn an_invalid_name_of_the_metrics_secret_is_reported() {
+    for text in ["", "monitoring/tls", "Tls", "..", "tls-"] {
+        let accepted = World::stack(json!({"speakers": {"metricsTLSSecret": text}})).accept();
+        let error = only_fault(&accepted);
+        assert_eq!((error.field.as_str(), error.value.as_str()), ("spec.speakers.metricsTLSSecret", text));
+    }
+    assert!(World::stack(json!({"speakers": {"metricsTLSSecret": "metrics-1.tls"}})).accept().errors.is_empty());
+}
