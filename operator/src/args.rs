@@ -1,8 +1,10 @@
 //! The flags and environment variables of `lbstack operator`. They describe where the process runs and the defaults
 //! that apply without a stack. All other settings belong in the stack.
 
+use crate::leader::{LEASE_SECONDS, LeaseTimes};
 use runtime::telemetry::LogArgs;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// Kubernetes limits for the two parts of a qualified name.
 const MAX_PREFIX: usize = 253;
@@ -27,9 +29,21 @@ pub struct Args {
     /// them.
     #[arg(long, env = "LBSTACK_ADOPTION_SECONDS", default_value_t = 30, value_name = "SECONDS")]
     pub adoption_seconds: u32,
+    /// Duration of the leader's Lease, from 10 to 60. The leader renews it five times in that time. A longer Lease
+    /// causes fewer writes, and delays the replacement of a dead leader.
+    #[arg(long, env = "LBSTACK_LEASE_SECONDS", default_value_t = LeaseTimes::DEFAULT_SECONDS, value_name = "SECONDS")]
+    #[arg(value_parser = clap::value_parser!(u64).range(LEASE_SECONDS))]
+    pub lease_seconds: u64,
     /// Address on which to serve /metrics, /healthz and /readyz.
     #[arg(long, env = "LBSTACK_LISTEN", default_value = "[::]:8080")]
     pub listen: SocketAddr,
+    /// Directory with tls.crt, tls.key and ca.crt. If set, /metrics moves to --metrics-tls-listen, and needs a client
+    /// certificate of that CA.
+    #[arg(long, env = "LBSTACK_METRICS_TLS_DIR", value_name = "PATH")]
+    pub metrics_tls_dir: Option<PathBuf>,
+    /// Address on which to serve /metrics with --metrics-tls-dir.
+    #[arg(long, env = "LBSTACK_METRICS_TLS_LISTEN", default_value = "[::]:8443", value_name = "ADDRESS:PORT")]
+    pub metrics_tls_listen: SocketAddr,
     /// Logging options.
     #[command(flatten)]
     pub log: LogArgs,

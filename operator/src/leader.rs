@@ -29,19 +29,17 @@ use tokio_util::sync::CancellationToken;
 
 mod election;
 mod fence;
+mod times;
 
 pub(crate) use fence::{Fence, FenceError};
+pub(crate) use times::LeaseTimes;
+pub use times::{LEASE_SECONDS, RENEWALS_PER_LEASE};
 
-/// How long a Lease is valid without a renewal.
-pub(crate) const LEASE_DURATION: Duration = Duration::from_secs(10);
-/// How long after the last renewal the leader may still start writes.
-pub(crate) const RENEW_DEADLINE: Duration = Duration::from_secs(7);
-pub(crate) const RENEW_PERIOD: Duration = Duration::from_secs(2);
 /// The pause after a failed renewal.
 const RETRY_PERIOD: Duration = Duration::from_millis(250);
 /// How often a waiting replica reads the Lease. It is short so that a released Lease is taken quickly.
 pub(crate) const POLL_PERIOD: Duration = Duration::from_millis(500);
-/// How long a write may stay open after the fence last allowed it. Less than `LEASE_DURATION - RENEW_DEADLINE`.
+/// How long a write may stay open after the fence last allowed it. It must end before the Lease expires.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a write may take while the Lease is being renewed. An admission webhook that fails open delays each write
 /// by its timeout, which is 10 s by default.
@@ -75,7 +73,7 @@ enum Role {
 impl Leader {
     /// `identity` must be unique for each process, including restarts of one pod.
     pub(crate) fn new(client: kube::Client, namespace: &str, identity: String, fence: Fence) -> Self {
-        let election = Election::new(identity.clone(), LEASE_DURATION);
+        let election = Election::new(identity.clone(), fence.times.duration);
         Self { api: Api::namespaced(client, namespace), identity, fence, election, held: None, claimed: None }
     }
 
@@ -118,7 +116,7 @@ impl Leader {
 
     /// Renews the Lease until `stop` is cancelled.
     ///
-    /// Fails if another replica leads or if no renewal has succeeded for [`RENEW_DEADLINE`].
+    /// Fails if another replica leads or if no renewal has succeeded by the deadline.
     pub(crate) async fn keep(&mut self, stop: &CancellationToken) -> anyhow::Result<()> {
         let mut pause = self.until_renewal();
         loop {
@@ -147,7 +145,10 @@ impl Leader {
                 }
             };
             if !self.fence.is_held() {
-                bail!("the lease {OPERATOR_LEASE} could not be renewed for {} s", RENEW_DEADLINE.as_secs());
+                bail!(
+                    "the lease {OPERATOR_LEASE} could not be renewed for {} s",
+                    self.fence.times.renew_deadline.as_secs()
+                );
             }
         }
     }
@@ -219,12 +220,12 @@ impl Leader {
 
     /// A claim is worth waiting for until the fence closes or, if the Lease is not held yet, until a renewal is due.
     fn write_timeout(&self) -> Duration {
-        if self.fence.is_held() { self.fence.left().max(WRITE_TIMEOUT) } else { RENEW_DEADLINE - RENEW_PERIOD }
+        if self.fence.is_held() { self.fence.left().max(WRITE_TIMEOUT) } else { self.fence.times.renew_window() }
     }
 
     /// The time until the next renewal. It counts from when the last one was sent, so a slow response shortens it.
     fn until_renewal(&self) -> Duration {
-        self.fence.left().saturating_sub(RENEW_DEADLINE - RENEW_PERIOD)
+        self.fence.left().saturating_sub(self.fence.times.renew_window())
     }
 
     /// How long a Lease request may take while leaving time for another one before the fence closes.
@@ -290,7 +291,7 @@ impl Leader {
         let acquire_time = former.as_ref().filter(|_| ours).and_then(|spec| spec.acquire_time.clone());
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),
-            lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),
+            lease_duration_seconds: i32::try_from(self.fence.times.duration.as_secs()).ok(),
             acquire_time: acquire_time.or_else(|| Some(now.clone())),
             renew_time: Some(now),
             lease_transitions: Some(transitions),

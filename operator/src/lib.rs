@@ -27,10 +27,11 @@ mod wake;
 mod watch;
 
 pub use args::Args;
+pub use leader::{LEASE_SECONDS, RENEWALS_PER_LEASE};
 pub use preconditions::ensure_supported;
 
 use crate::context::Context;
-use crate::leader::Fence;
+use crate::leader::{Fence, LeaseTimes};
 use api_client::error::chain;
 use runtime::health::{Health, Readiness};
 use runtime::{http, signals, telemetry};
@@ -56,15 +57,26 @@ pub async fn run(args: Args) -> anyhow::Result<()> {
 }
 
 async fn work(args: Args, pod_name: Option<String>, stop: &CancellationToken) -> anyhow::Result<()> {
-    let Args { namespace, load_balancer_class, adoption_seconds, listen, .. } = args;
-    let fence = Fence::new();
+    let Args { namespace, load_balancer_class, adoption_seconds, lease_seconds, listen, .. } = args;
+    let fence = Fence::with_times(LeaseTimes::from_seconds(lease_seconds));
     let client = connect::client().await?;
     let mut registry = runtime::metrics::Metrics::new("operator");
     let metrics = Arc::new(metrics::Metrics::register(registry.registry()));
     let (readiness, [started]) = Readiness::of(["started"]);
     let health = Health::new(readiness);
     let listener = http::bind(listen, "--listen").await?;
-    let server = tokio::spawn(http::serve(listener, http::Endpoints::new(registry, health), stop.clone()));
+    let mut endpoints = http::Endpoints::new(registry, health.clone());
+    if args.metrics_tls_dir.is_some() {
+        let port = http::Port {
+            address: args.metrics_tls_listen,
+            setting: "--metrics-tls-listen",
+            tls_dir: args.metrics_tls_dir,
+        };
+        tokio::spawn(port.serve(endpoints, || false, stop.clone()));
+        // The kubelet has no client certificate.
+        endpoints = http::Endpoints::probes(health);
+    }
+    let server = tokio::spawn(http::serve(listener, endpoints, stop.clone()));
 
     let instance = pod_name.clone().unwrap_or_else(host_name);
     let recorder = events::Recorder::start(client.clone(), instance.clone(), None, metrics.events_dropped.clone());

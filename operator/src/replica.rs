@@ -94,7 +94,7 @@ impl Replica {
     }
 
     fn term_context(&self) -> Context {
-        let fence = Fence::new();
+        let fence = Fence::with_times(self.context.fence.times);
         let client = connect::throttled(self.context.client.clone(), fence.clone());
         let dropped = self.context.metrics.events_dropped.clone();
         let recorder = Recorder::start(client.clone(), self.instance.clone(), Some(fence.clone()), dropped);

@@ -33,3 +33,12 @@ fn an_invalid_class_is_rejected_with_flag_and_value() {
         assert!(error.contains("internal-vip"), "{error}");
     }
 }
+
+#[test]
+fn a_lease_duration_out_of_range_is_rejected_with_the_range() {
+    assert_eq!(parsed(&["--lease-seconds=60"]).unwrap().lease_seconds, 60);
+    for seconds in ["0", "9", "61"] {
+        let error = parsed(&["--lease-seconds", seconds]).unwrap_err();
+        assert!(error.contains("--lease-seconds") && error.contains("10..=60"), "{error}");
+    }
+}

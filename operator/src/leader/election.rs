@@ -19,12 +19,13 @@ pub(crate) enum Step {
     },
 }
 
-/// The fields of a Lease that change with every claim or renewal.
+/// The fields of a Lease that change with every claim or renewal, and how long that claim is respected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Record {
     holder: String,
     renewed: Option<MicroTime>,
     transitions: i32,
+    respected: Duration,
 }
 
 /// Remembers the last observed Lease and when it changed.
@@ -50,6 +51,7 @@ impl Election {
             holder: lease.holder_identity.clone().unwrap_or_default(),
             renewed: lease.renew_time.clone(),
             transitions: lease.lease_transitions.unwrap_or_default(),
+            respected: self.respected(lease),
         };
         if record.holder == self.identity {
             return Step::Take { transitions: record.transitions };
@@ -75,7 +77,7 @@ impl Election {
     /// If the Lease was deleted, its last holder keeps writing until it notices, so the Lease is still respected.
     fn step_without_lease(&self, now: Instant) -> Step {
         match &self.observed {
-            Some((_, since)) if now.saturating_duration_since(*since) < self.duration => Step::Wait,
+            Some((record, since)) if now.saturating_duration_since(*since) < record.respected => Step::Wait,
             Some(_) | None => Step::Take { transitions: 0 },
         }
     }

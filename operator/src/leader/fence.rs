@@ -6,7 +6,7 @@
 //!
 //! After HTTP 429, all writes wait for the `Retry-After` period. At shutdown, the fence refuses new writes.
 
-use crate::leader::{LEASE_DURATION, LONGEST_WRITE, RENEW_DEADLINE, WRITE_TIMEOUT};
+use crate::leader::{LONGEST_WRITE, LeaseTimes, WRITE_TIMEOUT};
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 /// The guard for all writes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Fence {
+    pub(crate) times: LeaseTimes,
     base: Instant,
     /// Writes are allowed until this many milliseconds after `base`. 0 means that this replica does not lead.
     until: Arc<AtomicU64>,
@@ -84,9 +85,9 @@ impl Traffic {
 
 impl Fence {
     /// Creates a fence that admits nothing until the Lease is acquired.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn with_times(times: LeaseTimes) -> Self {
         let traffic = Arc::new(watch::Sender::new(Traffic::default()));
-        Self { base: Instant::now(), until: Arc::new(AtomicU64::new(0)), traffic }
+        Self { times, base: Instant::now(), until: Arc::new(AtomicU64::new(0)), traffic }
     }
 
     /// Whether the Lease is ours. Writes must use [`Fence::send`] instead, so that shutdown waits for them.
@@ -189,7 +190,7 @@ impl Fence {
 
     /// Records a renewal of the Lease. `sent` is the time of the request, not of the response.
     pub(super) fn extend(&self, sent: Instant) {
-        let until = (sent + RENEW_DEADLINE).saturating_duration_since(self.base).as_millis();
+        let until = (sent + self.times.renew_deadline).saturating_duration_since(self.base).as_millis();
         self.until.store(u64::try_from(until).unwrap_or(u64::MAX), Ordering::Release);
     }
 
@@ -212,7 +213,7 @@ impl Drop for InFlight {
         self.fence.traffic.send_modify(|traffic| {
             *traffic.count(self.kind) -= 1;
             if !self.is_answered {
-                traffic.unanswered_until = traffic.unanswered_until.max(Some(self.allowed + LEASE_DURATION));
+                traffic.unanswered_until = traffic.unanswered_until.max(Some(self.allowed + self.fence.times.duration));
             }
         });
     }

@@ -1,6 +1,10 @@
 use super::*;
 use crate::stub::LeaseServer;
 
+const LEASE_DURATION: Duration = Duration::from_secs(10);
+const RENEW_DEADLINE: Duration = Duration::from_secs(7);
+const RENEW_PERIOD: Duration = Duration::from_secs(2);
+
 fn leader(server: &LeaseServer, identity: &str) -> Leader {
     Leader::new(server.client(), "lb", identity.to_owned(), Fence::new())
 }
@@ -211,4 +215,23 @@ async fn a_webhook_that_delays_writes_by_three_seconds_does_not_cost_the_lease()
             assert!(fence.is_held());
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_lease_is_renewed_less_often_and_respected_by_a_replica_with_a_short_one() {
+    let server = LeaseServer::default();
+    let fence = Fence::with_times(LeaseTimes::from_seconds(60));
+    let mut first = Leader::new(server.client(), "lb", "first".to_owned(), fence.clone());
+    first.acquire(&CancellationToken::new()).await.unwrap();
+    let before = server.state().asked;
+    let (stop, keeping) = keep(first);
+    sleep(Duration::from_secs(61)).await;
+    stop.cancel();
+    keeping.await.unwrap().unwrap();
+    assert_eq!(server.state().asked - before, 5);
+    assert!(fence.left() > Duration::from_secs(40), "{:?}", fence.left());
+    let died = Instant::now();
+    leader(&server, "second").acquire(&CancellationToken::new()).await.unwrap();
+    assert_eq!(died.elapsed().as_secs(), 60);
+    assert!(!fence.is_held());
 }

@@ -86,3 +86,11 @@ fn a_slow_response_does_not_cause_an_early_takeover() {
     assert_eq!(election.step(Some(&lease("other", 1)), (later(11), later(13))), Step::Wait);
     assert_eq!(election.step(Some(&lease("other", 1)), at(later(12))), Step::Take { transitions: 4 });
 }
+
+#[test]
+fn a_deleted_lease_is_respected_for_its_holders_longer_duration() {
+    let (mut election, now) = election();
+    election.step(Some(&LeaseSpec { lease_duration_seconds: Some(60), ..lease("other", 1) }), at(now));
+    assert_eq!(election.step(None, at(now + DURATION * 5)), Step::Wait);
+    assert_eq!(election.step(None, at(now + DURATION * 6)), Step::Take { transitions: 0 });
+}

@@ -3,6 +3,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
+const LEASE_DURATION: Duration = Duration::from_secs(10);
+const RENEW_DEADLINE: Duration = Duration::from_secs(7);
 const TICK: Duration = Duration::from_millis(1);
 
 #[tokio::test(start_paused = true)]
@@ -112,6 +114,11 @@ async fn a_slow_write_is_cancelled_before_a_lease_that_is_not_renewed_runs_out()
 }
 
 impl Fence {
+    /// A fence with the default times.
+    pub(crate) fn new() -> Self {
+        Self::with_times(LeaseTimes::from_seconds(LeaseTimes::DEFAULT_SECONDS))
+    }
+
     /// A fence whose Lease never expires.
     pub(crate) fn held_for_tests() -> Self {
         let fence = Self::new();
