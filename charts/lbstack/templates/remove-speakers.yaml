@@ -20,6 +20,9 @@ spec:
       labels: {lbstack.dev/component: none}
     spec:
       nodeSelector: {lbstack.dev/no-node-has-this-label: "true"}
+      {{- /* No pod runs, but Pod Security checks the template. */}}
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
-        - {name: none, image: {{ include "lbstack.image" . | quote }}}
+        - name: none
+          {{- include "lbstack.containerSettings" . | nindent 10 }}
 {{- end }}
