@@ -40,12 +40,22 @@ operator:
     runAsUser: 65532
     runAsGroup: 65532
   env: []
+  leaseSeconds: null # 10 (default) to 60. A longer Lease writes less often, and a dead leader is replaced later.
+  metricsTLSSecret: "" # A Secret with tls.crt, tls.key and ca.crt. Metrics then need a client certificate, on port 8443.
   podDisruptionBudget:
     enabled: true
     maxUnavailable: 100% # With 1, the drain of a cluster's only node never ends.
 
+# A NetworkPolicy for the operator. Speakers use the host network, which it does not cover.
+networkPolicy:
+  enabled: false
+  apiPorts: [443, 6443]
+  metricsFrom: [] # The `from` of the rule for metrics. Empty: any source.
+  extraEgress: [] # More egress rules, such as for DNS and a trace collector.
+
 monitoring:
   podMonitors: false
+  clientTLSSecret: "" # The Secret with Prometheus' client certificate, if a metricsTLSSecret is set.
   alerts: false
   dashboard: false
   # Labels for these objects, such as the one by which your Prometheus selects them.

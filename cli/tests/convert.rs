@@ -331,3 +331,22 @@ fn control_characters_of_the_input_do_not_reach_the_terminal() {
     let run = convert(&POOL.replace("28]}", "28], \"\\e[2J\": \"\\e[2J\"}"));
     assert!(run.stderr.contains("[2J") && !run.stderr.contains('\u{1b}'), "{:?}", run.stderr);
 }
+
+#[test]
+fn metallbs_network_policy_and_metrics_secrets_name_their_counterparts() {
+    let warnings = |values: &str| {
+        let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: metallb}\n\
+                       spec: {chart: {spec: {chart: metallb}}, values: {VALUES}}\n";
+        let run = convert(&format!("{POOL}---\n{}", release.replace("VALUES", values)));
+        assert_eq!(run.code, 0, "{}", run.stderr);
+        run.stderr
+    };
+    let on = warnings(
+        "networkpolicies: {enabled: true, defaultDeny: true, apiPort: 16443}, tls: {speakerMetricsTLSSecret: a}",
+    );
+    for text in ["networkPolicy.enabled", "[443, 16443]", "default deny", "speakers.metricsTLSSecret"] {
+        assert!(on.contains(text), "{text}: {on}");
+    }
+    let off = warnings("networkpolicies: {enabled: false, defaultDeny: false, apiPort: 6443}");
+    assert!(!off.contains("networkpolicies"), "{off}");
+}

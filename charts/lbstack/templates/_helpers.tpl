@@ -128,3 +128,10 @@ securityContext:
 {{- define "lbstack.installedCRD" -}}
 {{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "loadbalancerstacks.lbstack.dev" }}{{ toJson .metadata }}{{ end -}}
 {{- end }}
+
+{{/* The API server's ports for a NetworkPolicy, as JSON. The list is never empty, because that would allow all ports. */}}
+{{- define "lbstack.apiPorts" -}}
+{{- $ports := list -}}
+{{- range .Values.networkPolicy.apiPorts | default (list 443 6443) }}{{ $ports = append $ports (dict "port" . "protocol" "TCP") }}{{ end -}}
+{{ toJson $ports }}
+{{- end }}

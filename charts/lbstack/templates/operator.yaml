@@ -3,6 +3,7 @@
 {{- $component := dict "app.kubernetes.io/component" "operator" }}
 {{- $selector := dict "lbstack.dev/component" "operator" }}
 {{- $annotations := dict "kubectl.kubernetes.io/default-container" "operator" "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
+{{- if $operator.metricsTLSSecret }}{{ $_ := mergeOverwrite $annotations (dict "prometheus.io/port" "8443" "prometheus.io/scheme" "https") }}{{ end }}
 {{- if include "lbstack.stackSpec" . }}{{ $_ := merge $annotations (include "lbstack.revision" . | fromYaml) }}{{ end }}
 {{- $budget := $operator.podDisruptionBudget | default dict -}}
 apiVersion: apps/v1
@@ -38,6 +39,10 @@ spec:
                 labelSelector:
                   matchLabels: {{ toJson $selector }}
       {{- end }}
+      {{- with $operator.metricsTLSSecret }}
+      volumes:
+        - {name: metrics-tls, secret: {secretName: {{ quote . }}, optional: true}}
+      {{- end }}
       containers:
         - name: operator
           {{- include "lbstack.containerSettings" . | nindent 10 }}
@@ -49,11 +54,22 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- with $operator.leaseSeconds }}
+            - {name: LBSTACK_LEASE_SECONDS, value: {{ quote . }}}
+            {{- end }}
+            {{- if $operator.metricsTLSSecret }}
+            - {name: LBSTACK_METRICS_TLS_DIR, value: /etc/lbstack/metrics-tls}
+            {{- end }}
             {{- range $operator.env }}
             - {{ toJson . }}
             {{- end }}
           ports:
             - {name: http, containerPort: 8080, protocol: TCP}
+          {{- if $operator.metricsTLSSecret }}
+            - {name: https, containerPort: 8443, protocol: TCP}
+          volumeMounts:
+            - {name: metrics-tls, mountPath: /etc/lbstack/metrics-tls, readOnly: true}
+          {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             initialDelaySeconds: 2

@@ -19,12 +19,14 @@
   "priorityClassName" (printf $both "priorityClassName")
   "resources" (printf $both "resources")
   "tolerations" (printf $both "tolerations")
+  "networkpolicies" "set `networkPolicy`"
   "podAnnotations" "set `operator.podAnnotations` for the operator, and `stack.speakers.annotations` for the speakers"
   "podLabels" "set `operator.podLabels` for the operator, and `stack.speakers.labels` for the speakers"
   "podSecurityContext" "set `operator.podSecurityContext`"
   "replicaCount" "set `operator.replicas`"
   "serviceAccount" "the chart always creates both accounts, because its admission policies name them; remove the value"
   "serviceMonitor" "set `monitoring.podMonitors: true`"
+  "tls" (printf $both "metricsTLSSecret")
 }}
 {{- range $key, $hint := $hints }}
 {{- if get $.Values $key }}

@@ -28,6 +28,22 @@ metadata: {{ toJson $cluster }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lbstack-upgrade-crd}
 subjects:
   - {kind: ServiceAccount, name: lbstack-upgrade-crd, namespace: {{ include "lbstack.namespace" . | quote }}}
+{{- $selector := dict "lbstack.dev/component" "upgrade-crd" }}
+{{- if (.Values.networkPolicy).enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{ toJson $namespaced }}
+spec:
+  podSelector:
+    matchLabels: {{ toJson $selector }}
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports: {{ include "lbstack.apiPorts" . }}
+    {{- range .Values.networkPolicy.extraEgress }}
+    - {{ toJson . }}
+    {{- end }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -36,7 +52,7 @@ spec:
   backoffLimit: 2
   template:
     metadata:
-      labels: {{- include "lbstack.labels" . | nindent 8 }}
+      labels: {{ merge dict $selector $cluster.labels | toJson }}
     spec:
       serviceAccountName: lbstack-upgrade-crd
       restartPolicy: Never

@@ -104,7 +104,29 @@ fn chart_values(values: &Object, draft: &mut Draft) {
     root.skip_all(&["speaker.frr.enabled", "frrk8s.enabled", "extraDeploy", "extraObjects"]);
     root.skip_defaults(&chart_defaults());
     root.entries().iter().filter(|(key, _)| *key != "configInline").for_each(|(_, field)| field.skip_disabled());
+    report_hardening(&root);
     chart::report_unread(values);
+}
+
+/// Names the counterparts of the NetworkPolicy and of TLS for metrics. The Secrets are not carried over, because they
+/// are in MetalLB's namespace, and MetalLB checks tokens instead of client certificates.
+fn report_hardening(root: &Field<'_>) {
+    let policies = root.get("networkpolicies");
+    if policies.get("enabled").is_on(false) {
+        let port = policies.get("apiPort").value.as_u64().unwrap_or(6443);
+        policies.warn(&format!(
+            "set networkPolicy.enabled: true and networkPolicy.apiPorts: [443, {port}] in the values of lbstack's chart; \
+             it creates no default deny for other pods"
+        ));
+    }
+    for (theirs, ours) in [
+        ("tls.speakerMetricsTLSSecret", "speakers.metricsTLSSecret in the stack"),
+        ("tls.controllerMetricsTLSSecret", "operator.metricsTLSSecret in the values of lbstack's chart"),
+    ] {
+        root.at(theirs).warn_if_set(&format!(
+            "metrics use plain HTTP until you set {ours}; that Secret needs a ca.crt, and Prometheus a client certificate"
+        ));
+    }
 }
 
 fn speaker_pods(source: &Field<'_>, draft: &mut Draft) {
