@@ -12,11 +12,13 @@ use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::checker::Span;
 use e2e::observers::connections::{Connections, State};
+use e2e::platform::dead_pods::{REASON, UNAVAILABLE};
 use e2e::platform::served::Served;
 use e2e::platform::served::probes::{Probes, url};
 use e2e::platform::service::{ALLOCATED, ANNOUNCED, REACHABLE};
-use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, spec, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE, spec, workload};
 use e2e::system::command;
+use e2e::system::tools::repository;
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::json;
@@ -28,6 +30,7 @@ const TESTS: &[(&str, Test)] = &[
     ("long::services_keep_their_addresses_in_the_move_from_l2_announcements", move_in),
     ("long::policy_that_admits_only_clients_takes_no_node_out", client_policy),
     ("long::node_rules_relay_nothing_and_status_says_so", no_relaying),
+    ("long::operators_policy_lets_it_mark_pods_under_a_default_deny", operator_policy),
 ];
 
 const APPS: &str = "apps";
@@ -48,6 +51,11 @@ const CLIENTS_ONLY: &str = "apiVersion: cilium.io/v2
 kind: CiliumNetworkPolicy
 metadata: {name: clients-only, namespace: apps}
 spec: {endpointSelector: {}, ingress: [{fromEntities: [world]}]}
+";
+const DEFAULT_DENY: &str = "apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: default-deny, namespace: lbstack-system}
+spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 ";
 /// Twice the time within which a node that does not forward is taken out.
 const OBSERVATION: Duration = Duration::from_secs(30);
@@ -148,6 +156,32 @@ fn client_policy(lab: &Lab) -> Result<()> {
         ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{report}");
         platform.ensure_not_degraded()
     })
+}
+
+fn operator_policy(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let policy = fs::read_to_string(repository().join("kustomize/components/network-policy/network-policy.yaml"))?;
+    // The wrong port for the kubelets shows that Cilium enforces the policy.
+    lab.apply(&policy.replace("10250", "10251"))?;
+    lab.apply(DEFAULT_DENY)?;
+    // New pods have no connection from before the policies.
+    lab.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
+    lab.settle()?;
+    platform.permit_marking(true)?;
+    platform.replace_spec(&json!({"pools": [spec::usual_pool()], "fastFailover": {"pods": true}}))?;
+    let web = [workload::namespace(APPS), workload::daemon_set(APPS, "web"), workload::service(APPS, "web")];
+    lab.apply(&workload::manifest(&web))?;
+    platform.wait_condition((UNAVAILABLE, "True", "KubeletsUnreachable"), DEFAULT_TIMEOUT)?;
+
+    lab.apply(&policy)?;
+    lab.kubectl(&["rollout", "status", "-n", APPS, "daemonset/web", "--timeout=60s"])?;
+    platform.wait_reason((APPS, "web"), ANNOUNCED, "Announced")?;
+    platform.wait_marking_possible()?;
+    let pod = platform.pod_on((APPS, "web"), "c")?;
+    lab.node("c")?.power_off()?;
+    let reason = platform.wait_pod_ready(APPS, &pod, false)?;
+    ensure!(reason == REASON, "{pod} is not ready for the reason {reason:?}");
+    Ok(())
 }
 
 /// Cilium alone decides which connections survive the move, so the test only logs that for docs/cilium.md.

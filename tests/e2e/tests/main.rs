@@ -37,6 +37,7 @@ fn main() {
         ingress::SUITE,
         install::SUITE,
         install::monitoring::alerts::SUITE,
+        install::monitoring::tls::SUITE,
         lab::SUITE,
         large::SUITE,
         layer2::SUITE,

@@ -12,6 +12,7 @@ use crate::install::release::shipped;
 
 pub(crate) mod alerts;
 mod prometheus;
+pub(crate) mod tls;
 
 /// Waits until the pods export every metric that a query names. The stack must have a BGP session with BFD.
 pub(crate) fn queries_name_exported_metrics(lab: &Lab) -> Result<()> {

@@ -1,12 +1,14 @@
 //! A real Prometheus with the shipped rules, on shortened times.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
 use e2e::platform::NAMESPACE;
 use e2e::system::process::Process;
 use e2e::system::{command, site};
+use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
 
 use crate::bgp::cluster::items;
@@ -22,11 +24,14 @@ pub(super) struct Prometheus<'lab> {
 }
 
 impl<'lab> Prometheus<'lab> {
-    /// Scrapes as the shipped PodMonitors say, translated as the Prometheus Operator would.
+    /// Scrapes as the shipped PodMonitors say.
     pub(super) fn with_pod_monitors(lab: &'lab Lab) -> Result<Self> {
-        let text = shipped("kustomize/monitoring/pod-monitors/pod-monitors.yaml")?
-            .replace("sourceLabels", "source_labels")
-            .replace("targetLabel", "target_label");
+        Self::from_pod_monitors(lab, &shipped("kustomize/monitoring/pod-monitors/pod-monitors.yaml")?)
+    }
+
+    /// Translates PodMonitors as the Prometheus Operator would.
+    pub(super) fn from_pod_monitors(lab: &'lab Lab, manifest: &str) -> Result<Self> {
+        let text = manifest.replace("sourceLabels", "source_labels").replace("targetLabel", "target_label");
         let mut jobs = Vec::new();
         for document in text.split("\n---\n") {
             let spec = serde_yaml::from_str::<Value>(document)?["spec"].take();
@@ -37,6 +42,15 @@ impl<'lab> Prometheus<'lab> {
             rules.extend(items(&endpoint["relabelings"]).cloned());
             let mut job = job(lab, component, "pod", &rules);
             job["honor_labels"] = json!(endpoint["honorLabels"] == true);
+            if let Some(tls) = endpoint.get("tlsConfig") {
+                job["scheme"] = endpoint["scheme"].clone();
+                job["tls_config"] = json!({
+                    "server_name": tls["serverName"],
+                    "ca_file": secret_file(lab, &tls["ca"]["secret"])?,
+                    "cert_file": secret_file(lab, &tls["cert"]["secret"])?,
+                    "key_file": secret_file(lab, &tls["keySecret"])?,
+                });
+            }
             jobs.push(job);
         }
         Self::start(lab, 9090, &jobs)
@@ -88,6 +102,16 @@ fn job(lab: &Lab, name: &str, role: &str, rules: &[Value]) -> Value {
     let kubeconfig = lab.site().admin_kubeconfig();
     let discovery = json!({"role": role, "kubeconfig_file": kubeconfig, "namespaces": {"names": [NAMESPACE]}});
     json!({"job_name": name, "kubernetes_sd_configs": [discovery], "relabel_configs": rules})
+}
+
+/// Writes the selected key of a Secret to a file.
+fn secret_file(lab: &Lab, selector: &Value) -> Result<PathBuf> {
+    let (name, key) = selector["name"].as_str().zip(selector["key"].as_str()).context("no Secret or key")?;
+    let secret: Secret = serde_json::from_value(lab.get_json(&["secret", "-n", NAMESPACE, name])?)?;
+    let value = secret.data.unwrap_or_default().remove(key).with_context(|| format!("{name} has no {key}"))?;
+    let file = lab.site().directory.join(format!("{name}-{key}"));
+    site::write(&file, value.0)?;
+    Ok(file)
 }
 
 fn keep(source: &str, value: &str) -> Value {
