@@ -41,29 +41,14 @@ BUILD = $(CARGO) build $(LOCKED) --example cases
 FILTERED_TESTS = .ci/filtered $(CARGO) test $(LOCKED)
 LAB_TESTS = $(CARGO) test $(LOCKED) --test suites --
 RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
-# The tests of the suite `bgp` that also run against FRR 10.3 and BIRD 3.1. FRR 10.3 installs no route from a neighbor
-# that is configured by its link-local address.
-CURRENT_ROUTER_TESTS := bgp::examples:: bgp::sessions:: rollout_loses_no_route bfd_removes_the_path graceful_restart hold_time_0 \
-  rebooting_node --skip link_local_peer
-# The pod networks besides the lab's default, and the tests that also run on each of them.
+# The pod networks besides the lab's default. Each runs the tests that have its tag; see docs/lab.md.
 NETWORKS ?= flannel cilium
-NETWORK_TESTS := families:: kube_proxy_fields:: successive_node_failures deleting_a_speaker_pod pod_of_a_node_that_loses_power rolling:: \
-  frr_bird_and_gobgp bfd_removes_the_path rollout_loses_no_route survivors_outbid kubectl_works_after single_node:: node_rules:: \
-  reachability::healthy::
-# Cilium routes replies and translates a node's own connections before nftables sees them. So `gateways` cannot work, and
-# node rules can neither avoid a dead API server nor keep connections. `lbstack status` reports all three.
-# Its agent is also the CNI plugin, so no pod starts on a node whose service proxy is paused.
-CILIUM_TESTS := $(NETWORK_TESTS) cilium:: --skip agents_change_nothing --skip return_path:: --skip paused_kube_proxy \
-  --skip node_rules::connections::
-CILIUM_API_SERVER_TESTS := kubectl_works_after api_server::node_rules:: --skip nodes_reach_a_ready_server
-CILIUM_DSR_TESTS := families:: deleting_a_speaker_pod frr_bird_and_gobgp bfd_removes_the_path reachability::healthy:: \
-  node_rules_relay_nothing
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary e2e-busy e2e-hosts chaos e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e network-flannel network-cilium conformance crds docs lab sim soak
+.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
 ##@ Try and install
@@ -205,35 +190,27 @@ test-install: ## Install the last commit with `cargo install --git`, and run it 
 e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
 	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)
 
-e2e-busy: image debug-image ## Run the lab test that saturates every CPU, alone
-	@$(RELEASE_IMAGE) $(LAB_TESTS) bgp::busy::
-
 e2e-hosts: image debug-image ## Run speakers in QEMU guests with Debian's kernel, bonds, VLANs, IPVS and a VRF, one lab at a time
-	@$(RELEASE_IMAGE) $(LAB_TESTS) --test-threads 1 hosts::setups::
+	@$(RELEASE_IMAGE) $(LAB_TESTS) hosts::setups::
 
-e2e-all: image debug-image ## Run all other lab tests on the release image
+e2e-all: image debug-image ## Run all lab tests on the release image, except Kubernetes' own
 	@tests/e2e/tools/setup chromium:chromium
-	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip bgp::busy:: --skip hosts::setups:: --skip conformance::
+	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip conformance::
 
-e2e-no-preemption: image debug-image ## Run the layer-2 tests with `speakers.preempt: false`
-	@$(RELEASE_IMAGE) LBSTACK_PREEMPT=false $(LAB_TESTS) layer2:: --skip api_server::
+e2e-no-preemption: image debug-image ## Run the tests of layer-2 ownership with `speakers.preempt: false`
+	@$(RELEASE_IMAGE) LBSTACK_PREEMPT=false $(LAB_TESTS)
 
 e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.3 and BIRD 3.1
-	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS) $(CURRENT_ROUTER_TESTS)
+	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS)
 
-e2e-networks: $(addprefix network-,$(NETWORKS)) ## Run the main lab tests on the other pod networks; only one: NETWORKS=cilium
+e2e-networks: $(addprefix network-,$(NETWORKS)) ## Run the main lab tests on k3s' parts (flannel) and on Cilium; only one: NETWORKS=cilium
 
 network-flannel: image debug-image
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS) $(NETWORK_TESTS) failed_nodes::
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=flannel $(LAB_TESTS)
 
-# The first test of each mode runs alone, because its agents compile the BPF programs for all later ones.
-# So does each lab with three API servers: with its agents, it needs two cores.
 network-cilium: image debug-image
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) agents_change_nothing
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 2 $(CILIUM_TESTS) --skip api_server::
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 1 $(CILIUM_API_SERVER_TESTS)
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) agents_change_nothing
-	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) --test-threads 2 $(CILIUM_DSR_TESTS)
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium $(LAB_TESTS) --test-threads 2
+	@$(RELEASE_IMAGE) LBSTACK_NETWORK=cilium-dsr $(LAB_TESTS) --test-threads 2
 
 conformance: conformance-short ## Run Kubernetes' own LoadBalancer tests on layer 2 and BGP
 	@$(RELEASE_IMAGE) $(LAB_TESTS) conformance::load_balancer::long::rolling

@@ -2,16 +2,16 @@
 //!
 //! Each test runs in a process and a lab of its own, so no test depends on another or has to clean up. Several labs run
 //! side by side, in a random order. Listing and filtering work as in cargo's harness and start no lab, but a
-//! filter that matches no test is an error.
+//! filter that matches no test is an error. Without a filter, a variant of the lab runs the tests that have its tag.
 
 mod single;
+mod tags;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::process::{self, Command, Stdio};
-use std::sync::RwLock;
 use std::time::Instant;
 use std::{env, thread};
 
@@ -19,13 +19,15 @@ use anyhow::{Result, bail, ensure};
 use libtest_mimic::{Arguments, Trial};
 
 use crate::lab::{Lab, LabOptions};
+use crate::network::PodNetwork;
 use crate::system::sandbox;
 use crate::system::tools::{Tools, repository};
+use tags::{Phase, Tags, Variant};
 
 /// A test, which gets a new lab that has settled.
 pub type Test = fn(&Lab) -> Result<()>;
 
-/// A named group of tests, each with its name and function.
+/// A named group of tests, each with its name and function. Tags may follow either name; `docs/lab.md` lists them.
 pub type Area = (&'static str, &'static [(&'static str, Test)]);
 
 /// The tests that need the same kind of lab. A test's full name is `SUITE::AREA::NAME`.
@@ -38,55 +40,79 @@ pub struct Suite {
     pub lab: fn() -> LabOptions,
 }
 
+/// A test with its full name and the options of its lab.
+struct Case {
+    name: String,
+    tags: Tags,
+    lab: LabOptions,
+    test: Test,
+}
+
 /// The most labs that run side by side. Each needs a processor, or its pods stall for seconds while another lab starts.
 const MAX_LABS: usize = 3;
-/// Each running test holds this lock; one that needs the whole machine holds it for writing.
-static MACHINE: RwLock<()> = RwLock::new(());
 /// The first argument of the process that runs one test. The test's name and its directory follow.
 const SINGLE: &str = "--single";
 
 /// Runs the selected tests and exits.
 pub fn main(suites: &[Suite]) -> ! {
     sandbox::run_as_node_if_requested();
-    let mut tests = Vec::from_iter(suites.iter().flat_map(Suite::tests));
+    match run(suites) {
+        Ok(has_passed) => process::exit(if has_passed { 0 } else { 101 }),
+        Err(error) => {
+            eprintln!("lab: {error:#}");
+            process::exit(1);
+        }
+    }
+}
+
+/// Returns whether all selected tests have passed.
+fn run(suites: &[Suite]) -> Result<bool> {
+    let mut cases = suites.iter().flat_map(Suite::cases).collect::<Result<Vec<_>>>()?;
     if let [_, flag, name, directory] = &Vec::from_iter(env::args())[..]
-        && let Some((_, suite, test)) = tests.iter().find(|(known, ..)| flag == SINGLE && known == name)
+        && let Some(case) = cases.iter().find(|case| flag == SINGLE && case.name == *name)
     {
-        single::run(*test, &(suite.lab)(), directory.as_ref());
+        single::run(case.test, &case.lab, directory.as_ref());
     }
     let (mut arguments, filters) = parse(env::args());
-    arguments.test_threads.get_or_insert(thread::available_parallelism().map_or(1, usize::from).min(MAX_LABS));
-    let names = Vec::from_iter(tests.iter().map(|(name, ..)| name.as_str()));
-    exit_on_error(check_filters(&arguments, &filters, &names));
-    tests.retain(|(name, ..)| selected(&arguments, &filters, name));
+    check_filters(&arguments, &filters, &Vec::from_iter(cases.iter().map(|case| case.name.as_str())))?;
+    let variants = if filters.is_empty() { Variant::selected()? } else { Vec::new() };
+    cases.retain(|case| selected(&arguments, &filters, &case.name) && case.tags.declare(&variants));
+    ensure!(!cases.is_empty(), "no selected test has the tags of {variants:?}; name the tests to run");
     if !arguments.list {
         let order = number("LBSTACK_ORDER").unwrap_or_else(process::id);
         eprintln!("LBSTACK_ORDER={order} repeats this order. Each test writes its log to target/lab/.");
-        tests.sort_by_key(|(name, ..)| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, name)));
-        tests.sort_by_key(|(_, suite, _)| (suite.lab)().needs_whole_machine);
+        cases.sort_by_key(|case| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, &case.name)));
         // A build beside running labs would starve them.
-        let sets = BTreeSet::from_iter(tests.iter().flat_map(|(_, suite, _)| (suite.lab)().tool_sets).copied());
-        exit_on_error(Tools::prepare(&Vec::from_iter(sets)));
+        let sets = BTreeSet::from_iter(cases.iter().flat_map(|case| case.lab.tool_sets).copied());
+        Tools::prepare(&Vec::from_iter(sets))?;
     }
-    let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
-    let trials = rounds.flat_map(|round| {
-        tests.iter().map(move |(name, suite, _)| trial(name.clone(), (suite.lab)().needs_whole_machine, round))
-    });
-    libtest_mimic::run(&arguments, trials.collect()).exit();
+    let labs = arguments.test_threads.unwrap_or(thread::available_parallelism().map_or(1, usize::from).min(MAX_LABS));
+    let (network, mut has_passed) = (PodNetwork::selected()?, true);
+    for phase in BTreeSet::from_iter(cases.iter().map(|case| case.phase(network))) {
+        let due = Vec::from_iter(cases.iter().filter(|case| case.phase(network) == phase));
+        let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
+        let trials = rounds.flat_map(|round| due.iter().map(move |case| trial(case.name.clone(), round)));
+        arguments.test_threads = Some(if phase == Phase::SideBySide { labs } else { 1 });
+        has_passed &= !libtest_mimic::run(&arguments, trials.collect()).has_failed();
+    }
+    Ok(has_passed)
 }
 
 impl Suite {
-    fn tests(&self) -> impl Iterator<Item = (String, &Self, Test)> {
-        self.areas.iter().flat_map(move |(area, tests)| {
-            tests.iter().map(move |(name, test)| (format!("{}::{area}::{name}", self.name), self, *test))
+    fn cases(&self) -> impl Iterator<Item = Result<Case>> {
+        self.areas.iter().flat_map(move |&(area, tests)| {
+            tests.iter().map(move |&(name, test)| {
+                Tags::parse([self.name, area, name]).map(|(name, tags)| Case { name, tags, lab: (self.lab)(), test })
+            })
         })
     }
 }
 
-fn exit_on_error<T>(result: Result<T>) {
-    if let Err(error) = result {
-        eprintln!("lab: {error:#}");
-        process::exit(1);
+impl Case {
+    fn phase(&self, network: PodNetwork) -> Phase {
+        // Several API servers and Cilium's agents together need two cores.
+        let servers = self.lab.nodes.iter().filter(|node| node.runs_api_server).count();
+        if network.is_cilium() && servers > 1 { Phase::Alone } else { self.tags.phase }
     }
 }
 
@@ -95,13 +121,12 @@ fn number(variable: &str) -> Option<u32> {
 }
 
 /// A test that passes leaves a file in the directory `LBSTACK_PASSED`, and is ignored while that file exists.
-fn trial(name: String, is_alone: bool, round: u32) -> Trial {
+fn trial(name: String, round: u32) -> Trial {
     let title = if round == 1 { name.clone() } else { format!("{name}_{round}") };
     let (directory, network) = (directory(&title), env::var("LBSTACK_NETWORK").unwrap_or_default());
     let passed = env::var_os("LBSTACK_PASSED").map(|it| PathBuf::from(it).join(network + &title));
     let has_passed = passed.as_ref().is_some_and(|file| file.exists());
     let run = move || {
-        let _turn = (is_alone.then(|| MACHINE.write()), (!is_alone).then(|| MACHINE.read()));
         run_in_process(&name, directory).map_err(|error| format!("{error:#}"))?;
         let Some(file) = passed else { return Ok(()) };
         file.parent().map(fs::create_dir_all).transpose()?;

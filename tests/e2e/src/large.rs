@@ -43,12 +43,7 @@ pub const POOL: &str = "172.30.192.0/18";
 /// A lab without nodes of its own, whose controller manager misses no kubelet's heartbeat.
 #[must_use]
 pub fn lab_options() -> LabOptions {
-    LabOptions {
-        needs_whole_machine: true,
-        nodes: Vec::new(),
-        grace: Grace(Duration::from_secs(24 * 60 * 60)),
-        ..LabOptions::default()
-    }
+    LabOptions { nodes: Vec::new(), grace: Grace(Duration::from_secs(24 * 60 * 60)), ..LabOptions::default() }
 }
 
 /// The running cluster.

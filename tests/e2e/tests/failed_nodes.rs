@@ -36,8 +36,8 @@ const TWO_NODES: &[(&str, Test)] = &[
     ("long::server_stops_forwarding", |lab| check(lab, Forwarding, "a", 120)),
 ];
 const ONE_SERVER: &[(&str, Test)] = &[
-    ("long::server_loses_power", |lab| check(lab, Power, "a", 10)),
-    ("long::worker_stops_forwarding", |lab| check(lab, Forwarding, "c", 45)),
+    ("long::server_loses_power @flannel", |lab| check(lab, Power, "a", 10)),
+    ("long::worker_stops_forwarding @flannel", |lab| check(lab, Forwarding, "c", 45)),
     ("long::worker_stops_forwarding_while_the_server_is_cordoned", |lab| check(lab, ForwardingDuringCordon, "c", 45)),
     ("long::worker_loses_its_pod_network_and_keeps_serving_its_own_pod", |lab| check(lab, PodNetwork, "c", 120)),
     ("long::closed_gossip_port_avoids_no_pod", closed_gossip_port),

@@ -15,13 +15,13 @@ mod checks;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "hosts",
-    areas: &[("setups", TESTS)],
+    areas: &[("setups @alone", TESTS)],
     lab: || LabOptions { tool_sets: &["routers", "guests=amd64"], ..large::lab_options() },
 };
 
 pub(crate) const ARM64_SUITE: Suite = Suite {
     name: "arm64",
-    areas: &[("guest", ARM64_TESTS)],
+    areas: &[("guest @alone", ARM64_TESTS)],
     lab: || LabOptions { tool_sets: &["routers", "guests=amd64", "guests=arm64"], ..large::lab_options() },
 };
 

@@ -18,7 +18,7 @@ const TESTS: &[(&str, Test)] = &[("new_service_costs_at_most_ten_writes_and_nine
 
 pub(crate) const SUITE: Suite = Suite {
     name: "large",
-    areas: &[("costs", TESTS)],
+    areas: &[("costs @alone", TESTS)],
     // The watch cache sends each watch a bookmark once a minute, and the metrics count that as an event.
     lab: || LabOptions { api_server_flags: &["--watch-cache=false"], ..large::lab_options() },
 };

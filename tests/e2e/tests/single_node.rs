@@ -15,7 +15,7 @@ const NAMESPACE: &str = "default";
 const OWN: &str = "192.168.33.21";
 const SECOND: &str = "192.168.33.22";
 
-const TESTS: &[(&str, Test)] = &[("services_share_the_address_of_the_only_node", only_node)];
+const TESTS: &[(&str, Test)] = &[("services_share_the_address_of_the_only_node @flannel @cilium", only_node)];
 
 pub(crate) const SUITE: Suite =
     Suite { name: "single_node", areas: &[("node_address", TESTS)], lab: || LabOptions::with_nodes(1) };

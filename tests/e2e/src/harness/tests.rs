@@ -21,6 +21,21 @@ fn dump_directory_has_a_shell_safe_test_name() {
     assert!(directory.ends_with("target/lab/machinery--some_test"), "{}", directory.display());
 }
 
+#[test]
+fn test_has_its_own_tags_and_those_of_its_area() {
+    let (name, tags) = Tags::parse(["bgp", "bfd @cilium", "long::one @current-routers @alone"]).unwrap();
+    assert_eq!((name.as_str(), tags.phase), ("bgp::bfd::long::one", Phase::Alone));
+    assert!(tags.declare(&[]));
+    assert!(tags.declare(&[Variant::Network(PodNetwork::Cilium), Variant::CurrentRouters]));
+    assert!(!tags.declare(&[Variant::Network(PodNetwork::CiliumDsr), Variant::CurrentRouters]));
+}
+
+#[test]
+fn unknown_tag_is_named() {
+    let error = Tags::parse(["bgp", "bfd", "one @calico"]).unwrap_err();
+    assert!(error.to_string().starts_with("test bgp::bfd::one has the unknown tag @calico"), "{error}");
+}
+
 fn check(words: &str) -> Result<()> {
     let (arguments, filters) = parse(["lab"].into_iter().chain(words.split_whitespace()).map(String::from));
     check_filters(&arguments, &filters, &["bgp::one", "layer2::two"])

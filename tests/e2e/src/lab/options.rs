@@ -22,8 +22,6 @@ pub struct LabOptions {
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
     /// A set's argument follows an equals sign.
     pub tool_sets: &'static [&'static str],
-    /// Whether the lab would starve others, or suffer from them, so that it must run alone.
-    pub needs_whole_machine: bool,
 }
 
 impl Default for LabOptions {
@@ -36,7 +34,6 @@ impl Default for LabOptions {
             proxy_sync_period: Duration::from_millis(100),
             api_server_flags: &[],
             tool_sets: &[],
-            needs_whole_machine: false,
         }
     }
 }

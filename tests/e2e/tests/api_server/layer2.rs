@@ -17,8 +17,8 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::kubectl_works_after_a_power_cut_of_the_owner", power_cut),
-    ("kubectl_works_after_the_owners_server_is_killed", killed_server),
+    ("long::kubectl_works_after_a_power_cut_of_the_owner @cilium", power_cut),
+    ("kubectl_works_after_the_owners_server_is_killed @flannel", killed_server),
     ("long::address_stays_while_all_servers_are_down", all_servers_down),
     ("long::extra_port_of_the_example_reaches_the_owner", extra_port),
     ("long::status_reports_an_address_missing_from_the_certificate", missing_from_certificate),

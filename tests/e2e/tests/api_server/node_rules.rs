@@ -21,11 +21,11 @@ use serde_json::{Value, json};
 use crate::api_server::layer2::{NOTICED, without_operator};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::cluster_returns_from_a_power_failure", layer2),
+    ("long::cluster_returns_from_a_power_failure @cilium", layer2),
     ("long::cluster_returns_from_a_power_failure_with_new_speaker_pods", new_pods),
-    ("long::cluster_returns_from_a_power_failure_with_bgp", bgp),
+    ("long::cluster_returns_from_a_power_failure_with_bgp @cilium", bgp),
     ("long::address_passes_from_a_nodes_interface_to_the_speakers", bound_first),
-    ("long::nodes_reach_a_ready_server_while_a_dead_one_is_listed", dead_server),
+    ("long::nodes_reach_a_ready_server_while_a_dead_one_is_listed @flannel", dead_server),
 ];
 
 const WORKER: &str = "d";

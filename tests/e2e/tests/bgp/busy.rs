@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, merged, no_reset_since, peer, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::five_minutes_beside_saturating_pods_move_no_address_and_drop_no_session", saturated_nodes)];
+    &[("long::five_minutes_beside_saturating_pods_move_no_address_and_drop_no_session @alone", saturated_nodes)];
 
 const DURATION: Duration = Duration::from_mins(5);
 const NAMESPACE: &str = "busy";

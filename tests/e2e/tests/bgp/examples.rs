@@ -16,7 +16,10 @@ use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, items, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::one_commit_gives_two_firewalls_a_route_over_five_nodes", two_firewalls),
-    ("frr_bird_and_gobgp_get_routes_and_passwords_stay_secret", three_daemons),
+    (
+        "frr_bird_and_gobgp_get_routes_and_passwords_stay_secret @flannel @cilium @cilium-dsr @current-routers",
+        three_daemons,
+    ),
 ];
 
 const FIVE: &[&str] = &["a", "b", "c", "d", "e"];

@@ -18,8 +18,8 @@ use serde_json::json;
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::bfd_removes_the_path_of_a_node_without_power", power_cut),
-    ("long::graceful_restart_keeps_the_route_of_a_speaker_that_crashes", crash),
+    ("long::bfd_removes_the_path_of_a_node_without_power @cilium-dsr @current-routers", power_cut),
+    ("long::graceful_restart_keeps_the_route_of_a_speaker_that_crashes @current-routers", crash),
     ("long::routes_return_after_a_silent_peer_and_after_a_cold_start", silent_peer_and_cold_start),
     ("long::layer2_membership_never_withdraws_a_route", beside_layer2),
     ("long::node_that_was_cut_off_stays_the_last_resort_for_as_long_again", cut_off),

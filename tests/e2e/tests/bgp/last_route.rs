@@ -27,7 +27,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile", rolling_update),
     ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
     ("long::session_affinity_holds_with_a_hash_by_addresses_and_why_says_so", affinity),
-    ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence", hold_time_zero),
+    ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence @current-routers", hold_time_zero),
 ];
 
 /// Longer than the 5 s after which a drain withdraws.

@@ -19,7 +19,7 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("pod_of_a_node_that_loses_power_is_marked_once_the_permission_exists", power_cut),
+    ("pod_of_a_node_that_loses_power_is_marked_once_the_permission_exists @flannel @cilium", power_cut),
     ("long::standby_marks_when_the_leader_dies_and_spares_last_endpoints_and_exempt_pods", leader_dies),
     ("long::nothing_is_marked_when_only_the_speaker_dies_or_the_gossip_port_is_blocked", node_lives),
     ("long::nothing_is_marked_while_a_firewall_hides_the_kubelets", kubelets_hidden),

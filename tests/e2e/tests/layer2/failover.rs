@@ -20,8 +20,8 @@ use crate::layer2::membership::{SOON, wait_takeover};
 use crate::layer2::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::successive_node_failures_fail_over_only_while_a_speaker_runs", one_by_one),
-    ("last_of_three_nodes_takes_over_without_the_api_server", two_deaths_without_api),
+    ("long::successive_node_failures_fail_over_only_while_a_speaker_runs @cilium @no-preemption", one_by_one),
+    ("last_of_three_nodes_takes_over_without_the_api_server @no-preemption", two_deaths_without_api),
 ];
 
 /// How long the address must stay unanswered while no speaker runs: many times the failover time.

@@ -10,8 +10,10 @@ use e2e::platform::served::Served;
 use e2e::wait::until;
 use serde_json::Value;
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::client_resolves_both_families_and_its_duplicate_address_detection_fails", resolves_both_families)];
+pub(crate) const TESTS: &[(&str, Test)] = &[(
+    "long::client_resolves_both_families_and_its_duplicate_address_detection_fails @cilium @cilium-dsr",
+    resolves_both_families,
+)];
 
 fn resolves_both_families(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;

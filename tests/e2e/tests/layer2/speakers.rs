@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use crate::layer2::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("deleting_a_speaker_pod_fails_no_new_connection", pod_deleted),
-    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
-    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
+    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @no-preemption", pod_deleted),
+    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection @no-preemption", sigterm),
+    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @no-preemption", drain_on),
     ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
         "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints",

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::node_rules::cluster::{FRR, create_service, patch_service, prepare};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::layer2_moves_keep_connections_and_a_drain_counts_them", layer2),
+    ("long::layer2_moves_keep_connections_and_a_drain_counts_them @flannel", layer2),
     ("long::local_service_keeps_connections_unless_it_opts_out", local),
     ("long::bgp_rehashes_keep_the_connections_of_live_nodes", bgp),
     ("long::stale_conntrack_entry_on_the_new_node_breaks_no_connection", reused_ports),

@@ -17,7 +17,8 @@ use serde_json::{Value, json};
 use crate::node_rules::cluster::{FRR, create_service, delete_service, pods, prepare, wait_degraded, why};
 use crate::node_rules::packets::{Ping, ensure_reset};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("long::client_behind_a_firewall_downloads_through_the_gateway", download)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::client_behind_a_firewall_downloads_through_the_gateway @flannel", download)];
 
 const PORT: u16 = 9000;
 const SIZE: u64 = 100_000_000;

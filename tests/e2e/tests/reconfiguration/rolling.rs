@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection", no_new_connection_fails),
+    ("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection @flannel @cilium", no_new_connection_fails),
     ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
     ("long::rollout_of_a_daemon_set_moves_the_address_twice", daemon_set),
 ];
