@@ -23,13 +23,14 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::json;
 
-pub(crate) const SUITE: Suite = Suite { name: "cilium", areas: &[("cluster", TESTS)], lab: LabOptions::default };
+pub(crate) const SUITE: Suite =
+    Suite { name: "cilium", areas: &[("cluster @cilium", TESTS)], lab: LabOptions::default };
 
 const TESTS: &[(&str, Test)] = &[
-    ("long::agents_change_nothing_outside_their_nodes", isolation),
+    ("long::agents_change_nothing_outside_their_nodes @cilium-dsr @first", isolation),
     ("long::services_keep_their_addresses_in_the_move_from_l2_announcements", move_in),
     ("long::policy_that_admits_only_clients_takes_no_node_out", client_policy),
-    ("long::node_rules_relay_nothing_and_status_says_so", no_relaying),
+    ("long::node_rules_relay_nothing_and_status_says_so @cilium-dsr", no_relaying),
     ("long::operators_policy_lets_it_mark_pods_under_a_default_deny", operator_policy),
 ];
 
@@ -60,7 +61,7 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 /// Twice the time within which a node that does not forward is taken out.
 const OBSERVATION: Duration = Duration::from_secs(30);
 
-/// `make e2e-networks` runs this first, so that the other tests find the agents' programs compiled.
+/// This runs first, so that the other tests find the agents' programs compiled.
 fn isolation(lab: &Lab) -> Result<()> {
     lab.apply(&workload::daemon_set("default", "web").to_string())?;
     lab.kubectl(&["rollout", "status", "daemonset/web", &format!("--timeout={}s", COMPILE_TIMEOUT.as_secs())])?;
