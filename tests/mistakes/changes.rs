@@ -110,6 +110,14 @@ pub(crate) fn renames(singles: &[Change]) -> Vec<Change> {
     found
 }
 
+/// Combines each deletion of a peer with each wrong AS number of another, which then may have the only session.
+pub(crate) fn last_peers(singles: &[Change]) -> Vec<Change> {
+    let with =
+        |kind, field: &'static str| singles.iter().filter(move |it| it.0[0].kind == kind && it.0[0].field == field);
+    let deletions = with(Kind::Remove, ".bgpPeers[]");
+    deletions.flat_map(|it| with(Kind::Alter, ".bgpPeers[].peerASN").filter_map(|other| it.and(other))).collect()
+}
+
 /// Up to `count` random pairs. One half of each changes a field that is set, because most absent fields matter little.
 pub(crate) fn pairs(singles: &[Change], mut seed: u64, count: usize) -> Vec<Change> {
     let mut below = |bound: usize| {

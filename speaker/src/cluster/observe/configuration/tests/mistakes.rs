@@ -155,7 +155,8 @@ fn try_changes(file: &Path, schema: &Value) -> Vec<Trial> {
     let mut trials = Vec::from_iter(changes::singles(schema, cluster.spec()).into_iter().map(run));
     let valid = Vec::from_iter(trials.iter().filter(|it| it.outcome != Outcome::Refused).map(|it| it.change.clone()));
     let count = env::var("LBSTACK_MISTAKE_PAIRS").map_or(PAIRS, |count| count.parse().unwrap());
-    trials.extend(changes::renames(&valid).into_iter().chain(changes::pairs(&valid, 1, count)).map(run));
+    let pairs = [changes::renames(&valid), changes::last_peers(&valid), changes::pairs(&valid, 1, count)];
+    trials.extend(pairs.into_iter().flatten().map(run));
     trials
 }
 
