@@ -197,7 +197,7 @@ reasons! {
         "list nft_dup_ipv4 and nft_dup_ipv6, or nft_compat and xt_TEE, in /etc/modules-load.d, if the kernel has them";
     RelayBlocked = "RelayBlocked", Warning,
         "the segments that a node passes on do not arrive, so open TCP connections are reset when they move to it",
-        "let untracked TCP packets from any source to the pools pass the node's outbound firewall, its queue (`tc -s \
+        "let TCP packets of any state to and from the pools pass the node's outbound firewall, its queue (`tc -s \
          qdisc` shows drops) and the switch, or annotate the stack with lbstack.dev/keep-connections=false";
 }
 

@@ -18,7 +18,7 @@ use speaker_core::layer2::election::{Announcements, elect};
 use speaker_core::membership::member_table::before_joining;
 use speaker_core::node_rules::avoidance::{Avoidance, Obstacle};
 use speaker_core::node_rules::relay::self_test::{Faults, Plan};
-use speaker_core::node_rules::relay::{Lists, Relay, RelayRules};
+use speaker_core::node_rules::relay::{Host, Lists, Relay, RelayRules};
 use speaker_core::node_rules::{self as policy, DataPath, Input, NodeRules, Rules, Table};
 use speaker_core::nodes::failures::FailedNodes;
 use speaker_core::view::{InterfaceFilter, NodeName, View};
@@ -210,7 +210,8 @@ impl Task {
         }
         let mut lists = self.lists.borrow().clone();
         lists.handle_cluster(view, layer2, now());
-        let rules = self.relay.rules(view, &lists, &real_links(links), data_path(links), &self.faults.borrow());
+        let host = Host { links: &real_links(links), data_path: data_path(links), faults: &self.faults.borrow() };
+        let rules = self.relay.rules(view, &lists, host);
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {
             self.lists.send_replace(lists);

@@ -20,7 +20,7 @@ use crate::layer2::announcer::{Pass, Passes};
 
 /// Each round reads all of the node's connections, and another node may be down for weeks. So the rounds are
 /// slower while no pod is silent.
-const THROTTLE: Throttle = Throttle { factor: 49, longest: Duration::from_millis(1_500) };
+const THROTTLE: Throttle = Throttle { factor: 49, longest: Duration::from_secs(1) };
 /// The most sockets for the SYNs to pods.
 const PARALLEL: usize = 256;
 /// The wait after the kernel has refused a request.

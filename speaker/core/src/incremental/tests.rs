@@ -217,6 +217,7 @@ impl Speaker {
             data_path: Default::default(),
         });
         self.lists.handle_cluster(view, layer2, now);
+        let host = node_rules::relay::Host { links, data_path: Default::default(), faults: &Default::default() };
         let input = reachability::Input { view, layer2, reroutes: false, has_cilium: false, pods: &[], interfaces };
         self.prober.handle_plan(planner.plan(&input), now);
         self.prober.handle_timeout(now);
@@ -224,7 +225,7 @@ impl Speaker {
             format!("{routes:?}"),
             format!("{rules:?}"),
             format!("{:?} {:?}", self.lists.save(now), self.lists.poll_timeout()),
-            format!("{:?}", relay.rules(view, &self.lists, links, Default::default(), &Default::default())),
+            format!("{:?}", relay.rules(view, &self.lists, host)),
             format!("{:?}", self.prober.targets()),
         ]
     }

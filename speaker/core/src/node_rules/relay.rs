@@ -50,6 +50,17 @@ pub struct Relay {
     sets: Groups<Set>,
 }
 
+/// What the relay needs to know about this node.
+#[derive(Debug, Clone, Copy)]
+pub struct Host<'a> {
+    /// The interfaces that can answer, without those of pods and overlays.
+    pub links: &'a [Link],
+    /// How the service proxy works.
+    pub data_path: DataPath,
+    /// The result of the self-test.
+    pub faults: &'a Faults,
+}
+
 /// The result of [`Relay::rules`].
 #[derive(Debug, Default)]
 pub struct RelayRules {
@@ -89,7 +100,7 @@ impl Network<'_> {
 
 impl Relay {
     /// Evaluates the addresses that have changed since the last call, and returns all rules.
-    pub fn rules(&mut self, view: &View, lists: &Lists, links: &[Link], path: DataPath, faults: &Faults) -> RelayRules {
+    pub fn rules(&mut self, view: &View, lists: &Lists, Host { links, data_path, faults }: Host<'_>) -> RelayRules {
         let of_link =
             |link| Family::ALL.map(|family| Network { link, family, neighbors: neighbors(view, link, family) });
         let networks = Vec::from_iter(links.iter().flat_map(of_link));
@@ -113,7 +124,7 @@ impl Relay {
             sets.for_each(|(address, sets)| assign(&mut self.sets, address, &sets));
         }
         let mut rules = RelayRules {
-            tables: Family::ALL.map(|family| table(&self.sets, &networks, family, path)),
+            tables: Family::ALL.map(|family| table(&self.sets, &networks, family, data_path)),
             self_test: Plan::default(),
         };
         // A firewall may let only some pools pass.

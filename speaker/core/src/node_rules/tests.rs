@@ -264,7 +264,7 @@ fn api_address_leads_to_the_own_server_while_it_is_ready_or_the_last_resort() {
 fn node_resets_an_unknown_segment_unless_only_its_own_pod_can_get_it_or_the_service_opts_out() {
     let is_reset = |change: fn(&mut Service)| {
         let mut world = World::new();
-        world.service.endpoints = ["b".into()].into_iter().collect();
+        world.service.endpoints = [crate::view::NodeName::from("b")].into_iter().collect();
         change(&mut world.service);
         assert!(world.rules().inet.chains[&Chain::AfterRelay].iter().all(|rule| rule.action == Action::Reset));
         world.elements(Content::LeftToProxy).is_empty()

@@ -18,7 +18,7 @@ use super::connections::{Event, Traffic};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::outbound_firewall_turns_the_relay_off_until_it_opens", outbound_firewall),
-    ("long::speaker_that_stops_on_a_drained_node_resets_clients_that_only_receive", reboot_after_drain),
+    ("long::speaker_that_stops_on_a_drained_node_resets_clients_that_only_receive @flannel", reboot_after_drain),
     ("long::node_that_hears_no_heartbeat_keeps_relaying", no_heartbeats),
     ("long::connection_whose_replies_bypass_the_node_is_not_relayed", direct_server_return),
 ];

@@ -96,7 +96,8 @@ impl World {
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
             lists.handle_cluster(view, &elect(view), self.now);
-            [*rules, _] = Relay::default().rules(view, lists, &[link(*node)], DataPath::Nat, &self.faults).tables;
+            let host = Host { links: &[link(*node)], data_path: DataPath::Nat, faults: &self.faults };
+            [*rules, _] = Relay::default().rules(view, lists, host).tables;
         }
         self
     }
