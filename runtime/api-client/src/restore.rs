@@ -20,8 +20,10 @@ pub(crate) async fn refusal(client: &Client, uri: &Uri, throttled: Duration) -> 
     let parameters = || uri.query().unwrap_or_default().split('&');
     let version = parameters().find_map(|it| it.strip_prefix("resourceVersion=")?.parse::<u64>().ok());
     let Some(version) = version.filter(|_| parameters().any(|it| it == "watch=true")) else { return Ok(None) };
-    // RBAC may allow only this name. Any other selector could make the server scan all objects.
-    let name = parameters().find(|it| it.starts_with("fieldSelector=metadata.name%3D")).unwrap_or_default();
+    // RBAC may allow only the watch's own name. Without one, an unused name keeps the read away from other Secrets of
+    // the namespace. Across namespaces, a selector would make the server scan all objects.
+    let unused = uri.path().contains("/namespaces/").then_some("fieldSelector=metadata.name%3Dlbstack-revision");
+    let name = parameters().find(|it| it.starts_with("fieldSelector=metadata.name%3D")).or(unused).unwrap_or_default();
     let list = Request::get(format!("{}?limit=1&{name}", uri.path())).header(ACCEPT, ONLY_METADATA);
     let response =
         retry_after::send(client, list.body(Body::empty()).map_err(kube::Error::HttpError)?, throttled).await?;
