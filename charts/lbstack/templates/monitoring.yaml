@@ -4,6 +4,8 @@
 {{- $port := (((.Values.stack).speakers).ports).metrics | default 7947 | int }}
 {{- $text := .Files.Get "manifests/pod-monitors.yaml" | replace ":7947" (printf ":%d" $port) }}
 {{- $secrets := dict "lbstack-operator" (.Values.operator).metricsTLSSecret "lbstack-speaker" ((.Values.stack).speakers).metricsTLSSecret }}
+{{- /* The chart cannot see whether a stack from elsewhere has TLS. */}}
+{{- if not (include "lbstack.stackSpec" .) }}{{ $_ := set $secrets "lbstack-speaker" $monitoring.clientTLSSecret }}{{ end }}
 {{- range splitList "\n---\n" $text }}
 {{- $monitor := fromYaml . }}
 {{- if get $secrets $monitor.metadata.name }}
