@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "9"
+    lbstack.dev/crd-number: "10"
   name: loadbalancerstacks.lbstack.dev
 spec:
   group: lbstack.dev
@@ -1468,6 +1468,10 @@ spec:
                     - info
                     - debug
                     - trace
+                    type: string
+                  metricsTLSSecret:
+                    description: "The name of a Secret in the operator's namespace with `tls.crt`, `tls.key` and `ca.crt`. The metrics port then uses TLS, and needs a client certificate of that CA. It is closed while the Secret is missing or invalid. Default: plain HTTP."
+                    maxLength: 253
                     type: string
                   nodeSelector:
                     additionalProperties:

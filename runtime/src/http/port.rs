@@ -40,11 +40,11 @@ impl Port {
             let server = async {
                 match files.acceptor() {
                     Ok(tls) => {
-                        tracing::info!(?directory, "loaded the TLS certificates for metrics");
+                        tracing::info!(directory = %directory.display(), "loaded the TLS certificates for metrics");
                         self.listen(Some(tls), endpoints.clone(), &mut has_predecessor, outdated.clone()).await;
                     }
                     Err(error) => tracing::warn!(
-                        ?directory,
+                        directory = %directory.display(),
                         %error,
                         "no metrics until the metricsTLSSecret has a valid tls.crt, tls.key and ca.crt"
                     ),

@@ -19,7 +19,7 @@ use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, f
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::stopped_speaker_sends_cease_despite_graceful_restart @current-routers", stopped_speaker),
-    ("long::rebooting_node_has_no_path_from_its_shutdown_until_kube_proxy_runs", reboot),
+    ("long::rebooting_node_has_no_path_from_its_shutdown_until_kube_proxy_runs @current-routers", reboot),
     ("long::speaker_announces_in_a_cluster_without_kube_proxy", without_kube_proxy),
 ];
 
