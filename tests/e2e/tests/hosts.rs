@@ -100,10 +100,11 @@ const WITHOUT_DUP_AND_TEE: Setup =
     Setup { script: "rm /lib/modules/*/kernel/net/ipv?/netfilter/nf*_dup_*; untagged eth0", ..PLAIN };
 
 /// chrony makes the kernel stamp each packet with its arrival time, and `fq` takes that for the departure time of a copy.
+/// The guest has no time server, so `allow` gives chrony a socket.
 const FQ_WITH_CHRONY: Setup = Setup {
     script: "untagged eth0
         tc qdisc add dev eth0 root fq
         echo root:x:0:0::/: >> /etc/passwd
-        chronyd -x -u root 'cmdport 0' 'pidfile /run/chronyd.pid'",
+        chronyd -x -u root 'allow 127.0.0.1' 'cmdport 0' 'pidfile /run/chronyd.pid'",
     ..PLAIN
 };

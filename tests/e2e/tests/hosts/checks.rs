@@ -109,9 +109,10 @@ pub(super) fn without_relay(lab: &Lab, setup: &Setup, reason: AnnouncementReason
         Segment { lab, addresses, asker: lab.add_client("asker", 1)? }.only_answer_from(second)?;
         expect(lab, "drain", &mut held, State::Reset)?;
         until("Degraded to follow the reason's severity", TIMEOUT, || {
-            let (status, _, message) = condition(&lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"])?, "Degraded");
-            let is_note = reason.severity() == Severity::Info;
-            ensure!(if is_note { status != "True" } else { message.contains(reason.as_str()) }, "it says {message}");
+            // Node c has no kube-proxy, which is a warning of its own.
+            let (.., message) = condition(&lab.get_json(&["lbs", "-n", NAMESPACE, "lbstack"])?, "Degraded");
+            let is_named = message.contains(reason.as_str()) || message.contains("NodeRulesNotApplied");
+            ensure!(is_named != (reason.severity() == Severity::Info), "it says {message}");
             Ok(())
         })
     })
