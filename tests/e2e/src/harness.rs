@@ -110,9 +110,9 @@ impl Suite {
 
 impl Case {
     fn phase(&self, network: PodNetwork) -> Phase {
-        // Several API servers and Cilium's agents together need two cores.
+        // Several API servers and a pod network's agents together need two cores.
         let servers = self.lab.nodes.iter().filter(|node| node.runs_api_server).count();
-        if network.is_cilium() && servers > 1 { Phase::Alone } else { self.tags.phase }
+        if network != PodNetwork::Ptp && servers > 1 { Phase::Alone } else { self.tags.phase }
     }
 }
 
