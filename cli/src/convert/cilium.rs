@@ -20,6 +20,10 @@ const NAME: &str = "io.kubernetes.service.name";
 /// The label that Kubernetes puts on every namespace.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
+const ORDER_OF_STEPS: &str = "Cilium takes the addresses away if you delete its pools while it still allocates; first set \
+    its Helm value `defaultLBServiceIPAM: none` and restart its operator, then install lbstack, and delete Cilium's \
+    pools last, as docs/cilium.md describes";
+
 /// The kinds that are converted, with their plurals. Cilium's other kinds are not about load balancing.
 pub(super) const KINDS: [(&str, &str); 7] = [
     ("CiliumLoadBalancerIPPool", "ciliumloadbalancerippools"),
@@ -62,12 +66,14 @@ pub(super) fn is_values(values: &Value) -> bool {
         .any(|key| values.get(key).is_some())
 }
 
-/// Warns about the limits that Cilium's values, ConfigMap and DaemonSet put on all its pools and policies.
+/// Warns about the limits that Cilium's values, ConfigMap and DaemonSet put on all its pools and policies, and about
+/// Cilium's allocator unless they turn it off.
 fn warn_of_installation(objects: &[Object], draft: &Draft) {
     let charts = helm::values(objects, "cilium", is_values);
     let maps = objects.iter().filter(|object| is_config_map(object)).map(|map| map.root().get("data"));
     let agents = objects.iter().filter_map(|object| workload::find(object, is_agent)).map(|(pod, _)| pod);
     let names_no_interface = |it: &Value| it["interfaces"].is_null() && it["interfacePatterns"].is_null();
+    let mut allocates = true;
     for settings in charts.iter().map(Object::root).chain(maps).chain(agents) {
         placement::warn_of_selectors(&settings);
         let tolerations = settings.get("tolerations");
@@ -76,10 +82,12 @@ fn warn_of_installation(objects: &[Object], draft: &Draft) {
         }
         let ipam = settings.any(&["defaultLBServiceIPAM", "default-lb-service-ipam"]);
         if ipam.is_set() && *ipam.value != "lbipam" {
+            allocates = false;
             ipam.warn_of_more("Cilium's pools served no Service without a class", "check spec.loadBalancerClass");
         }
         let switch = settings.any(&["enableLBIPAM", "enable-lb-ipam"]);
         if !switch.is_on(true) {
+            allocates = false;
             switch.warn_of_more("Cilium did not use its pools", "remove them from spec.pools");
         }
         let devices = settings.get("devices");
@@ -87,6 +95,9 @@ fn warn_of_installation(objects: &[Object], draft: &Draft) {
             devices
                 .warn_of_more("Cilium answered only on these interfaces", "set l2Advertisements[].interfacePatterns");
         }
+    }
+    if allocates {
+        draft.notes.warn(ORDER_OF_STEPS.to_owned());
     }
 }
 

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
+use super::notes::COLD_START;
 use super::source::{self, Field, Object, split};
 use super::{chart, helm, password, selector, workload};
 use crate::cluster::platform::is_kube_vip;
@@ -286,9 +287,8 @@ fn control_plane_addresses(instance: &Instance) -> Option<Vec<String>> {
         return None;
     }
     switch.warn(&format!(
-        "the API server's address {text} becomes spec.apiServer, which lbstack announces once kube-vip is removed; if \
-         the cluster itself uses it, as kubeadm's controlPlaneEndpoint or Cilium's k8sServiceHost, set spec.nodeRules as \
-         docs/node-rules.md describes, or the cluster cannot start after a power failure"
+        "the API server's address {text} becomes spec.apiServer, which lbstack announces once kube-vip is removed; \
+         {COLD_START}"
     ));
     Some(addresses)
 }

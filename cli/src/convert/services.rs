@@ -15,7 +15,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::draft::{Draft, Protocol};
-use super::notes::Severity;
+use super::notes::{COLD_START, Severity};
 use super::source::{Field, Object, of_kind};
 use crate::output;
 use crate::repository::kinds::is_load_balancer;
@@ -80,8 +80,21 @@ pub(super) fn adapt(objects: &[Object], draft: &mut Draft) {
                 .warn_of_more("Cilium used one protocol for this class", SELECT_SERVICES);
         }
         annotations(service, draft);
+        warn_of_api_server(service);
     }
     objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
+}
+
+/// Speakers learn of a Service from the API server, so they cannot announce it while the cluster waits for its address.
+fn warn_of_api_server(service: &Object) {
+    // The label's key differs between distributions. k3s has no such pods, so its users expose the built-in Service.
+    let selects_pods = service.spec().get("selector").entries().iter().any(|(_, it)| *it.value == "kube-apiserver");
+    let is_built_in = service.name() == "kubernetes" && service.document.namespace().is_none_or(|it| it == "default");
+    if selects_pods || is_built_in {
+        service.warn(&format!(
+            "it exposes the API server; move its address to spec.apiServer as docs/api-server.md describes; {COLD_START}"
+        ));
+    }
 }
 
 /// Warns about the other products' requests in Helm values and Gateways, at any depth.
@@ -132,10 +145,16 @@ fn annotations(service: &Object, draft: &Draft) {
         if warn_of_request(key, &all) {
             continue;
         }
-        if starts_with(key, &PREFIXES) && !starts_with(key, &REPORTS) {
+        if key == "purelb.io/multi-pool" && field.is_on(true) {
+            let ours = annotation::LOAD_BALANCER_IPS;
+            field.warn(&format!("lbstack does not read this annotation; list the Service's addresses in {ours}"));
+        } else if starts_with(key, &PREFIXES) && !starts_with(key, &REPORTS) {
             field.warn("lbstack does not read this annotation");
-        } else if key.ends_with("/address-pool") && field.value.as_str().is_some_and(|name| !draft.has_pool(name)) {
-            field.warn("the stack has no pool of that name; correct the annotation before you switch");
+        } else if key.ends_with("/address-pool") {
+            let names = field.value.as_str().unwrap_or_default().split(',').map(str::trim);
+            for name in names.filter(|name| !name.is_empty() && !draft.has_pool(name)) {
+                field.warn(&format!("the stack has no pool {name}; correct the annotation before you switch"));
+            }
         }
     }
 }
@@ -184,5 +203,14 @@ fn problem(facts: &ServiceFacts, outcome: Option<&Outcome>, draft: &Draft) -> Op
     let outcome = outcome?;
     let granted = outcome.allocation.addresses().unwrap_or_default();
     let why = outcome.allocation.condition().map(|condition| condition.message).unwrap_or_default();
-    (!held.iter().all(|address| granted.contains(address))).then(|| format!("it would not keep that: {why}"))
+    let lost = Vec::from_iter(held.iter().filter(|address| !granted.contains(address)));
+    match lost.len() {
+        0 => None,
+        count if count == held.len() => Some(format!("it would not keep that: {why}")),
+        _ => Some(format!(
+            "it would not keep {}: {why}; {} must list every address that it is to keep",
+            output::list(lost),
+            annotation::LOAD_BALANCER_IPS
+        )),
+    }
 }

@@ -161,7 +161,8 @@ fn convert_is_silent_about_unrelated_files_and_names_annotations_in_values() {
         clone.run(&format!("convert {name}")).expect(0, &["192.0.2.0/28"]).hides("warning");
     }
     let run = case("convert-wrong-warnings").run("convert .");
-    assert_eq!(warnings(run.expect(0, &["web.yaml:10: HelmRelease web: ", "lbipam.cilium.io/ips"])), 1, "{}", run.text);
+    run.expect(0, &["web.yaml:10: HelmRelease web: ", "lbipam.cilium.io/ips", "defaultLBServiceIPAM: none"]);
+    assert_eq!(warnings(&run), 2, "{}", run.text);
 }
 
 #[test]
@@ -271,10 +272,9 @@ fn losses_come_first() {
 
 #[test]
 fn convert_announces_from_the_nodes_that_cilium_used() {
-    case("convert-exclude-label")
-        .run("convert .")
-        .expect(0, &["ignoreExcludeLabel: true", "operator: Exists"])
-        .hides("warning");
+    let run = case("convert-exclude-label").run("convert .");
+    run.expect(0, &["ignoreExcludeLabel: true", "operator: Exists", "defaultLBServiceIPAM: none"]);
+    assert_eq!(run.text.matches("warning:").count(), 1, "{}", run.text);
 }
 
 #[test]

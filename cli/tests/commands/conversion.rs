@@ -107,3 +107,30 @@ fn each_restriction_is_kept_or_gets_a_warning() {
         }
     }
 }
+
+#[test]
+fn order_of_the_steps_is_named_while_cilium_allocates() {
+    let (clone, last) = (case("cilium-allocator"), "delete Cilium's pools last");
+    for input in [".", "pool.yaml"] {
+        clone.run(&format!("convert {input}")).expect(0, &["`defaultLBServiceIPAM: none`", last]);
+    }
+    for (value, allocates) in
+        [("defaultLBServiceIPAM: lbipam", true), ("defaultLBServiceIPAM: none", false), ("enableLBIPAM: false", false)]
+    {
+        let run = clone.write("cilium.yaml", &release("cilium", &format!("values: {{{value}}}"))).run("convert .");
+        assert_eq!(run.expect(0, &[]).text.contains(last), allocates, "{}", run.text);
+    }
+}
+
+#[test]
+fn service_of_the_api_server_gets_the_warning_about_a_cold_start() {
+    let clone = case("api-service");
+    let api = read(clone.0.path().join("api.yaml"));
+    let other = api.replace("kube-apiserver", "web");
+    let built_in = other.replace("api, namespace: kube-system", "kubernetes, namespace: default");
+    for text in [api.replace("component", "k8s-app"), api, built_in] {
+        let run = clone.write("api.yaml", &text).run("convert .");
+        run.expect(0, &["api.yaml:", "spec.apiServer", "spec.nodeRules", "power failure"]);
+    }
+    clone.write("api.yaml", &other).run("convert .").expect(0, &[]).hides("apiServer");
+}
