@@ -50,6 +50,8 @@ mod plan;
 mod repositories;
 #[path = "commands/rules.rs"]
 mod rules;
+#[path = "commands/several_addresses.rs"]
+mod several_addresses;
 #[path = "../../tests/support/skip.rs"]
 mod skip;
 #[path = "support/files.rs"]

@@ -14,6 +14,11 @@ pub(super) fn unmet(
 ) -> (Vec<String>, Vec<Finding>) {
     let (mut names, mut warnings) = (Vec::new(), Vec::new());
     for (key, service) in &new.services {
+        let had = |address| old.services.get(key).is_some_and(|former| former.facts.external_ips.contains(address));
+        for address in service.facts.external_ips.iter().filter(|it| !service.facts.load_balancer && !had(*it)) {
+            let message = format!("lbstack announces {address} in spec.externalIPs only with spec.type: LoadBalancer");
+            warnings.push(service.error(message).into_warning());
+        }
         let Some(Outcome { allocation, .. }) = after.services.get(key) else { continue };
         let former = before
             .services

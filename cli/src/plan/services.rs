@@ -99,7 +99,8 @@ fn describe(outcome: &Outcome) -> String {
     }
     let Some(grant) = grant(outcome) else { return "lbstack no longer serves this Service".to_owned() };
     if grant.draining {
-        return "in no pool any more; stays until the Service releases it".to_owned();
+        let subject = if grant.held.len() > 1 { "at least one is " } else { "" };
+        return format!("{subject}in no pool any more; stays until the Service releases it");
     }
     let pools: BTreeSet<_> = grant.held.iter().filter_map(|held| held.pool.as_deref()).collect();
     format!("pool {}", list(pools))

@@ -37,6 +37,8 @@ const TESTS: &[(&str, Test)] = &[
 const APPS: &str = "apps";
 /// In the order of creation, which is not the order in which lbstack would allocate.
 const SERVICES: [&str; 3] = ["web", "mail", "dns"];
+/// The Service `dns` requests these with Cilium's annotation.
+const DNS_ADDRESSES: [&str; 2] = ["192.168.33.230", "192.168.33.231"];
 const CILIUMS_OBJECTS: &str = "apiVersion: cilium.io/v2
 kind: CiliumLoadBalancerIPPool
 metadata: {name: lan}
@@ -96,8 +98,10 @@ fn move_in(lab: &Lab) -> Result<()> {
     ensure!(status.contains("CiliumL2AnnouncementPolicy lan"), "`status` does not name the second announcer");
 
     lab.kubectl(&["delete", "CiliumL2AnnouncementPolicy,CiliumLoadBalancerIPPool", "lan"])?;
-    for (name, address) in SERVICES.iter().zip(&addresses) {
+    for name in SERVICES {
         platform.wait_reason((APPS, name), ANNOUNCED, "Announced")?;
+    }
+    for address in &addresses {
         platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
     }
     lab.log("only lbstack answers");
@@ -108,6 +112,8 @@ fn move_in(lab: &Lab) -> Result<()> {
     let report = probes.stop()?;
     lab.log(&report);
     ensure!(report.longest_outage() < TOLERATED_OUTAGE, "{report}");
+    let kept = platform.addresses(APPS, "dns")?;
+    ensure!(kept == DNS_ADDRESSES, "the Service with two addresses has {kept:?}");
     platform.wait_not_degraded().map(drop)
 }
 
@@ -116,15 +122,27 @@ fn serve_with_cilium(platform: &Platform<'_>) -> Result<Vec<IpAddr>> {
     lab.apply(CILIUMS_OBJECTS)?;
     lab.apply(&workload::manifest(&[workload::namespace(APPS), workload::deployment(APPS, "web", 3)]))?;
     lab.kubectl(&["rollout", "status", "-n", APPS, "deployment/web", "--timeout=60s"])?;
-    let serve = |name: &str| {
+    let mut addresses = Vec::new();
+    for name in SERVICES {
         let mut service = workload::service(APPS, "web");
         service["metadata"]["name"] = json!(name);
+        if name == "dns" {
+            service["metadata"]["annotations"] = json!({"lbipam.cilium.io/ips": DNS_ADDRESSES.join(",")});
+        }
         lab.apply(&service.to_string())?;
-        let address = platform.wait_address(APPS, name, DEFAULT_TIMEOUT)?.parse()?;
-        until("a page through Cilium's announcement", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address)))?;
-        Ok(address)
-    };
-    SERVICES.into_iter().map(serve).collect()
+        let wanted = if name == "dns" { DNS_ADDRESSES.len() } else { 1 };
+        let held = until("the addresses from Cilium", DEFAULT_TIMEOUT, || {
+            let held = platform.addresses(APPS, name)?;
+            ensure!(held.len() == wanted, "{name} has {held:?}");
+            Ok(held)
+        })?;
+        for address in held {
+            let address: IpAddr = address.parse()?;
+            until("a page through Cilium's announcement", DEFAULT_TIMEOUT, || lab.client().pod_behind(&url(address)))?;
+            addresses.push(address);
+        }
+    }
+    Ok(addresses)
 }
 
 /// With one pod, no probe is answered through its node, while the `Cluster` Service answers through the others.

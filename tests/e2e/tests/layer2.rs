@@ -15,6 +15,7 @@ mod outages;
 mod policy;
 mod preflight;
 mod returns;
+mod several_addresses;
 mod speakers;
 mod status;
 mod telemetry;
@@ -25,6 +26,7 @@ pub(crate) const SUITE: Suite = Suite {
     areas: &[
         ("failover", failover::TESTS),
         ("families", families::TESTS),
+        ("several_addresses", several_addresses::TESTS),
         ("membership", membership::TESTS),
         ("speakers", speakers::TESTS),
         ("returns", returns::TESTS),

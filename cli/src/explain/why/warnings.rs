@@ -39,7 +39,7 @@ pub(super) fn add(facts: &Facts<'_>, address: IpAddr, peers: &[&str], links: &mu
     };
     let of_speakers = facts.announcements.warnings().iter().filter(|it| applies(it)).cloned().map(link);
     let of_stack = facts.slow_failover.iter().map(|found| format!("{}: {}", found.reason, found.message));
-    // The two addresses of a dual-stack Service share most warnings.
+    // The addresses of one Service share most warnings.
     for link in of_speakers.chain(of_stack.map(|message| Link::new("Warning", State::Warning, message))) {
         if links.iter().all(|known| (&known.message, &known.fix) != (&link.message, &link.fix)) {
             links.push(link);

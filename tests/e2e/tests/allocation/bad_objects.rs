@@ -180,7 +180,7 @@ fn services(served: &str) -> Vec<(Value, WaitingReason)> {
         (ips("192.168.33.245/32"), InvalidRequest),
         (ips("192.168.33.210-192.168.33.211"), InvalidRequest),
         (ips("192.168.33.210;192.168.33.211"), InvalidRequest),
-        (ips("192.168.33.210,192.168.33.211"), InvalidRequest),
+        (ips(&Vec::from_iter((210..219).map(|host| format!("192.168.33.{host}"))).join(",")), InvalidRequest),
         (ips("192.168.33.210 192.168.33.211"), InvalidRequest),
         (ips("lb.example.org"), InvalidRequest),
         (ips("192.168.033.210"), InvalidRequest),
