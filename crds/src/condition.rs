@@ -209,7 +209,7 @@ string_enum! {
         PoolDraining = "PoolDraining",
         /// No usable pool has addresses of the Service's family. Fix: add such a range, or change `spec.ipFamilies`.
         NoPoolOfFamily = "NoPoolOfFamily",
-        /// An address is malformed, two are of one family, or two requests conflict. Fix: correct the field in the
+        /// An address is malformed, a list is too long, or two requests conflict. Fix: correct the field in the
         /// message.
         InvalidRequest = "InvalidRequest",
         /// The requested address, or one that another controller left in the status, is excluded or in no pool. Fix:

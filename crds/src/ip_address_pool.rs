@@ -130,7 +130,8 @@ pub enum Advertise {
 pub struct Reservation {
     /// The Service, as `namespace/name`.
     pub service: String,
-    /// The reserved addresses, at most one per address family.
+    /// The reserved addresses, at most eight. An entry can list several, with commas. The Service gets one of
+    /// each family, unless it requests more.
     pub addresses: Vec<String>,
 }
 

@@ -71,10 +71,11 @@ impl Bound {
 }
 
 /// A stack holds many pools, so the cost budget allows fewer entries per pool than in an `IPAddressPool`.
-fn ranges(form: Form) -> [(&'static str, Bound); 2] {
+fn ranges(form: Form) -> [(&'static str, Bound); 3] {
+    let reserved = |most| ("reservations[].addresses", CountFromOne(most));
     match form {
-        Form::Direct => [("addresses", CountFromOne(1024)), ("exclude", Count(1024))],
-        Form::Inline => [("addresses", Count(60)), ("exclude", Count(60))],
+        Form::Direct => [("addresses", CountFromOne(1024)), ("exclude", Count(1024)), reserved(8)],
+        Form::Inline => [("addresses", Count(60)), ("exclude", Count(60)), reserved(2)],
     }
 }
 
@@ -106,7 +107,6 @@ fn pool() -> Vec<(&'static str, Bound)> {
         ("protectedPorts[].port", Number(1.0, 65535.0)),
         ("reservations", Count(100)),
         ("reservations[].service", Length(2 * LABEL_LENGTH + 1)),
-        ("reservations[].addresses", CountFromOne(2)),
         ("reservations[].addresses[]", Length(RESERVED_LENGTH)),
     ]
 }

@@ -1,6 +1,6 @@
 //! Rules of a pool.
 
-use super::{add_rules, at, one_per_family, range, rule};
+use super::{add_rules, at, range, rule};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, ValidationRule};
 
 pub(super) fn add(spec: &mut JSONSchemaProps) {
@@ -10,7 +10,6 @@ pub(super) fn add(spec: &mut JSONSchemaProps) {
     at(spec, "serviceAllocation.namespaces[]").pattern = Some(NAMESPACE.to_owned());
     add_rules(spec, "reservations[].service", [service()]);
     add_rules(spec, "reservations[].addresses[]", [range::reserved()]);
-    add_rules(spec, "reservations[].addresses", [one_per_family()]);
 }
 
 const NAMESPACE: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";

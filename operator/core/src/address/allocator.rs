@@ -319,7 +319,7 @@ impl Allocator {
         self.registry.records.get(key).map(|record| &record.facts)
     }
 
-    /// The current addresses of a Service, in the order of its families.
+    /// The current addresses of a Service, in the order of its status.
     pub fn held(&self, key: &ServiceKey) -> impl Iterator<Item = IpAddr> {
         self.registry.records.get(key).into_iter().flat_map(|record| record.held.iter().map(|held| held.address))
     }

@@ -57,8 +57,12 @@ pub(crate) fn facts(name: Name, spec: &Spec, shown: &Shown) -> ServiceFacts {
     };
     let requested: Vec<String> = spec.addresses.iter().map(text).collect();
     let requested = (!requested.is_empty()).then(|| requested.join(","));
+    // The model refuses several addresses of one family, as `spec.loadBalancerIP` does. The allocator's unit tests have
+    // the property for such lists in an annotation.
+    let count = |of| spec.addresses.iter().filter(|address| family(**address) == of).count();
+    let in_field = spec.in_field || count(4) > 1 || count(6) > 1;
     let mut annotations = BTreeMap::new();
-    if let (false, Some(requested)) = (spec.in_field, &requested) {
+    if let (false, Some(requested)) = (in_field, &requested) {
         annotations.insert("metallb.io/loadBalancerIPs".to_owned(), requested.clone());
     }
     if let Some(pool) = spec.pool {
@@ -75,7 +79,7 @@ pub(crate) fn facts(name: Name, spec: &Spec, shown: &Shown) -> ServiceFacts {
         class: (!spec.class.is_empty()).then(|| spec.class.to_owned()),
         labels: labels(spec.label),
         annotations,
-        load_balancer_ip: requested.filter(|_| spec.in_field),
+        load_balancer_ip: requested.filter(|_| in_field),
         families: spec.families.iter().map(|of| if *of == 4 { Family::V4 } else { Family::V6 }).collect(),
         policy: match spec.policy {
             Policy::Single => FamilyPolicy::SingleStack,

@@ -1,19 +1,21 @@
 //! Chooses the addresses of one Service, without changing any state.
 //!
 //! The order of preference is: the current address, a requested address, the requested pool, pools with a
-//! `serviceAllocation`, and all other pools. Each family of a dual-stack Service is chosen separately, in the order of
-//! `spec.ipFamilies`. If one part of a request cannot be met, the Service keeps all its old addresses.
+//! `serviceAllocation`, and all other pools. A request is split into slots, and the address of each slot is chosen
+//! separately. If one part of a request cannot be met, the Service keeps all its old addresses.
 //!
 //! Only a change of the request moves a Service. Editing pools, labels or namespaces does not, except for removed
 //! addresses with `onRemoval: Renumber` or `Release`. The cost does not depend on the number of held addresses.
 
+use self::slots::Slot;
 use super::settings::{Labels, Settings};
-use crate::address::input::request::{Refusal, Request};
+use crate::address::input::request::{MAX_ADDRESSES, Refusal, Request};
 use crate::address::registry::Registry;
 use crate::address::registry::blocked::{Blocked, Blocker};
 use crate::address::registry::pool::Pool;
 use crate::address::registry::pool_index::{Place, PoolIndex};
 use crate::address::registry::records::Record;
+use crate::address::registry::schedule::queue::{Lack, anything};
 use crate::address::registry::sharing::Clash;
 use crate::address::{FamilyPolicy, Held, ServiceFacts, ServiceKey};
 use crds::condition::WaitingReason;
@@ -24,6 +26,7 @@ use std::net::IpAddr;
 
 mod node_addresses;
 mod pools;
+mod slots;
 
 /// A read-only view of the allocator, for choosing the addresses of one Service.
 pub(super) struct Chooser<'a> {
@@ -37,6 +40,8 @@ pub(super) struct Chooser<'a> {
     ignores_holders: bool,
     /// The addresses chosen so far.
     chosen: Vec<IpAddr>,
+    /// The addresses that fill the other slots, while one slot is chosen.
+    in_other_slots: Vec<IpAddr>,
 }
 
 /// The addresses that a Service should hold.
@@ -48,13 +53,13 @@ pub(super) enum Choice {
     Wait { kept: Vec<Held>, refusal: Refusal },
 }
 
-/// Parses a Service's request. The notations of other products count only while it has no address.
-pub(super) fn request(registry: &Registry, record: &Record, has_address: bool) -> Result<Request, Refusal> {
+/// Parses a Service's request. Whether the notations of other products count depends on the addresses in `held`.
+pub(super) fn request(registry: &Registry, record: &Record, held: &[Held]) -> Result<Request, Refusal> {
     let request = Request::of(&record.facts)?;
-    if has_address {
-        Ok(request)
-    } else {
+    if held.is_empty() {
         request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))
+    } else {
+        request.or_foreign_list(&record.facts, &held.iter().map(|held| held.address).collect::<Vec<_>>())
     }
 }
 
@@ -71,6 +76,7 @@ impl<'a> Chooser<'a> {
             facts: &record.facts,
             ignores_holders: false,
             chosen: Vec::new(),
+            in_other_slots: Vec::new(),
         })
     }
 
@@ -79,18 +85,25 @@ impl<'a> Chooser<'a> {
         Self { ignores_holders: true, ..self }
     }
 
-    /// Returns the choice, and the families for which the request is not met.
-    pub(super) fn choose(mut self, request: &Request) -> (Choice, Vec<Family>) {
+    /// Returns the choice, and the families and pools for which the request is not met.
+    pub(super) fn choose(mut self, request: &Request) -> (Choice, Vec<Lack>) {
         let keepable = self.keepable();
-        let mut found = Vec::new();
+        let slots = slots::split(request, &keepable, self.pool_index);
+        if slots.len() > MAX_ADDRESSES {
+            let refusal = too_many(request, slots.len());
+            return (Choice::Wait { kept: keepable, refusal }, anything());
+        }
+        let mut found: Vec<Held> = Vec::new();
         let mut unmet = Vec::new();
-        let mut refusals = Vec::new();
-        let mut lacking = Vec::new();
-        for family in &request.families {
-            let present = keepable.iter().find(|held| Family::of(held.address) == *family);
-            let target = self.target(request, *family, present);
-            if target.is_err() {
-                lacking.push(*family);
+        let mut refusals: Vec<(Slot<'_>, Refusal)> = Vec::new();
+        let mut lacking: Vec<Lack> = Vec::new();
+        for (index, slot) in slots.iter().copied().enumerate() {
+            let later = slots[index + 1..].iter().filter_map(|later| later.present);
+            self.in_other_slots = found.iter().chain(later).map(|held| held.address).collect();
+            let target = self.target(request, slot);
+            let lack = target.is_err().then(|| (slot.family, slot.pool.map(str::to_owned)));
+            if let Some(lack) = lack.filter(|lack| !lacking.contains(lack)) {
+                lacking.push(lack);
             }
             match target {
                 Ok(held) => {
@@ -98,30 +111,27 @@ impl<'a> Chooser<'a> {
                     found.push(held);
                 }
                 // The Service should be renumbered, but no other address meets its request. It stays until one does.
-                Err(refusal) if present.is_some_and(|present| self.is_to_move(present, request)) => {
+                Err(refusal) if slot.present.is_some_and(|present| self.is_to_move(present, slot.pool)) => {
                     unmet.push(format!("it would be renumbered, but {}", refusal.message));
-                    found.extend(present.cloned());
+                    found.extend(slot.present.cloned());
                 }
-                Err(refusal) => refusals.push((*family, present.is_some(), refusal)),
+                Err(refusal) => refusals.push((slot, refusal)),
             }
         }
-        let Some((family, present, refusal)) = refusals.into_iter().next() else {
-            return (Choice::Hold { held: found, unmet }, lacking);
+        // `PreferDualStack` does without a new address of one family if the same pool gives one of the other.
+        let is_filled = |slot: &Slot<'_>| refusals.iter().all(|(refused, _)| refused != slot);
+        let is_optional = |slot: &Slot<'_>| {
+            request.policy == FamilyPolicy::PreferDualStack
+                && slot.present.is_none()
+                && slot.address.is_none()
+                && slots.iter().any(|other| other.pool == slot.pool && is_filled(other))
         };
-        let only_missing = !present && request.explicit(family).is_none() && !found.is_empty();
-        let choice = match request.policy {
-            FamilyPolicy::PreferDualStack if only_missing => {
-                unmet.push(format!("the other family is missing: {}", refusal.message));
-                Choice::Hold { held: found, unmet }
-            }
-            FamilyPolicy::RequireDualStack if request.families.len() > 1 => {
-                Choice::Wait { kept: keepable, refusal: both_required(family, &request.addresses, refusal) }
-            }
-            FamilyPolicy::SingleStack | FamilyPolicy::PreferDualStack | FamilyPolicy::RequireDualStack => {
-                Choice::Wait { kept: keepable, refusal }
-            }
-        };
-        (choice, lacking)
+        if let Some((slot, refusal)) = refusals.iter().find(|(slot, _)| !is_optional(slot)) {
+            let refusal = refuse_whole(request, *slot, refusal.clone());
+            return (Choice::Wait { kept: keepable, refusal }, lacking);
+        }
+        unmet.extend(refusals.iter().map(|(_, refusal)| format!("the other family is missing: {}", refusal.message)));
+        (Choice::Hold { held: found, unmet }, lacking)
     }
 
     /// The current addresses that `onRemoval: Release` does not revoke. A family that is left without one keeps its
@@ -146,16 +156,15 @@ impl<'a> Chooser<'a> {
     }
 
     /// Whether `present` was removed from the pools with `onRemoval: Renumber` and still matches the request.
-    fn is_to_move(&self, present: &Held, request: &Request) -> bool {
-        let explicit = request.explicit(Family::of(present.address));
+    fn is_to_move(&self, present: &Held, pool: Option<&str>) -> bool {
         self.on_removal == OnRemoval::Renumber
-            && explicit.is_none_or(|explicit| explicit == present.address)
-            && request.pool.as_ref().is_none_or(|name| self.is_of_pool(present, name))
+            && pool.is_none_or(|name| self.is_of_pool(present, name))
             && !matches!(self.pool_index.locate(present.address), Place::Offered(_))
     }
 
-    fn target(&self, request: &Request, family: Family, present: Option<&Held>) -> Result<Held, Refusal> {
-        if let Some(address) = request.explicit(family) {
+    fn target(&self, request: &Request, slot: Slot<'_>) -> Result<Held, Refusal> {
+        let Slot { family, address, pool, present } = slot;
+        if let Some(address) = address {
             self.agrees_with_named_pool(request, address)?;
             let own = present.into_iter().chain(self.record.retiring.iter().map(|old| &old.held));
             return match own.into_iter().find(|held| held.address == address) {
@@ -163,9 +172,7 @@ impl<'a> Chooser<'a> {
                 None => self.explicit(address),
             };
         }
-        let pool = request.pool.as_deref();
-        let stays =
-            |held: &&Held| !self.is_to_move(held, request) && pool.is_none_or(|name| self.is_of_pool(held, name));
+        let stays = |held: &&Held| !self.is_to_move(held, pool) && pool.is_none_or(|name| self.is_of_pool(held, name));
         let own = present.filter(stays).cloned().or_else(|| self.reoffered(pool, family));
         match (own.or_else(|| self.not_yet_gone(pool, family)), pool) {
             (Some(held), _) => Ok(held),
@@ -184,6 +191,7 @@ impl<'a> Chooser<'a> {
     /// A retiring address that a pool offers again, because its removal was reverted.
     fn reoffered(&self, pool: Option<&str>, family: Family) -> Option<Held> {
         let old = self.record.retiring.iter().map(|old| &old.held).filter(|held| Family::of(held.address) == family);
+        let old = old.filter(|held| !self.in_other_slots.contains(&held.address));
         let fits = |now: &Pool| pool.is_none_or(|name| now.name == name);
         old.rev().find(|held| self.pool_index.offering(held.address).is_some_and(fits)).cloned()
     }
@@ -195,11 +203,11 @@ impl<'a> Chooser<'a> {
     }
 
     fn agrees_with_named_pool(&self, request: &Request, address: IpAddr) -> Result<(), Refusal> {
-        let (Some(name), Some(pool)) = (&request.pool, self.pool_index.locate(address).pool()) else { return Ok(()) };
-        if *name == pool.name {
+        let Some(pool) = self.pool_index.locate(address).pool() else { return Ok(()) };
+        if request.allows_pool(&pool.name) {
             return Ok(());
         }
-        let actual = &pool.name;
+        let (name, actual) = (request.pools.join(","), &pool.name);
         let message =
             format!("asks for {address} and for pool {name}, but {address} is in pool {actual}; remove one of them");
         Err(Refusal::new(WaitingReason::InvalidRequest, message))
@@ -277,6 +285,26 @@ impl<'a> Chooser<'a> {
 
 fn grant(address: IpAddr, pool: &Pool) -> Held {
     Held { address, pool: Some(pool.name.clone()) }
+}
+
+fn too_many(request: &Request, count: usize) -> Refusal {
+    let message = format!("the request needs {count} addresses, but a Service can have {MAX_ADDRESSES}");
+    let fix = if request.pools.len() > 1 { "pools in address-pool" } else { "addresses" };
+    Refusal::new(WaitingReason::InvalidRequest, format!("{message}; list fewer {fix}"))
+}
+
+/// Turns the refusal of one slot into that of the whole request, which must name the part that failed.
+fn refuse_whole(request: &Request, slot: Slot<'_>, mut refusal: Refusal) -> Refusal {
+    if let Some(address) = slot.address
+        && request.is_for_several()
+        && !refusal.message.contains(&address.to_string())
+    {
+        refusal.message = format!("asks for {address}, but {}", refusal.message);
+    }
+    if request.policy == FamilyPolicy::RequireDualStack && request.families.len() > 1 {
+        return both_required(slot.family, &request.addresses, refusal);
+    }
+    refusal
 }
 
 /// Rewords the refusal of one family for `RequireDualStack`. A requested address keeps its more specific reason.

@@ -10,6 +10,7 @@
 
 use super::settings::Settings;
 use crate::address::input::facts::Turn;
+use crate::address::input::request::is_one_of_several;
 use crate::address::registry::Registry;
 use crate::address::registry::ledger::UNKNOWN_POOL;
 use crate::address::registry::pool_index::{Place, PoolIndex};
@@ -55,7 +56,8 @@ pub(super) fn claim(registry: &mut Registry, settings: &Settings, key: &ServiceK
     }
     let mut claimed = Claimed::default();
     for address in &record.facts.status.addresses {
-        if claimed.has_family_of(*address) && retires(record, *address).is_none() {
+        let is_repeated = claimed.held.iter().any(|held| held.address == *address);
+        if is_repeated || (claimed.has_family_of(*address) && !keeps_further(record, pool_index, *address)) {
             continue;
         }
         match older_holder(registry, key, *address) {
@@ -66,6 +68,12 @@ pub(super) fn claim(registry: &mut Registry, settings: &Settings, key: &ServiceK
     }
     adopt(registry, key, claimed);
     registry.block_foreign_status(key);
+}
+
+/// Whether a Service keeps a further address of one family: lbstack granted it, or the Service requests it.
+fn keeps_further(record: &Record, pool_index: &PoolIndex, address: IpAddr) -> bool {
+    let pool = pool_index.locate(address).pool().map(|pool| pool.name.as_str());
+    retires(record, address).is_some() || is_named(record, address) || is_one_of_several(&record.facts, address, pool)
 }
 
 /// Whether another controller left nothing but Node addresses in the status. An address that lbstack adopted before, or that the

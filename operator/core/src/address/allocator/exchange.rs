@@ -5,10 +5,9 @@
 //! statuses; the price is that each member has none for the time of two status writes.
 //! Invariant: an exchange starts only if every member's whole request can be met, and no other Service gets its addresses meanwhile.
 
-use super::choice::{Choice, Chooser};
+use super::choice::{self, Choice, Chooser};
 use super::settings::Settings;
 use crate::address::input::facts::Turn;
-use crate::address::input::request::Request;
 use crate::address::registry::Registry;
 use crate::address::{Blocker, ServiceKey};
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +99,7 @@ impl Exchanges {
 
 fn possible_move(registry: &Registry, settings: &Settings, key: &ServiceKey) -> Option<Move> {
     let record = registry.records.get(key).filter(|record| !record.held.is_empty())?;
-    let request = Request::of(&record.facts).ok()?;
+    let request = choice::request(registry, record, &record.held).ok()?;
     let chooser = Chooser::new(registry, settings, record)?.ignoring_holders();
     let Choice::Hold { held: after, .. } = chooser.choose(&request).0 else {
         return None;

@@ -76,7 +76,7 @@ impl Decider<'_> {
             return;
         }
         let record = self.registry.records.get(&turn.1).filter(|_| missing);
-        let request = record.and_then(|record| choice::request(self.registry, record, !record.held.is_empty()).ok());
+        let request = record.and_then(|record| choice::request(self.registry, record, &record.held).ok());
         let awaited = request.map(|request| request.addresses).unwrap_or_default();
         let Some(record) = self.registry.records.get_mut(&turn.1) else { return };
         if record.awaited != awaited {
@@ -246,7 +246,7 @@ impl Decider<'_> {
     /// Chooses the addresses of a Service, and returns what it still lacks if that is known.
     fn choose(&self, record: &Record, chooser: Chooser<'_>) -> (Choice, Option<Vec<Lack>>) {
         let kept = chooser.keepable();
-        let request = match choice::request(self.registry, record, !kept.is_empty()) {
+        let request = match choice::request(self.registry, record, &kept) {
             Ok(request) => request,
             Err(refusal) => return (Choice::Wait { kept, refusal }, None),
         };
@@ -258,7 +258,7 @@ impl Decider<'_> {
         if let (Choice::Wait { refusal, .. }, Some(source)) = (&mut choice, request.fallback) {
             refusal.message.push_str(&format!(" (the request is in {source})"));
         }
-        (choice, Some(lacking.into_iter().map(|family| (family, request.pool.clone())).collect()))
+        (choice, Some(lacking))
     }
 
     /// Releases all addresses of a Service because the stack was deleted with `onDeletion: Clear`.

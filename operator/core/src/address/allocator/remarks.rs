@@ -37,7 +37,7 @@ fn ignored(registry: &Registry, record: &Record) -> Vec<String> {
         return Vec::new();
     }
     let mut ignored = request::unknown_annotations(&facts.annotations);
-    if let Ok(request) = choice::request(registry, record, !record.held.is_empty()) {
+    if let Ok(request) = choice::request(registry, record, &record.held) {
         let holds = |address| record.assigned().any(|held| held == address);
         ignored.extend(request::unread_addresses(facts, &request, holds, |a| {
             registry.addresses.pool_offering(a).is_some()

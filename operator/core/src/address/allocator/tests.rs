@@ -19,6 +19,7 @@ mod refusals;
 mod renumber;
 mod renumber_over;
 mod retained;
+mod several;
 mod sharing;
 mod world;
 

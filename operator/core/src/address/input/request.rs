@@ -1,4 +1,4 @@
-//! Parses the request of a Service: its class, pool, addresses and families.
+//! Parses the request of a Service: its class, pools, addresses and families.
 //!
 //! An annotation with lbstack's prefix takes precedence over `metallb.io/`, and that over `metallb.universe.tf/`. If
 //! `spec.loadBalancerIP` is set too, it must agree with the annotation. Address lists may contain stray commas and
@@ -17,6 +17,9 @@ mod unknown;
 pub(crate) use fallback::unread_addresses;
 pub(crate) use unknown::unknown_annotations;
 
+/// The maximum number of addresses that one Service can request.
+pub const MAX_ADDRESSES: usize = 8;
+
 /// The addresses that a Service requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
@@ -24,9 +27,9 @@ pub struct Request {
     pub families: Vec<Family>,
     /// Whether it needs all of its families.
     pub policy: FamilyPolicy,
-    /// The requested pool.
-    pub pool: Option<String>,
-    /// The requested addresses, at most one for each of `families`.
+    /// The requested pools, in order. The Service gets addresses from each of them.
+    pub pools: Vec<String>,
+    /// The requested addresses, in order.
     pub addresses: Vec<IpAddr>,
     /// Where `addresses` come from if that is another product's annotation or `spec.externalIPs`.
     pub fallback: Option<&'static str>,
@@ -70,10 +73,9 @@ impl Request {
         if families.is_empty() {
             families.push(Family::V4);
         }
-        let pool = read(&facts.annotations, annotation::ADDRESS_POOL).map(|(_, value)| value.trim().to_owned());
         let request = Self {
             policy: facts.policy,
-            pool: pool.filter(|name| !name.is_empty()),
+            pools: pools(&facts.annotations)?,
             addresses: addresses(facts)?,
             families,
             fallback: None,
@@ -83,10 +85,14 @@ impl Request {
         Ok(request)
     }
 
-    /// The requested address of a family.
-    #[must_use]
-    pub fn explicit(&self, family: Family) -> Option<IpAddr> {
-        self.addresses.iter().copied().find(|address| Family::of(*address) == family)
+    /// Whether the request names several pools, or several addresses of one family.
+    pub(crate) fn is_for_several(&self) -> bool {
+        self.pools.len() > 1 || repeated_family(&self.addresses).is_some()
+    }
+
+    /// Whether the request names this pool, or none.
+    pub(crate) fn allows_pool(&self, name: &str) -> bool {
+        self.pools.is_empty() || self.pools.iter().any(|pool| pool == name)
     }
 
     fn check_families(&self) -> Result<(), Refusal> {
@@ -104,12 +110,14 @@ impl Request {
     }
 
     fn check_dual_stack(&self) -> Result<(), Refusal> {
-        if self.policy == FamilyPolicy::RequireDualStack && self.addresses.len() == 1 && self.families.len() > 1 {
-            let address = self.addresses[0];
+        let is_named = |family: &Family| self.addresses.iter().any(|address| Family::of(*address) == *family);
+        let is_partial = !self.addresses.is_empty() && !self.families.iter().all(is_named);
+        if self.policy == FamilyPolicy::RequireDualStack && is_partial {
+            let addresses = show(&self.addresses);
             return Err(Refusal::new(
                 WaitingReason::FamilyMismatch,
                 format!(
-                    "asks for {address} only, but ipFamilyPolicy RequireDualStack needs one address of each family"
+                    "asks for {addresses} only, but ipFamilyPolicy RequireDualStack needs one address of each family"
                 ),
             ));
         }
@@ -128,10 +136,34 @@ pub(crate) fn named_addresses(facts: &ServiceFacts) -> Vec<IpAddr> {
     }
 }
 
+/// Whether a Service names `address` in a list with several of one family, or its `pool` in a list of pools.
+pub(crate) fn is_one_of_several(facts: &ServiceFacts, address: IpAddr, pool: Option<&str>) -> bool {
+    let foreign = fallback::annotated(facts).next().and_then(|(_, named)| named.ok());
+    let mut lists = addresses(facts).ok().into_iter().chain(foreign);
+    let pools = pools(&facts.annotations).unwrap_or_default();
+    lists.any(|list| repeated_family(&list).is_some() && list.contains(&address))
+        || (pools.len() > 1 && pools.iter().any(|name| Some(name.as_str()) == pool))
+}
+
+/// The first family of which there are several addresses.
+pub(crate) fn repeated_family(addresses: &[IpAddr]) -> Option<Family> {
+    let count = |family: Family| addresses.iter().filter(|address| Family::of(**address) == family).count();
+    Family::ALL.into_iter().find(|family| count(*family) > 1)
+}
+
+fn pools(annotations: &Annotations) -> Result<Vec<String>, Refusal> {
+    let Some((key, value)) = read(annotations, annotation::ADDRESS_POOL) else { return Ok(Vec::new()) };
+    parse_entries(&format!("annotation {key}"), value, |name| Ok(name.to_owned()))
+}
+
 fn addresses(facts: &ServiceFacts) -> Result<Vec<IpAddr>, Refusal> {
     let annotated = read(&facts.annotations, annotation::LOAD_BALANCER_IPS);
     let annotated = annotated.map_or(Ok(Vec::new()), |(key, value)| parse_list(&format!("annotation {key}"), value))?;
     let field = parse_list("spec.loadBalancerIP", facts.load_balancer_ip.as_deref().unwrap_or_default())?;
+    if let Some(family) = repeated_family(&field) {
+        let (all, ours) = (show(&field), annotation::LOAD_BALANCER_IPS);
+        return Err(invalid(format!("spec.loadBalancerIP: {all} has several {family} addresses; list them in {ours}")));
+    }
     match (annotated.is_empty(), field.is_empty()) {
         (_, true) => Ok(annotated),
         (true, false) => Ok(field),
@@ -145,23 +177,33 @@ fn addresses(facts: &ServiceFacts) -> Result<Vec<IpAddr>, Refusal> {
 }
 
 fn parse_list(place: &str, text: &str) -> Result<Vec<IpAddr>, Refusal> {
-    let mut addresses = Vec::new();
-    for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+    parse_entries(place, text, |part| {
         let address = part.parse::<IpAddr>().map_err(|_| invalid(format!("{place}: {part:?} is not an IP address")))?;
-        let address = address.to_canonical();
-        if !addresses.contains(&address) {
-            addresses.push(address);
+        Ok(address.to_canonical())
+    })
+}
+
+/// Parses the distinct entries of a list with commas.
+fn parse_entries<T: PartialEq>(
+    place: &str,
+    text: &str,
+    parse: impl Fn(&str) -> Result<T, Refusal>,
+) -> Result<Vec<T>, Refusal> {
+    let mut parsed = Vec::new();
+    for part in entries(text) {
+        let entry = parse(part)?;
+        if !parsed.contains(&entry) {
+            parsed.push(entry);
+        }
+        if parsed.len() > MAX_ADDRESSES {
+            return Err(invalid(format!("{place}: {part:?} is one entry too many; list at most {MAX_ADDRESSES}")));
         }
     }
-    for family in [Family::V4, Family::V6] {
-        if addresses.iter().filter(|address| Family::of(**address) == family).count() > 1 {
-            return Err(invalid(format!(
-                "{place}: {} are all {family}; name one address per family",
-                show(&addresses)
-            )));
-        }
-    }
-    Ok(addresses)
+    Ok(parsed)
+}
+
+fn entries(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|part| !part.is_empty())
 }
 
 type Annotations = BTreeMap<String, String>;
@@ -178,7 +220,7 @@ pub fn sharing_key(annotations: &Annotations) -> Option<&str> {
 /// Whether a Service requests a specific pool.
 #[must_use]
 pub fn names_pool(annotations: &Annotations) -> bool {
-    read(annotations, annotation::ADDRESS_POOL).is_some_and(|(_, name)| !name.trim().is_empty())
+    read(annotations, annotation::ADDRESS_POOL).is_some_and(|(_, names)| entries(names).next().is_some())
 }
 
 /// One sentence for each annotation that has different values under different prefixes.

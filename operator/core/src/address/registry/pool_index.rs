@@ -6,6 +6,7 @@
 use super::intervals::IntervalSet;
 use super::pool::Pool;
 use super::protected_ports;
+use crate::address::input::request::MAX_ADDRESSES;
 use crds::configuration::{AcceptedPool, ApiServerSettings, Content};
 use resolved::{Family, bits};
 use std::collections::BTreeMap;
@@ -31,12 +32,9 @@ pub(crate) struct QuotaStep {
     pub(crate) crosses_quota: bool,
     /// The quota became used up, which changes the waiting Services' messages.
     pub(crate) is_used_up_now: bool,
-    /// The quota has room again for one address, or for one per family, so waiting Services may be served.
+    /// The quota has room again for one address, or for all of one request, so waiting Services may be served.
     pub(crate) has_room_now: bool,
 }
-
-/// The maximum number of addresses that one Service can wait for.
-const FAMILIES: u32 = 2;
 
 /// Where an address is, relative to the pools.
 #[derive(Clone, Copy, Debug)]
@@ -183,7 +181,7 @@ impl PoolIndex {
         QuotaStep {
             crosses_quota: (before > quota) != (after > quota),
             is_used_up_now: before < quota && after >= quota,
-            has_room_now: after < before && after < quota && quota - after <= FAMILIES,
+            has_room_now: after < before && after < quota && (quota - after) as usize <= MAX_ADDRESSES,
         }
     }
 

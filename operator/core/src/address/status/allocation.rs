@@ -76,7 +76,7 @@ impl Risk {
 /// The addresses that a Service holds, with the remarks for its condition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grant {
-    /// The current addresses, in the order of `spec.ipFamilies`.
+    /// The current addresses, in the order of the status.
     pub held: Vec<Held>,
     /// The old addresses after renumbering.
     pub retiring: Vec<Retiring>,

@@ -16,7 +16,10 @@ impl Chooser<'_> {
 
     /// Whether `address` is a node's own and this Service can have it.
     pub(super) fn fits_node_address(&self, address: IpAddr) -> bool {
-        self.node_address(address).is_some() && self.clash(address).is_none() && self.explicit(address).is_ok()
+        self.node_address(address).is_some()
+            && !self.in_other_slots.contains(&address)
+            && self.clash(address).is_none()
+            && self.explicit(address).is_ok()
     }
 
     /// The best node address of `pool` for this Service: the one that it held last, or else the first.

@@ -45,8 +45,8 @@ impl Chooser<'_> {
     }
 
     /// Whether the namespace has used up its quota in `pool`. This counts the addresses chosen so far. It does not
-    /// count those that the Service will release: its other address of `family`, and those of families that it no
-    /// longer has.
+    /// count those that the Service will release: its addresses of `family` that fill no other slot, and those of
+    /// families that it no longer has.
     fn is_used_up(&self, pool: &Pool, family: Family) -> bool {
         let is_counted = |address| self.pool_index.offering(address).is_some_and(|of| of.name == pool.name);
         let is_new = |address: &&IpAddr| is_counted(**address) && !self.is_held_by_namespace(**address);
@@ -54,7 +54,9 @@ impl Chooser<'_> {
             let of = Family::of(address);
             let is_replaced = self.chosen.iter().any(|chosen| Family::of(*chosen) == of && *chosen != address);
             let goes = of == family || is_replaced || !self.facts.families.contains(&of);
-            goes && is_counted(address) && !self.registry.namespace_also_holds(&self.facts.key, address)
+            goes && !self.in_other_slots.contains(&address)
+                && is_counted(address)
+                && !self.registry.namespace_also_holds(&self.facts.key, address)
         };
         let more = || self.chosen.iter().filter(is_new).count();
         let less = || self.record.held.iter().filter(|held| is_released(held.address)).count();
@@ -161,7 +163,9 @@ impl Chooser<'_> {
             .offered(family)
             .flat_map(move |span| self.registry.sharing.joinable(&self.facts.key, span.first(), span.last()));
         found.filter(move |found| {
-            !pool.reserved.contains_key(found) && self.blocked.against(*found, &self.facts.key).is_none()
+            !pool.reserved.contains_key(found)
+                && !self.in_other_slots.contains(found)
+                && self.blocked.against(*found, &self.facts.key).is_none()
         })
     }
 
@@ -174,6 +178,7 @@ impl Chooser<'_> {
             pool.reserved.iter().filter(|(address, of)| **of == self.facts.key && Family::of(**address) == family);
         own.map(|(address, _)| *address).find(|address| {
             self.pool_index.offering(*address).is_some_and(|at| at.name == pool.name)
+                && !self.in_other_slots.contains(address)
                 && self.registry.addresses.holders_of(*address).iter().all(|holder| *holder == self.facts.key)
                 && (self.blocked.against(*address, &self.facts.key).is_none() || self.fits_node_address(*address))
         })

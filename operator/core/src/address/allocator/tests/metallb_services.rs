@@ -90,7 +90,7 @@ fn single_stack_requests_converge() {
         ("both, and they agree", ips(asking("s", 1, "192.0.2.1"), "192.0.2.1"), &["192.0.2.1"], None),
         ("no address by field", asking("s", 1, prose), &[], Some(InvalidRequest)),
         ("no address by annotation", ips(plain(), prose), &[], Some(InvalidRequest)),
-        ("two of one family", ips(plain(), "192.0.2.0,192.0.2.1"), &[], Some(InvalidRequest)),
+        ("two of one family", ips(plain(), "192.0.2.0,192.0.2.1"), &["192.0.2.0", "192.0.2.1"], None),
         ("of another pool", named("pool02", ips(plain(), "192.0.2.1")), &[], Some(InvalidRequest)),
         ("of no pool", ours(asking("s", 1, "192.0.2.4"), "192.0.2.1"), &["192.0.2.1"], Some(AddressNotInPool)),
         ("of a pool", named("pool01", plain()), &["192.0.2.0"], None),

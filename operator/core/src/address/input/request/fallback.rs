@@ -2,8 +2,11 @@
 //!
 //! They count only for a Service that has no address and names none. They never move an address, so an upgrade or a stale annotation
 //! cannot renumber a Service. A request that does not count is reported.
+//!
+//! An annotation with several addresses of one family still counts while it names an address that the Service holds.
+//! Otherwise the Service would lose all but the first.
 
-use super::{Family, Refusal, Request, ServiceFacts, annotation, parse_list};
+use super::{Family, Refusal, Request, ServiceFacts, annotation, parse_list, read, repeated_family};
 use std::net::IpAddr;
 
 /// The address annotations of kube-vip, Cilium (current and former), PureLB and Calico. The first that is set counts.
@@ -31,13 +34,46 @@ impl Request {
             (self.addresses, self.fallback) = (addresses?, Some(key));
             return self.check_families().map(|()| self);
         }
-        let fits = |address| pool_of(address).is_some_and(|pool| self.pool.as_ref().is_none_or(|named| named == pool));
+        let fits = |address| pool_of(address).is_some_and(|pool| self.allows_pool(pool));
         let external = || facts.external_ips.iter().copied();
         let first_of = |family: &Family| external().find(|address| Family::of(*address) == *family && fits(*address));
         self.addresses = self.families.iter().filter_map(first_of).collect();
         self.fallback = (!self.addresses.is_empty()).then_some(EXTERNAL_IPS);
         Ok(self)
     }
+
+    /// Adds another product's request for several addresses of one family, for a Service that holds `held`.
+    pub(crate) fn or_foreign_list(mut self, facts: &ServiceFacts, held: &[IpAddr]) -> Result<Self, Refusal> {
+        let Some((key, named)) = annotated(facts).next() else { return Ok(self) };
+        let holds_several = repeated_family(held).is_some();
+        let depends_on_list = holds_several && self.addresses.is_empty() && self.pools.len() < 2;
+        let named = match named {
+            Ok(named) => named,
+            Err(refusal) if depends_on_list => return Err(refusal),
+            Err(_) => return Ok(self),
+        };
+        // `spec.loadBalancerIP` may repeat an entry of the list, which must not cost the Service the other entries.
+        let is_repeated = holds_several
+            && read(&facts.annotations, annotation::LOAD_BALANCER_IPS).is_none()
+            && self.addresses.iter().all(|address| named.contains(address));
+        let names_several = repeated_family(&named).is_some();
+        let counts = is_repeated || (names_several && self.addresses.is_empty());
+        if counts && !replaces_family(&named, held) {
+            (self.addresses, self.fallback) = (named, Some(key));
+        } else if names_several && depends_on_list {
+            // The list is ignored, and the Service keeps what it has.
+            (self.addresses, self.fallback) = (held.to_vec(), Some(key));
+        }
+        self.check_families().map(|()| self)
+    }
+}
+
+/// Whether a request for `named` would replace all held addresses of a family.
+fn replaces_family(named: &[IpAddr], held: &[IpAddr]) -> bool {
+    named.iter().any(|wanted| {
+        let mut own = held.iter().filter(|address| Family::of(**address) == Family::of(*wanted)).peekable();
+        own.peek().is_some() && !own.any(|address| named.contains(address))
+    })
 }
 
 /// The address annotations of other products that are set and not empty, with what they name.

@@ -42,18 +42,18 @@ fn a_malformed_address_is_reported_with_its_field() {
     assert_eq!(asks(None, Some("192.0.2.1,192.0.2.")), Err((WaitingReason::InvalidRequest, message.to_owned())));
     let message = "spec.loadBalancerIP: \"web\" is not an IP address";
     assert_eq!(asks(Some("web"), None), Err((WaitingReason::InvalidRequest, message.to_owned())));
-    let message = "spec.loadBalancerIP: 192.0.2.1, 192.0.2.2 are all IPv4; name one address per family";
+    let message = "spec.loadBalancerIP: 192.0.2.1, 192.0.2.2 has several IPv4 addresses; list them in lbstack.dev/loadBalancerIPs";
     assert_eq!(asks(Some("192.0.2.1,192.0.2.2"), None), Err((WaitingReason::InvalidRequest, message.to_owned())));
 }
 
 #[test]
 fn our_annotation_wins_over_metallbs_two_and_the_newer_of_these_over_the_older() {
     let mut facts = annotated(service("s", 1), "metallb.universe.tf/address-pool", "oldest");
-    assert_eq!(Request::of(&facts).unwrap().pool.as_deref(), Some("oldest"));
+    assert_eq!(Request::of(&facts).unwrap().pools, ["oldest"]);
     facts = annotated(facts, "metallb.io/address-pool", "old");
-    assert_eq!(Request::of(&facts).unwrap().pool.as_deref(), Some("old"));
+    assert_eq!(Request::of(&facts).unwrap().pools, ["old"]);
     facts = annotated(facts, "lbstack.dev/address-pool", " ours ");
-    assert_eq!(Request::of(&facts).unwrap().pool.as_deref(), Some("ours"));
+    assert_eq!(Request::of(&facts).unwrap().pools, ["ours"]);
 }
 
 #[test]
@@ -138,4 +138,12 @@ fn consent_to_share_is_read_from_the_annotation_that_counts_and_an_empty_one_is_
         Some("l")
     );
     assert_eq!(of(&[("lbstack.dev/allow-shared-ip", ""), ("metallb.io/allow-shared-ip", "k")]), None, "ours counts");
+}
+
+#[test]
+fn an_annotation_names_at_most_eight_addresses() {
+    let list: Vec<String> = (1..=9).map(|host| format!("192.0.2.{host}")).collect();
+    assert_eq!(asks(None, Some(&list[..8].join(","))), Ok(list[..8].to_vec()));
+    let message = "annotation metallb.io/loadBalancerIPs: \"192.0.2.9\" is one entry too many; list at most 8";
+    assert_eq!(asks(None, Some(&list.join(","))), Err((WaitingReason::InvalidRequest, message.to_owned())));
 }

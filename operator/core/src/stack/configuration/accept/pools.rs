@@ -1,6 +1,7 @@
 //! Validates pools, and finds overlaps between them.
 
 use crate::address::input::notation::{self, RangeError};
+use crate::address::input::request::MAX_ADDRESSES;
 use crate::address::{AddressRange, is_buggy};
 use crate::stack::error::ErrorCollector;
 use crds::IPAddressPoolSpec;
@@ -95,6 +96,9 @@ fn validate_reservations(
                 Ok(found) => addresses.extend(found.into_iter().map(|address| (address, text))),
                 Err(why) => invalid(text, format!("pool {name}: {why}")),
             }
+        }
+        if let Some(&(_, text)) = addresses.get(MAX_ADDRESSES) {
+            invalid(text, format!("pool {name}: a Service can have {MAX_ADDRESSES} addresses; reserve fewer"));
         }
         for (address, text) in addresses {
             if !claims.iter().any(|claim| claim.range.contains(address)) {
