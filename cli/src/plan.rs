@@ -21,6 +21,7 @@ mod advice;
 mod announcements;
 mod approval;
 mod changes;
+mod cilium;
 mod clusters;
 mod configuration;
 mod context;

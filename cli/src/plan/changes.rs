@@ -10,6 +10,7 @@ use operator_core::simulation::Decision;
 use serde_json::{Value, json};
 
 use super::context::{Context, Side};
+use super::pods;
 use super::roles::{self, Role};
 use super::view::View;
 use crate::repository::desired::{inferred, service};
@@ -102,7 +103,10 @@ fn sides<'a>(context: &Context<'a>, pairs: &[(Option<usize>, Option<usize>)]) ->
     let [before, after] = [context.old, context.new].map(|version| roles::own_roles(version, context.live));
     // Only an object that both versions have needs its dependencies. Its removal would be a change by itself.
     let lasting = pairs.iter().filter_map(|(old, new)| old.zip(*new));
-    let (old, new): (Vec<_>, Vec<_>) = lasting.filter(|(old, _)| before[*old].may_hold_addresses()).unzip();
+    let has_pods =
+        |index: usize| before[index] == Role::Unread && pods::is_selected(context.new, &context.old.entries[index]);
+    let (old, new): (Vec<_>, Vec<_>) =
+        lasting.filter(|(old, _)| before[*old].may_hold_addresses() || has_pods(*old)).unzip();
     [(context.old, before, old), (context.new, after, new)].map(|(version, own, holders)| {
         let roles = roles::with_dependencies(version, &own, holders);
         let side = |(index, object)| Side {

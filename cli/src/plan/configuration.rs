@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gitops::yaml::field::items;
+use gitops::yaml::field::{follow, items, join};
 use operator_core::simulation::Decision;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -16,6 +16,15 @@ const LISTS: [(&str, &str); 5] = [
     ("bgpAdvertisements", "BGP advertisement"),
     ("bgpPeers", "peer"),
     ("bfdProfiles", "BFD profile"),
+];
+const STACK: &str = "stack";
+/// The operator adds this setting by itself.
+const OWN_NAMESPACE: &str = "apiServer.namespace";
+/// The settings that are stored under another name than the stack's field.
+const STORED_NAMES: [(&str, &str); 3] = [
+    ("drainForSeconds", "drainFor"),
+    ("speakers.addressesStay", "speakers.preempt"),
+    ("skipsProbes", "reachabilityProbes"),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -31,7 +40,11 @@ pub(super) enum Action {
 pub(super) struct Edit {
     pub(super) action: Action,
     pub(super) object: String,
+    /// The fields as they are stored, which is the form that the JSON output has.
     pub(super) fields: Vec<FieldEdit>,
+    /// The innermost fields as the user writes them.
+    #[serde(skip)]
+    pub(super) written: Vec<FieldEdit>,
 }
 
 #[derive(Debug, Serialize)]
@@ -48,6 +61,7 @@ impl FieldEdit {
 }
 
 pub(super) fn compare(before: &Decision, after: &Decision) -> Vec<Edit> {
+    let specs = [before, after].map(|decision| json!(decision.evaluation.spec));
     let (before, after) = (objects(before), objects(after));
     let edit = |object: &String| {
         let (old, new) = (before.get(object), after.get(object));
@@ -57,9 +71,27 @@ pub(super) fn compare(before: &Decision, after: &Decision) -> Vec<Edit> {
             (Some(_), Some(_)) => Action::Change,
         };
         let fields = fields(old.unwrap_or(&Value::Null), new.unwrap_or(&Value::Null));
-        (old != new).then(|| Edit { action, object: object.clone(), fields })
+        let inner = fields.iter().flat_map(|edit| innermost("", edit)).filter(|edit| edit.field != OWN_NAMESPACE);
+        let written = inner.map(|edit| if object == STACK { as_written(edit, &specs) } else { edit }).collect();
+        (old != new).then(|| Edit { action, object: object.clone(), fields, written })
     };
     before.keys().chain(after.keys()).collect::<BTreeSet<_>>().into_iter().filter_map(edit).collect()
+}
+
+/// Splits the edit of a map into the edits of its fields. A list stays whole.
+fn innermost(parent: &str, FieldEdit { field, before, after }: &FieldEdit) -> Vec<FieldEdit> {
+    let (field, inner) = (join(parent, field), fields(before, after));
+    if inner.is_empty() {
+        return vec![FieldEdit { field, before: before.clone(), after: after.clone() }];
+    }
+    inner.iter().flat_map(|edit| innermost(&field, edit)).collect()
+}
+
+/// Gives a stored setting the name and the values that it has in the old and the new spec of the stack.
+fn as_written(edit: FieldEdit, specs: &[Value; 2]) -> FieldEdit {
+    let Some((_, field)) = STORED_NAMES.into_iter().find(|(stored, _)| *stored == edit.field) else { return edit };
+    let [before, after] = specs.each_ref().map(|spec| follow(spec, field).1.cloned().unwrap_or_default());
+    FieldEdit { field: field.to_owned(), before, after }
 }
 
 /// The fields in which two maps differ.
@@ -87,6 +119,6 @@ fn objects(decision: &Decision) -> BTreeMap<String, Value> {
     }
     // Only a guarded configuration records the placement, so turning the guard on would seem to change it.
     settings["speakerPlacement"].take();
-    objects.insert("stack".to_owned(), settings);
+    objects.insert(STACK.to_owned(), settings);
     objects
 }

@@ -23,6 +23,7 @@ pub(super) enum Assumption {
     OtherSettings,
     ControllerUpgrade,
     Upgrade,
+    MissingPath,
 }
 
 impl Assumption {
@@ -36,6 +37,9 @@ impl Assumption {
             }
             Self::ControllerUpgrade => "This plan assumes that another version of a controller keeps its Services.",
             Self::Upgrade => "This plan assumes that another version of lbstack keeps every address.",
+            Self::MissingPath => {
+                "This plan assumes that a Flux Kustomization whose path was missing has no load balancer left to prune."
+            }
         }
     }
 }

@@ -140,7 +140,7 @@ fn limit(all: bool) -> usize {
 }
 
 fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
-    let edits = plan.configuration.iter().map(edit_row);
+    let edits = plan.configuration.iter().flat_map(edit_rows);
     let services = plan.services.iter().map(|change| {
         let origin = change.inferred_from.as_ref().map(|it| format!("; inferred from {it}")).unwrap_or_default();
         let detail = change.detail.clone() + &origin;
@@ -186,15 +186,17 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
     sections.into_iter().map(|(_, section)| section).filter(|section| !section.rows.is_empty())
 }
 
-/// The row of an object with its changed fields. A new or removed object shows only its addresses.
-fn edit_row(edit: &Edit) -> Vec<String> {
+/// A row for each changed field of an object. A new or removed object shows only its addresses.
+fn edit_rows(edit: &Edit) -> Vec<Vec<String>> {
     let is_shown =
         |field: &str| edit.action == configuration::Action::Change || ["addresses", "peerAddress"].contains(&field);
     let cell = |text: String| if text.is_empty() { "-".to_owned() } else { text };
-    let shown = edit.fields.iter().filter(|found| is_shown(&found.field));
-    let shown: Vec<_> = shown.map(|it| [it.field.clone(), value(&it.before), value(&it.after)].map(cell)).collect();
-    let column = |index: usize| Vec::from_iter(shown.iter().map(|cells| &*cells[index])).join("; ");
-    vec![word(edit.action), edit.object.clone(), column(0), column(1), column(2)]
+    let shown = edit.written.iter().filter(|found| is_shown(&found.field));
+    let mut shown: Vec<_> = shown.map(|it| [it.field.clone(), value(&it.before), value(&it.after)].map(cell)).collect();
+    if shown.is_empty() {
+        shown.push(Default::default());
+    }
+    shown.into_iter().map(|[field, old, new]| vec![word(edit.action), edit.object.clone(), field, old, new]).collect()
 }
 
 fn value(shown: &Value) -> String {

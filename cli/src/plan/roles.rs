@@ -226,7 +226,10 @@ fn own_role(version: &Desired, index: usize, live: &Live<'_>) -> Role {
             }
             false => Role::Unread,
         }
-    } else if entry.is_expanded && mentions_service(&spec["postRenderers"].to_string()) {
+    } else if entry.is_expanded
+        && (mentions_service(&spec["postRenderers"].to_string())
+            || (spec["postRenderers"].is_array() && pods::is_selected(version, entry)))
+    {
         Role::Expanded
     } else if document.kind().starts_with("ENC[") && spec.is_object() {
         // SOPS has encrypted even the kind. A Secret has no spec.

@@ -12,6 +12,7 @@ use super::outcome::Assumption::*;
 use super::outcome::Fix::{Decrypt, Kustomize, Live, Render, Review, Variables};
 use super::outcome::Line;
 use super::roles::Role::{self, *};
+use super::values::is_within;
 
 mod conditions;
 
@@ -42,6 +43,7 @@ const NO_EFFECT: &str = "it moves no address and stops no announcement";
 const NONE_SHOWN: &str = "the repository shows no load balancer in it";
 const MAY_CONFIGURE: &str = "it may configure a Service";
 const MAY_STOP: &str = "a switch or a count of zero may turn off a load balancer or its pods";
+const MAY_DESELECT: &str = "it may take pods out of a load balancer's selector";
 const UNCOVERED: &str = "no rule covers this field";
 /// Stands for [`Change::cause`].
 const CAUSE: &str = "";
@@ -54,13 +56,21 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Added], ANY).when(is_rival), Unverified(Review), "another load balancer may take over the Services that have no class"),
     (on(&[Added], ANY), Harmless, "a new object takes no address from another"),
 
+    // Instructions to Flux that cannot take anything away
+    (on(&[Input, Field], ANY).when(restrains_flux), Harmless, "it only makes Flux do less"),
+    (on(&[Input, Field], ANY).at(r"metadata\.\w+\.kustomize\.toolkit\.fluxcd\.io/substitute").when(needs_no_variables), Harmless, "the object needs no variable"),
+
     // Objects without a known load balancer
     (on(&[Removed], ANY).when(holds_live_service), Unverified(Review), "it is removed with its Services"),
     (on(&[Removed, Edited], &[Application]), Harmless, "no load balancer depends on it"),
     (on(&[Removed, Edited], &[BehindUnread]), Assumed(NoLoadBalancer), NONE_SHOWN),
     (on(&[Removed], &[Unread]).when(is_supplied), Harmless, "the missing path now exists, and has no load balancer"),
+    (on(&[Removed], &[Unread]).when(is_path_corrected), Assumed(MissingPath), "its old path does not exist, and the new one has no load balancer"),
     (on(&[Removed], &[Unread]).when(carries_traffic), Unverified(Review), "it is removed, and a load balancer selects its pods"),
     (on(&[Field], &[Unread]).at(VALUES).when(|it| is_switch(it) && carries_traffic(it)), Unverified(Render), MAY_STOP),
+    (on(&[Field], &[Unread]).at(VALUES).when(may_deselect_pods), Unverified(Render), MAY_DESELECT),
+    (on(&[Field], &[Unread]).at(TIMING), Assumed(NoLoadBalancer), NONE_SHOWN),
+    (on(&[Field], &[Unread]).at("spec").when(|it| !is_within(&it.field, "spec.values") && carries_traffic(it)), Unverified(Render), MAY_DESELECT),
     (on(&[Removed], &[Unread]), Unverified(Live), "it is removed, and the plan cannot read whether it has a load balancer"),
     (on(&[Edited, Unbuilt], &[Unread]), Built, BUILT),
     (on(&[Field], &[Unread]).when(named_load_balancer), Unverified(Render), MAY_CONFIGURE),
@@ -141,6 +151,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Field], &[Release, Controller]).at(r"spec\.(values\.unparsed|files)"), Unverified(Render), "these values cannot be read"),
     (on(&[Field], &[Release]).at(VALUES).when(is_switch), Unverified(Render), MAY_STOP),
     (on(&[Field], &[Controller]).at(VALUES).when(is_switch), Unverified(Review), MAY_STOP),
+    (on(&[Field], &[Release, Controller]).at(VALUES).when(may_deselect_pods), Unverified(Render), MAY_DESELECT),
     (on(&[Field], &[Controlled]).when(|it| it.values[1] == 0), Unverified(Review), MAY_STOP),
     (on(FIELDS, &[Controlled]).at(r"spec\.(.*\.)?(envoyDeployment|envoyDaemonSet|telemetry|logging)"), Assumed(OtherSettings), "it configures pods"),
     (on(FIELDS, &[Release, Controller, Unrecognized]).at(POD_SETTINGS), Assumed(OtherSettings), "it configures pods"),

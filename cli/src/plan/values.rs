@@ -39,6 +39,23 @@ pub(super) fn may_reach_service(path: &str, blocks: &[&str]) -> bool {
         || keys.iter().take(2).any(|key| has_word(key, TOP_WORDS)) && (keys.len() <= 3 || has_word(leaf, SWITCH_WORDS))
         || (has_word(leaf, SWITCH_WORDS) && (is_above_service || has_word(parent, "gateway gateways")))
         || is_controller_switch(path)
+        || may_reach_subchart_service(path, blocks)
+}
+
+/// A section that holds a Service or `global` may be a subchart, whose keys count like those at the top of the values.
+fn may_reach_subchart_service(path: &str, blocks: &[&str]) -> bool {
+    let Some((section, rest)) = path.split_once('.') else { return false };
+    let inner: Vec<_> = blocks.iter().filter_map(|block| block.strip_prefix(section)?.strip_prefix('.')).collect();
+    (!inner.is_empty() || rest.split('.').any(|key| key == "global")) && may_reach_service(rest, &inner)
+}
+
+/// Whether the value at `path` can rename the pods of its chart, move them, or replace them by others.
+pub(super) fn may_rename_pods(path: &str) -> bool {
+    let (parent, leaf) = path.rsplit_once('.').unwrap_or(("", path));
+    let is_near_top = !parent.contains(['.', '[']);
+    !has_word(parent, "image env annotations")
+        && (has_word(leaf, "override fullname")
+            || (is_near_top && (leaf == "namespace" || has_word(leaf, SWITCH_WORDS))))
 }
 
 /// Whether the value at `path` can change the Services that the chart's controller makes for other objects.

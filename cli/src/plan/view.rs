@@ -138,6 +138,7 @@ fn steps(renderer: &Value, role: Role) -> Vec<Value> {
             };
             role == Role::OwnRelease
                 || (has("replicas") && has("0"))
+                || (has("template") && has("labels"))
                 || if role == Role::Installation { INSTALLED_KINDS.contains(&kind) } else { is_service }
         })
     };

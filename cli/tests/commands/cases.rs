@@ -264,6 +264,74 @@ fn unknown_field_of_a_service_gets_a_suggestion() {
 }
 
 #[test]
+fn key_of_a_subchart_counts_like_one_at_the_top() {
+    plan_of("subchart-name-override", "").expect(3, &["app-template.global.nameOverride", "Unknown: "]);
+}
+
+#[test]
+fn edit_of_a_selected_release_is_unknown_if_it_can_relabel_the_pods() {
+    plan_of("selected-name-override", "").expect(3, &["nameOverride", "load balancer's selector"]);
+    for (old, new, code) in [
+        ("replicaCount: 2", "podLabels: {app.kubernetes.io/name: other}", 3),
+        ("interval: 1h", "releaseName: other", 3),
+        ("interval: 1h", "targetNamespace: other", 3),
+        ("1.0.0", "2.0.0", 3),
+        ("replicaCount: 2", "podLabels: {team: shop}", 0),
+        ("replicaCount: 2", "image: {tag: v2}", 0),
+        ("interval: 1h", "suspend: true", 0),
+    ] {
+        case("plan-selected-name-override/before").edit("apps/game.yaml", old, new).run("plan").expect(code, &[]);
+    }
+}
+
+#[test]
+fn new_selector_without_known_pods_is_unknown_unless_it_is_wider() {
+    plan_of("selector-mistyped", "").expect(3, &["no known pod matches"]);
+    let (clone, file) = (case("plan-selector-mistyped/before"), "apps/service.yaml");
+    clone.edit(file, "game}", "game, tier: a}").run("plan").expect(3, &["Unknown: "]);
+    clone.commit().edit(file, ", tier: a", "").run("plan").expect(0, &["Safe: "]);
+    clone.edit(file, "app.kubernetes.io/name: game", "").run("plan").expect(3, &["Unknown: "]);
+}
+
+#[test]
+fn removal_of_a_required_cilium_value_is_unknown() {
+    let clone = case("plan-cilium-allocator-back");
+    for source in ["--offline", "--services before/apps/service.yaml"] {
+        clone.run(&format!("plan ./before ./after {source}")).expect(3, &["defaultLBServiceIPAM"]);
+    }
+    clone.run("plan ./after ./before --offline").expect(0, &["Safe: "]);
+}
+
+#[test]
+fn flux_field_is_safe_only_if_flux_does_less() {
+    for name in ["harmless-flux-upgrade", "harmless-flux-suspend"] {
+        plan_of(name, "").expect(0, &["Safe: "]);
+    }
+    for (more, less) in
+        [("suspend: false", "suspend: true"), ("prune: true", "prune: false"), ("force: true", "force: false")]
+    {
+        let (clone, file) = (case("plan-harmless-flux-suspend/before"), "cluster/apps.yaml");
+        clone.edit(file, "prune: true", less).commit().edit(file, less, more).run("plan").expect(3, &["Unknown: "]);
+        clone.commit().edit(file, more, less).run("plan").expect(0, &["Safe: "]);
+    }
+}
+
+#[test]
+fn corrected_flux_path_is_safe_under_an_assumption() {
+    plan_of("harmless-flux-path-fixed", "").expect(0, &["whose path was missing", "Safe: "]);
+    case("plan-harmless-flux-path-fixed/before").write("cluster/notes.yaml", "").run("plan").expect(3, &["Unknown: "]);
+}
+
+#[test]
+fn each_setting_has_a_row_with_the_name_that_the_user_wrote() {
+    let text = plan_of("harmless-field-names", "").text;
+    let rows = Vec::from_iter(text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")));
+    for row in ["drainFor - 1h", "onRemoval Drain Renumber", "speakers.preempt - false"] {
+        assert!(rows.contains(&format!("change stack {row}")), "{text}");
+    }
+}
+
+#[test]
 fn losses_come_first() {
     let text = case("plan-safe-without-services").run("plan ./old ./new").text;
     assert!(text.find("No longer announced").unwrap() < text.find("Configuration").unwrap(), "{text}");

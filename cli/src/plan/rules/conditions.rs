@@ -12,7 +12,7 @@ use crate::plan::changes::Change;
 use crate::plan::context::inferred_from;
 use crate::plan::roles::Role;
 use crate::plan::text::{has_address, mentions_service};
-use crate::plan::view::may_make_service;
+use crate::plan::view::{View, may_make_service};
 use crate::plan::{gaps, pods, values};
 use crate::repository::desired::{Desired, Service, inferred, service};
 use crate::repository::kinds::{STACK, is_any_release, is_gateway};
@@ -26,6 +26,8 @@ const RIVAL_POOLS: [(&str, &str); 4] = [
     ("network.kubesphere.io", "Eip"),
 ];
 const RIVAL_CHARTS: [&str; 4] = ["metallb", "kube-vip-cloud-provider", "purelb", "openelb"];
+/// The kind of the stand-in for a Flux Kustomization's path that the repository lacks.
+const FLUX_SOURCE: &str = "source of Kustomization";
 
 pub(super) fn redefines_object(Change { new, twin, role, .. }: &Change<'_>) -> bool {
     let Object { document, left_out, opaque, .. } = new.object;
@@ -193,6 +195,65 @@ pub(super) fn is_switch(change: &Change<'_>) -> bool {
 /// Whether a load balancer that the change keeps selects the pods of the release.
 pub(super) fn carries_traffic(change: &Change<'_>) -> bool {
     pods::is_selected(change.context.new, change.old.object)
+}
+
+/// Whether an edited value can take the pods of its release out of a load balancer's selector.
+pub(super) fn may_deselect_pods(change @ Change { context, old, new, field, role, .. }: &Change<'_>) -> bool {
+    let services = pods::selecting(context.new, old.object);
+    if services.is_empty() {
+        return false;
+    }
+    let edited = View::of(context.new, new.object, *role).value;
+    field.strip_prefix("spec.values.").is_none_or(values::may_rename_pods)
+        || services.iter().any(|service| pods::edits_label(service, field, &change.values, &edited))
+}
+
+/// Whether the edit only keeps Flux from applying, replacing or deleting something.
+pub(super) fn restrains_flux(Change { field, values: [old, new], new: side, .. }: &Change<'_>) -> bool {
+    if let Some((_, key)) = field.split_once(".toolkit.fluxcd.io/").filter(|_| field.starts_with("metadata.")) {
+        let value = new.as_str().unwrap_or_default().to_lowercase();
+        return matches!(
+            (key, value.as_str()),
+            ("prune" | "reconcile" | "driftDetection" | "force", "disabled")
+                | ("force", "")
+                | ("ssa", "ignore" | "ifnotpresent")
+        );
+    }
+    let document = &side.object.document;
+    let does_less = match field.as_str() {
+        "spec.suspend" => *new == true || (old.is_null() && *new == false) || (*old == false && new.is_null()),
+        "spec.prune" => *new == false,
+        "spec.force"
+        | "spec.upgrade.force"
+        | "spec.rollback.force"
+        | "spec.rollback.recreate"
+        | "spec.install.replace" => *new == false || new.is_null(),
+        "spec.deletionPolicy" => *new == "Orphan",
+        "spec.uninstall.keepHistory" => *new == true,
+        _ => false,
+    };
+    does_less && (document.group().ends_with(".toolkit.fluxcd.io") || document.kind() == FLUX_SOURCE)
+}
+
+/// Whether substitution changes nothing that bears on addresses. A CRD only quotes variables in its descriptions.
+pub(super) fn needs_no_variables(Change { old, new, .. }: &Change<'_>) -> bool {
+    let is_plain = |it: &Object| it.variables.is_empty() && !it.document.value.to_string().contains('$');
+    old.object.document.kind() == "CustomResourceDefinition" || (is_plain(old.object) && is_plain(new.object))
+}
+
+/// Whether the stand-in for a missing path is gone because its Flux Kustomization now finds a path in the same source,
+/// and no load balancer comes with that.
+pub(super) fn is_path_corrected(Change { old, context, .. }: &Change<'_>) -> bool {
+    let missing = &old.object.document;
+    let is_owner = |Object { document, left_out, .. }: &Object| {
+        (document.kind(), document.namespace(), document.name())
+            == ("Kustomization", missing.namespace(), missing.name())
+            && ["sourceRef", "kubeConfig"].iter().all(|key| document.value["spec"][key] == missing.value["spec"][key])
+            && left_out.is_none()
+    };
+    missing.kind() == FLUX_SOURCE
+        && context.new.entries.iter().any(is_owner)
+        && !gaps::gains_load_balancer(context.old, context.new)
 }
 
 /// Whether the change adds a path that a kustomization has listed already, and no load balancer comes with it.
