@@ -2,6 +2,7 @@
 //!
 //! Charts agree on little but the names of a Service's own fields, so values are searched for those at any depth.
 
+use crds::names::annotation::LOAD_BALANCER_IPS;
 use gitops::substitute::has_variable;
 use gitops::yaml::field::{items, join, merge, nest, text};
 use gitops::yaml::{Document, is_template};
@@ -317,7 +318,15 @@ fn gateway(object: &Value, path: &str) -> Option<Block> {
         Some(Block { evidence: join(path, "spec.addresses"), ..block(&map, path)? })
     });
     let mut found = Block { path: path.to_owned(), ..found? };
-    if !addresses.is_empty() {
+    let ipv6 = addresses.iter().filter(|address| address.contains(':')).count();
+    if ipv6 > 1 || addresses.len() - ipv6 > 1 {
+        // Only an annotation can request several addresses of one family.
+        found.manifest["spec"]["loadBalancerIP"] = Value::Null;
+        let requested = &mut found.manifest["metadata"]["annotations"][LOAD_BALANCER_IPS];
+        if requested.is_null() {
+            *requested = addresses.join(",").into();
+        }
+    } else if !addresses.is_empty() {
         found.manifest["spec"]["loadBalancerIP"] = addresses.join(",").into();
     }
     Some(found)

@@ -40,3 +40,11 @@ fn disabled_section_other_type_and_empty_default_are_no_service() {
         assert_eq!(inferred(values), [""; 0], "{values}");
     }
 }
+
+#[test]
+fn gateway_with_two_addresses_of_one_family_makes_a_valid_request() {
+    let object = json!({"spec": {"addresses": [{"value": "192.0.2.5"}, {"value": "192.0.2.6"}]}});
+    let facts = facts_of(&gateway(&object, "").unwrap().manifest).unwrap();
+    let request = operator_core::address::input::request::Request::of(&facts).unwrap();
+    assert_eq!(crate::output::list(request.addresses), "192.0.2.5, 192.0.2.6");
+}
