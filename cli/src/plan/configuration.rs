@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crds::names::annotation::KEEP_CONNECTIONS;
 use gitops::yaml::field::{follow, items, join};
 use operator_core::simulation::Decision;
 use serde::Serialize;
@@ -89,6 +90,11 @@ fn innermost(parent: &str, FieldEdit { field, before, after }: &FieldEdit) -> Ve
 
 /// Gives a stored setting the name and the values that it has in the old and the new spec of the stack.
 fn as_written(edit: FieldEdit, specs: &[Value; 2]) -> FieldEdit {
+    // An annotation turns this setting on with the value "false".
+    if edit.field == "skipsRelay" {
+        let [before, after] = [edit.before, edit.after].map(|skips| Value::Bool(skips != true));
+        return FieldEdit { field: KEEP_CONNECTIONS.to_owned(), before, after };
+    }
     let Some((_, field)) = STORED_NAMES.into_iter().find(|(stored, _)| *stored == edit.field) else { return edit };
     let [before, after] = specs.each_ref().map(|spec| follow(spec, field).1.cloned().unwrap_or_default());
     FieldEdit { field: field.to_owned(), before, after }
