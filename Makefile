@@ -165,9 +165,9 @@ test-long: ## Run the cores' tests with their large simulations and all random c
 	@LBSTACK_SEQUENCES=2000 $(CARGO) test $(LOCKED) --profile long -p operator-core -p speaker-core --tests -- --include-ignored
 
 # `test` runs the same cases without kubectl.
-kustomize: ## Test `plan` with the real kustomize: the recorded cases, and a sample of their mutations
+kustomize: ## Test `plan` with the real kustomize and Helm: the recorded cases, and a sample of their mutations
 	@programs=$(INSTALLER_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
-	  --include-ignored advice:: cases:: commits:: confinement:: works_with_helm mutation:: unread::overlay --skip ::long_
+	  --include-ignored advice:: cases:: commits:: confinement:: works_with_helm mutation:: render:: unread::overlay --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
 	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \

@@ -13,6 +13,9 @@ inputs:
   strict:
     description: With `true`, the action also fails if the change adds a request that cannot be met.
     default: "false"
+  render:
+    description: With `true`, the runner's Helm renders the changed charts, from the sources that the base commit names.
+    default: "false"
   rendered-old:
     description: "A file or directory with the old version's rendered charts, for `--rendered`. Needs `rendered-new`."
   rendered-new:
@@ -33,6 +36,7 @@ runs:
         INPUT_DOWNLOAD_TOKEN: ${{ inputs.download-token }}
         INPUT_ARGUMENTS: ${{ inputs.arguments }}
         INPUT_STRICT: ${{ inputs.strict }}
+        INPUT_RENDER: ${{ inputs.render }}
         INPUT_RENDERED_OLD: ${{ inputs.rendered-old }}
         INPUT_RENDERED_NEW: ${{ inputs.rendered-new }}
         INPUT_KUBECONFIG: ${{ inputs.kubeconfig }}

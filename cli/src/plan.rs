@@ -21,6 +21,7 @@ mod advice;
 mod announcements;
 mod approval;
 mod changes;
+mod charts;
 mod cilium;
 mod clusters;
 mod configuration;
@@ -58,6 +59,9 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
     let mut live = load_world(options, &changes)?;
     let has_live = live.is_some();
     let live_index = live.as_ref().and_then(|world| clusters::live_one(&changes, world.live_services()?));
+    if options.render {
+        charts::render(&mut changes, [&base, &head], live_index, options)?;
+    }
     if let Some((world, index)) = live.as_mut().zip(live_index) {
         let ClusterChange { old, new, .. } = &mut changes[index];
         world.add_unmanaged(old, new);
@@ -75,7 +79,7 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
     let (mut plans, mut schemas) = (Vec::new(), Schemas::new());
     for change in changes.into_iter().filter(|change| change.is_touched() || change.name.is_none()) {
         let world = live.take_if(|_| live_index == Some(change.index));
-        let mut plan = Plan { cluster: change.name.clone(), ..blank() };
+        let mut plan = Plan { cluster: change.name.clone(), notes: change.notes.clone(), ..blank() };
         if has_live && world.is_none() {
             let note = "The live Services do not seem to be this cluster's. If they are, name it with --path.";
             plan.notes.push(note.to_owned());
@@ -86,7 +90,7 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
             plan.notes.push(note.to_owned());
         }
         let world = world.unwrap_or_else(|| World::from_repository(&change.old));
-        let history = History { base: &base, head: &head, reader: &mut reader, layout: &layout };
+        let history = History { base: &base, reader: &mut reader, layout: &layout };
         simulate::fill(&mut plan, change, world, history, &mut schemas)?;
         plans.push(plan);
     }
@@ -98,10 +102,10 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
 }
 
 /// The merged Helm values of a release, which `name` gives as `old:NAMESPACE/NAME` or `new:NAMESPACE/NAME`.
-pub(crate) fn values(options: &Options, name: &str, secrets: Option<&Path>) -> anyhow::Result<serde_json::Value> {
+pub(crate) fn values(options: &Options, name: &str) -> anyhow::Result<serde_json::Value> {
     let repository = discover(options.path.as_deref().unwrap_or(Path::new(".")));
     let (base, head) = revision::resolve(repository.as_ref(), &options.base, options.head.as_deref())?;
-    let secrets = secrets.map(gitops::yaml::read).transpose()?;
+    let secrets = options.secrets.as_deref().map(gitops::yaml::read).transpose()?;
     helm::values(&clusters::read(&mut Reader::new(options), &base, &head)?.1, name, secrets.as_deref())
 }
 

@@ -46,6 +46,8 @@ mod names;
 mod node_addresses;
 #[path = "commands/plan.rs"]
 mod plan;
+#[path = "commands/render.rs"]
+mod render;
 #[path = "commands/repositories.rs"]
 mod repositories;
 #[path = "commands/rules.rs"]

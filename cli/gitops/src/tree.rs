@@ -288,7 +288,7 @@ impl<'repo> Tree<'repo> {
     }
 
     /// The files at or below a path, sorted. `is_visible` selects the entries of each directory.
-    pub(crate) fn files(&self, path: &Path, is_visible: fn(&Path) -> bool) -> anyhow::Result<Vec<PathBuf>> {
+    pub fn files(&self, path: &Path, is_visible: fn(&Path) -> bool) -> anyhow::Result<Vec<PathBuf>> {
         if !self.is_dir(path) {
             return Ok(self.is_file(path).then(|| path.to_owned()).into_iter().collect());
         }

@@ -35,6 +35,21 @@ impl Cluster {
         version.with_context(|| format!("{} is not a Kubernetes API server; check --context", self.server))
     }
 
+    /// The API version and name of each kind that the cluster serves.
+    pub(crate) fn kinds(&self) -> anyhow::Result<Vec<(String, String)>> {
+        let groups = self.wait("the API groups", self.client.list_api_groups())?.unwrap_or_default().groups;
+        let mut lists = Vec::from_iter(self.wait("the core API", self.client.list_core_api_resources("v1"))?);
+        let versions = groups.iter().flat_map(|group| &group.versions);
+        let requests = versions.map(|it| self.client.list_api_group_resources(&it.group_version));
+        // An aggregated API whose server is down must not fail the others.
+        lists.extend(self.runtime.block_on(futures::future::join_all(requests)).into_iter().flatten());
+        let mut kinds = Vec::new();
+        for list in &lists {
+            kinds.extend(list.resources.iter().map(|it| (list.group_version.clone(), it.kind.clone())));
+        }
+        Ok(kinds)
+    }
+
     /// All objects of a resource, in one namespace or in all. Empty if the cluster does not serve the resource.
     pub(crate) fn list(&self, api_version: &str, plural: &str, namespace: Option<&str>) -> anyhow::Result<Vec<Value>> {
         let mut objects = Vec::new();

@@ -1,6 +1,5 @@
 //! `lbstack plan`: shows what a change of the manifests will do.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use crate::output::{DISRUPTIVE, Format};
@@ -26,11 +25,8 @@ pub(crate) struct Args {
     #[arg(long)]
     strict: bool,
     /// Print a release's merged Helm values instead of a plan: old:NAMESPACE/NAME or new:NAMESPACE/NAME
-    #[arg(long, value_name = "RELEASE")]
+    #[arg(long, value_name = "RELEASE", group = "helm")]
     values_of: Option<String>,
-    /// For --values-of, the Secrets and ConfigMaps that the repository encrypts or lacks
-    #[arg(long, value_name = "FILE", requires = "values_of")]
-    secrets: Option<PathBuf>,
     /// The output format
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     output: Output,
@@ -49,7 +45,7 @@ enum Output {
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if let Some(release) = &args.values_of {
-        Format::Json.print(&values(&args.options, release, args.secrets.as_deref())?, |_| String::new())?;
+        Format::Json.print(&values(&args.options, release)?, |_| String::new())?;
         return Ok(ExitCode::SUCCESS);
     }
     let plans = plans(&args.options)?;

@@ -17,36 +17,40 @@ use crate::repository::desired::Desired;
 const MAX_DIFFS: usize = 3;
 
 /// The notes for the unverified changes. `removes` tells that Services which the plan cannot see may lose something.
-pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: helm::Versions<'_>) -> Vec<String> {
+pub(super) fn notes(lines: &[Line], removes: bool, options: &Options, versions: [&Desired; 2]) -> Vec<String> {
     let fix = |line: &Line| if let Assessment::Unverified(fix) = line.assessment { Some(fix) } else { None };
     let fixes: BTreeSet<_> = lines.iter().filter_map(fix).chain(removes.then_some(Fix::Live)).collect();
     let titles = |wanted| BTreeSet::from_iter(lines.iter().filter(|it| fix(it) == Some(wanted)).map(|it| &it.object));
-    let helm = |fix| helm::commands(&titles(fix), versions, &reading(&fixes, options).join(" "));
-    let script = helm(Fix::Render).filter(|_| options.rendered.is_empty());
-    let render = script.as_ref().map(|it| format!("{} && ", it.command)).unwrap_or_default();
+    let needs = helm::needs(&titles(Fix::Render), versions).filter(|_| !options.render && options.rendered.is_empty());
+    let secrets = needs.as_ref().filter(|it| !it.is_empty()).map(|needed| {
+        let plain = |title: &String| title.replace(|it: char| !it.is_alphanumeric() && !" /.-".contains(it), "?");
+        format!(
+            "write {} into a file outside the repository, for example with `sops -d` or `kubectl get -o yaml`, and set \
+             SECRETS to its path",
+            list(needed.iter().map(plain))
+        )
+    });
+    let render = match (&needs, &secrets) {
+        (None, _) => "--rendered old.yaml new.yaml",
+        (_, None) => "--render",
+        _ => r#"--render --secrets "${SECRETS:?}""#,
+    };
     let save = |(path, name): (&Path, String)| {
         format!("save the input {} in a file, and set {name} to its path", quote(&path.to_string_lossy()))
     };
-    let saves = || pipes(options).into_iter().map(save);
+    let saves = pipes(options).into_iter().map(save);
     let steps =
-        fixes.iter().filter(|fix| **fix != Fix::Render || render.is_empty()).filter_map(|fix| step(*fix, options));
-    let steps = Vec::from_iter(saves().chain(steps.map(str::to_owned)).chain(script.and_then(|it| it.step)));
+        fixes.iter().filter(|fix| **fix != Fix::Render || needs.is_none()).filter_map(|fix| step(*fix, options));
+    let steps = Vec::from_iter(saves.chain(steps.map(str::to_owned)).chain(secrets));
     let mut notes = Vec::new();
     if fixes.iter().any(|fix| ![Fix::Input, Fix::Review].contains(fix)) {
         let steps = if steps.is_empty() { String::new() } else { steps.join("; ") + "; then " };
-        let outputs = if render.is_empty() { "old.yaml new.yaml" } else { helm::OUTPUTS };
-        notes.push(format!("For a certain answer, {steps}run `{render}{}`.", command(&fixes, options, outputs)));
+        notes.push(format!("For a certain answer, {steps}run `{}`.", command(&fixes, options, render)));
     }
     if fixes.contains(&Fix::Review) {
-        let (titles, version) = (titles(Fix::Review), versions[0].1);
-        let has_values = lines.iter().any(|it| fix(it) == Some(Fix::Review) && it.reason.starts_with("spec.values"));
-        let charts = helm(Fix::Review).filter(|_| has_values).map(|helm::Script { command, step }| {
-            let steps = Vec::from_iter(saves().chain(step)).join("; ");
-            let first = if steps.is_empty() { steps } else { format!(" (first {steps})") };
-            format!("`{command} && diff {}`{first}", helm::OUTPUTS)
-        });
+        let (titles, version) = (titles(Fix::Review), versions[0]);
         let objects = version.entries.iter().filter(|it| titles.contains(&it.document.qualified_title()));
-        let diffs: BTreeSet<_> = objects.filter_map(|object| diff(object, version)).chain(charts).collect();
+        let diffs: BTreeSet<_> = objects.filter_map(|object| diff(object, version)).collect();
         let help = if diffs.is_empty() {
             String::new()
         } else {
@@ -80,7 +84,7 @@ fn pipes(options: &Options) -> Vec<(&Path, String)> {
     let versions = versions.into_iter().filter_map(|(name, path)| Some((Path::new(path?), name.to_owned())));
     let files =
         options.vars.vars_from.iter().chain(&options.base_vars_from).chain(&options.rendered).chain(&options.services);
-    let files = files.zip(1..).map(|(path, number)| (path.as_path(), format!("FILE{number}")));
+    let files = files.chain(&options.secrets).zip(1..).map(|(path, number)| (path.as_path(), format!("FILE{number}")));
     let is_pipe = |path: &Path| {
         ["-", "/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|it| path.starts_with(it))
             || path.metadata().is_ok_and(|it| it.file_type().is_fifo())
@@ -116,12 +120,15 @@ fn reading(fixes: &BTreeSet<Fix>, options: &Options) -> Vec<String> {
 }
 
 /// The command of this plan, with the inputs that the `fixes` need.
-fn command(fixes: &BTreeSet<Fix>, options: &Options, outputs: &str) -> String {
+fn command(fixes: &BTreeSet<Fix>, options: &Options, render: &str) -> String {
     let mut words = reading(fixes, options);
+    words.extend(options.render.then(|| "--render".to_owned()));
+    words.extend(options.registry_config.iter().map(|path| flag("registry-config", path, options)));
+    words.extend(options.secrets.iter().map(|path| flag("secrets", path, options)));
     if let [old, new] = &options.rendered[..] {
         words.extend([flag("rendered", old, options), input(new, options)]);
     } else if fixes.contains(&Fix::Render) {
-        words.push(format!("--rendered {outputs}"));
+        words.push(render.to_owned());
     }
     if fixes.contains(&Fix::Live) {
         return format!("kubectl get svc,nodes,ns,lbspeaker -A -o yaml | {} --services -", words.join(" "));

@@ -1,5 +1,6 @@
 //! Finds the clusters of two versions, and the one to which the live Services belong.
 
+use gitops::Contents;
 use gitops::cluster::{Cluster, Layout, best};
 use operator_core::address::ServiceFacts;
 
@@ -18,6 +19,10 @@ pub(super) struct ClusterChange {
     pub(super) new: Desired,
     /// The assessments of the changed files from which no objects come, and of the input that was not read.
     pub(super) files: Vec<Line>,
+    /// With `--render`, the objects of both versions, to which Helm's output is added.
+    pub(super) contents: Option<[Contents; 2]>,
+    /// Why charts were not rendered.
+    pub(super) notes: Vec<String>,
 }
 
 impl ClusterChange {
@@ -47,6 +52,7 @@ pub(super) fn read(
         let roots = [&old[..], &new[..]];
         let mut versions = roots.map(|roots| layout.contents(index, roots));
         rendered::expand(&mut versions, &rendered);
+        let contents = options.render.then(|| versions.clone());
         let [old, new] = versions.map(|contents| Desired::collect(contents, options.cluster.namespace.as_deref()));
         let name = layout.name(index).display().to_string();
         let name = (layout.clusters.len() > 1).then(|| if name.is_empty() { ".".to_owned() } else { name });
@@ -57,6 +63,8 @@ pub(super) fn read(
             name,
             old,
             new,
+            contents,
+            notes: Vec::new(),
             files: changed.iter().map(|file| files::assess(file, &ranges)).chain(gaps).collect(),
         }
     };

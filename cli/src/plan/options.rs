@@ -21,6 +21,15 @@ pub(crate) struct Options {
     /// Take the Services from the repository, even if a cluster is configured
     #[arg(long, conflicts_with = "services")]
     pub(super) offline: bool,
+    /// Run Helm on the charts that the change concerns. It fetches only from sources that the old version names
+    #[arg(long, group = "helm")]
+    pub(super) render: bool,
+    /// For --render, the logins to OCI registries, as `helm registry login` or `docker login` writes them
+    #[arg(long, value_name = "FILE", requires = "render")]
+    pub(super) registry_config: Option<PathBuf>,
+    /// For --render and --values-of, the Secrets and ConfigMaps that the repository encrypts or lacks
+    #[arg(long, value_name = "FILE", requires = "helm")]
+    pub(super) secrets: Option<PathBuf>,
     /// The charts of both versions, as files or directories from flate, flux-local, `argocd app manifests` or `helm template`
     #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], action = clap::ArgAction::Set)]
     pub(super) rendered: Vec<PathBuf>,

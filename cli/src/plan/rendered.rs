@@ -17,7 +17,7 @@ use crate::repository::kinds::{
 };
 
 /// What flate writes in place of the value of a Secret.
-const PLACEHOLDER: &str = "PLACEHOLDER";
+pub(super) const PLACEHOLDER: &str = "PLACEHOLDER";
 const FLUX_LABEL: &str = "helm.toolkit.fluxcd.io/name";
 
 /// Reads a file or a directory.
@@ -58,16 +58,34 @@ pub(super) fn expand(versions: &mut [Contents; 2], outputs: &[Vec<Document>]) {
                 Some(source) => adopt(source, &mut object),
                 None => object.left_out = Some(LeftOut::Unused),
             }
-            let is_needed = (is_lbstack(document) || is_workload(document)) && source.is_some();
-            if is_core(document, "Service")
-                || is_gateway(document)
-                || embeds_load_balancer(document) && !is_lbstack(document)
-                || is_needed
-            {
+            if is_needed(document, source.is_some()) {
                 contents.objects.push(object);
             }
         }
     }
+}
+
+/// Expands the release with this ID, whose whole output is known.
+pub(super) fn replace(contents: &mut Contents, id: &str, output: Vec<Document>) {
+    let Some(index) = contents.objects.iter().position(|it| it.left_out.is_none() && it.document.id() == id) else {
+        return;
+    };
+    // The plain manifests of a local chart have been read already.
+    let own = contents.objects.iter().filter(|it| it.applied_by.as_deref() == Some(id));
+    let known: HashSet<_> = own.map(|it| it.document.id()).collect();
+    contents.objects[index].is_expanded = true;
+    for document in output.into_iter().filter(|it| is_needed(it, true) && !known.contains(&it.id())) {
+        let mut object = with_placeholders(document);
+        adopt(&mut contents.objects[index], &mut object);
+        contents.objects.push(object);
+    }
+}
+
+fn is_needed(document: &Document, has_source: bool) -> bool {
+    is_core(document, "Service")
+        || is_gateway(document)
+        || (embeds_load_balancer(document) && !is_lbstack(document))
+        || (has_source && (is_lbstack(document) || is_workload(document)))
 }
 
 /// Replaces the objects that could not be built exactly by those of the same name in the outputs.

@@ -44,7 +44,7 @@ impl fmt::Display for Version<'_> {
 }
 
 impl<'repo> Version<'repo> {
-    fn tree(&self) -> anyhow::Result<Tree<'repo>> {
+    pub(super) fn tree(&self) -> anyhow::Result<Tree<'repo>> {
         match self {
             Self::Commit { repository, commit, .. } => Tree::commit(repository, commit),
             Self::WorkingTree(repository) => Tree::working_tree(repository),

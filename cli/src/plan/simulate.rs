@@ -22,18 +22,11 @@ use crate::repository::schema::Schemas;
 /// How many commits before an invalid base are searched for a valid one.
 const MAX_ANCESTORS: usize = 20;
 
-/// Gives access to both versions, and to the commits before the old version.
+/// Gives access to the old version and the commits before it.
 pub(super) struct History<'a, 'options> {
     pub(super) base: &'a Version<'a>,
-    pub(super) head: &'a Version<'a>,
     pub(super) reader: &'a mut Reader<'options>,
     pub(super) layout: &'a Layout,
-}
-
-impl History<'_, '_> {
-    fn with<'a>(&'a self, old: &'a Desired, new: &'a Desired) -> super::helm::Versions<'a> {
-        [(self.base, old), (self.head, new)]
-    }
 }
 
 /// Works out the effect of a change, and writes it into `plan`.
@@ -57,7 +50,7 @@ pub(super) fn fill(
         let context = Context { old: &old, new: &new, live, matched: &matched, waiting: None, nodes: &[] };
         lines.extend(changes::of_objects(&context).iter().map(rules::classify));
         plan.notes.push("The configuration has a secret variable, so no address was simulated.".to_owned());
-        plan.notes.extend(advice::notes(&lines, false, history.reader.options, history.with(&old, &new)));
+        plan.notes.extend(advice::notes(&lines, false, history.reader.options, [&old, &new]));
         plan.conclude(lines, Effects::Harmless);
         plan.result = if new.has_errors() { Impact::Invalid } else { plan.result };
         plan.findings = new.findings;
@@ -113,12 +106,7 @@ pub(super) fn fill(
         let (unmet, warnings) = requests::unmet((&old, &before), (&new, &after));
         plan.unmet = unmet;
         new.report(warnings);
-        plan.notes.extend(advice::notes(
-            &lines,
-            plan.unknown.removes,
-            history.reader.options,
-            history.with(&old, &new),
-        ));
+        plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, [&old, &new]));
         plan.conclude(lines, effects);
         approval::add_hold(plan, &simulation, [&running, &before, &after], &nodes);
         approval::add(plan, &before, &after, new.stack().is_some());

@@ -183,3 +183,13 @@ fn the_action_fails_on_a_request_that_cannot_be_met_only_if_it_is_strict() {
     runner.inputs.push(("INPUT_STRICT", "true"));
     runner.push("new.yaml", &outside("d")).expect(3, &["web/d"]);
 }
+
+#[test]
+fn the_action_renders_charts_only_on_request() {
+    let Some(mut runner) = Runner::new() else { return };
+    // The release has no source, so Helm has nothing to contact.
+    let release = |name| crate::layouts::release("app", "") + &service(name, "");
+    runner.push("new.yaml", &release("c")).expect(0, &[]).hides("was not rendered");
+    runner.inputs.push(("INPUT_RENDER", "true"));
+    runner.push("new.yaml", &release("d")).expect(0, &["A chart was not rendered"]);
+}

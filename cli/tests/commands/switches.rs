@@ -7,6 +7,10 @@ use crate::layouts::{argo, release, with_stack};
 use crate::rules::manifest;
 
 const MAY_STOP: &str = "a switch or a count of zero";
+/// The start of a stand-in for Helm. A chart holds the arguments that pulled it; `$3` of `template` holds the values.
+const PULL: &str = r#"PATH=/usr/bin:/bin
+    if [ $1 = pull ]; then out=$3; shift 3; echo "$*" > "$out/chart.tgz"; exit; fi
+    for chart; do :; done"#;
 
 fn selecting() -> String {
     service("a", "").replace("LoadBalancer", "LoadBalancer, selector: {app.kubernetes.io/instance: a}")
@@ -15,7 +19,7 @@ fn selecting() -> String {
 #[test]
 fn boolean_or_zero_is_unknown_where_a_load_balancer_depends_on_it() {
     for name in ["chart-stopped", "chart-scaled-to-zero"] {
-        plan_of(name, "").expect(3, &[MAY_STOP, "helm template", "kubectl get helmrepository charts -n shop"]);
+        plan_of(name, "").expect(3, &[MAY_STOP, "run `lbstack plan ./before ./after --render --offline`"]);
     }
     let gateway = manifest("gateway.networking.k8s.io/v1", "Gateway", "edge", "spec: {gatewayClassName: envoy}");
     for (chart, other, matters) in
@@ -50,8 +54,8 @@ fn post_renderer_that_scales_to_zero_is_unknown() {
 fn advice_renders_both_versions_and_prints_no_value() {
     let pods = "spec: {replicas: $count, template: {metadata: {labels: {app.kubernetes.io/instance: a}}}}";
     let output = selecting().replace("LoadBalancer", "$type") + &manifest("apps/v1", "Deployment", "a", pods);
-    let chart = "type=LoadBalancer count=1; case $(/bin/cat) in *stop*) type=ClusterIP;; *size*) count=0;; esac";
-    let path = path_with("helm", &format!("{chart}\necho \"{output}\""));
+    let chart = "type=LoadBalancer count=1; case $(cat $3) in *stop*) type=ClusterIP;; *size*) count=0;; esac";
+    let path = path_with("helm", &format!("{PULL}\n{chart}\necho \"{output}\""));
     let source =
         manifest("source.toolkit.fluxcd.io/v1", "HelmRepository", "charts", "spec: {url: 'https://example.com'}");
     let text =
@@ -84,17 +88,23 @@ fn advice_finds_the_chart_of_each_installer() {
     let source = "source: {chart: traefik, repoURL: example.com, targetRevision: 1.x, helm: {values: 'stop: false'}}";
     let k3s = "spec: {chart: traefik, repo: 'https://example.com', valuesContent: 'stop: false'}";
     let inline = "helmCharts: [{name: traefik, repo: 'https://example.com', valuesInline: {stop: false}}]";
-    let from_registry = "web-a oci://example.com/traefik --version 1.x -n web";
+    let from_registry = "--namespace=web -- web-a --version=1.x -- oci://example.com/traefik";
+    let path = path_with("helm", &format!("{PULL}\nshift $(($# - 4)); echo $1 $2 $3 $(cat $chart) >&2; exit 1"));
     for (file, text, arguments) in [
         ("a.yaml", flux("HelmRepository", "url: 'oci://example.com'", chart), from_registry),
         ("a.yaml", flux("OCIRepository", "url: 'oci://example.com/traefik', ref: {semver: 1.x}", oci), from_registry),
-        ("a.yaml", flux("HelmRepository", "url: 'https://a:hunter2@example.com'", chart), "web-a traefik --repo \"$("),
-        ("a.yaml", argo("Application", "a", source), "a oci://example.com/traefik --version 1.x"),
-        ("a.yaml", manifest("helm.cattle.io/v1", "HelmChart", "a", k3s), "a traefik --repo https://example.com"),
-        ("a/kustomization.yaml", inline.to_owned(), "traefik traefik --repo https://example.com"),
+        ("a.yaml", flux("HelmRepository", "url: 'https://a:hunter2@example.com'", chart), "may hold a login"),
+        ("a.yaml", argo("Application", "a", source), "a --version=1.x -- oci://example.com/traefik"),
+        (
+            "a.yaml",
+            manifest("helm.cattle.io/v1", "HelmChart", "a", k3s),
+            "a --repo=https://example.com --version= -- traefik",
+        ),
+        ("a/kustomization.yaml", inline.to_owned(), "traefik --repo=https://example.com --version= -- traefik"),
     ] {
-        let run = with_stack(&[(file, &text)]).edit(file, "false", "true").run("plan");
-        run.expect(3, &[&format!("helm template {arguments}")]).hides("hunter2");
+        let clone = with_stack(&[(file, &text)]);
+        clone.edit(file, "false", "true").run("plan").expect(3, &[" --render`"]).hides("hunter2");
+        lbstack_with(path.0.path(), clone.0.path(), "plan --render").expect(3, &[arguments]).hides("hunter2");
     }
 }
 
@@ -138,18 +148,17 @@ const LOSES: [&str; 1] = ["Disruptive: 1 Service loses"];
 
 /// Runs `plan`, and then its advice after `prepare`. The chart has a load balancer if `expose` is true and `stop` is not.
 fn follow(clone: &Checkout, plan: &str, prepare: &str) -> Run {
-    let chart = r#"case $1 in repo) exit;; dependency) exec mkdir "$3/charts";; esac
-        case $3 in /*) [ -f "$3/Chart.yaml" ] && [ -d "$3/charts" ] || exit 1;; esac
-        type=ClusterIP; case $(cat) in *'"stop": true'*) ;; *'"expose": true'*) type=LoadBalancer;; esac"#;
+    let chart = r#"[ -f "$chart" ] || [ -f "$chart/charts/dependency-0.tgz" ] || exit 1
+        type=ClusterIP; case $(cat $3) in *'"stop": true'*) ;; *'"expose": true'*) type=LoadBalancer;; esac"#;
     let output = service("a", "").replace("LoadBalancer", "$type");
-    let path = path_with("helm", &format!("{chart}\necho \"{output}\""));
+    let path = path_with("helm", &format!("{PULL}\n{chart}\necho \"{output}\""));
     let run = |line: &str| {
         let mut shell = Command::new("/bin/bash");
         shell.env_clear().env("PATH", format!("{}:/usr/bin:/bin", path.0.path().display()));
         Run::of(shell.env("TMPDIR", path.0.path()).current_dir(&clone.0).args(["-c", line]))
     };
     let unknown = run(&format!("{plan} --offline"));
-    let advice = unknown.expect(3, &[MAY_STOP, "run `out="]).text.split_once("run `").unwrap().1;
+    let advice = unknown.expect(3, &[MAY_STOP, " --render "]).text.split_once("run `").unwrap().1;
     run(&format!("{prepare}\n{}", advice.split_once('`').unwrap().0))
 }
 
@@ -158,13 +167,13 @@ fn values_in_an_unreadable_secret_must_be_supplied() {
     let secret = |data| manifest("v1", "Secret", "v", data);
     let encrypted = secret("stringData: {values.yaml: 'ENC[a]'}\nsops: {mac: a}");
     let plain = secret("stringData: {values.yaml: 'expose: true'}\ndata: {flag: dHJ1ZQ==}");
-    let prepare = format!("OLD_SECRETS=$(mktemp); NEW_SECRETS=$OLD_SECRETS; echo \"{plain}\" > $OLD_SECRETS");
+    let prepare = format!("SECRETS=$(mktemp); echo \"{plain}\" > $SECRETS");
     for (more, stored) in
         [("", &*encrypted), ("", ""), ("optional: true", ""), ("valuesKey: flag, targetPath: expose", "")]
     {
         let values = format!("values: {{stop: false}}, valuesFrom: [{{kind: Secret, name: v, {more}}}]");
         let clone = with_stack(&[("a.yaml", &release("'oci://example.com/traefik'", &values)), ("v.yaml", stored)]);
-        clone.edit("a.yaml", "false", "true").run("plan").expect(3, &["write Secret web/v", "set OLD_SECRETS"]);
+        clone.edit("a.yaml", "false", "true").run("plan").expect(3, &["write Secret web/v", "set SECRETS"]);
         clone.run("plan --values-of old:web/a").expect(1, &["Secret web/v", "--secrets FILE"]);
         clone.run("plan --values-of old:web/a --secrets v.yaml").expect(i32::from(more != "optional: true"), &[]);
         follow(&clone, "lbstack plan", &prepare).expect(3, &LOSES);

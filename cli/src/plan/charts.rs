@@ -1,0 +1,211 @@
+//! `plan --render`: replaces the releases that a change concerns by the output of the real Helm.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow, ensure};
+use gitops::Object;
+use gitops::yaml::field::{items, text};
+use gitops::yaml::{self, Document};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use self::fetch::Fetch;
+use self::program::Helm;
+use super::clusters::ClusterChange;
+use super::helm::{self, Remote, Source};
+use super::options::Options;
+use super::revision::Version;
+use super::{pods, rendered};
+use crate::repository::desired::inferred::{installed_as, prefixed_name};
+use crate::repository::desired::{Desired, find};
+use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_load_balancer};
+
+mod fetch;
+mod program;
+
+/// Charts refuse to render a monitor without these. Another chart usually installs them, so no manifest shows them.
+const MONITORING_KINDS: [&str; 3] = ["ServiceMonitor", "PodMonitor", "PrometheusRule"];
+const MAX_REASON_CHARS: usize = 400;
+
+struct Renderer<'a> {
+    helm: anyhow::Result<Helm>,
+    files: [&'a Version<'a>; 2],
+    secrets: Option<Vec<Document>>,
+    trusted: BTreeSet<Source>,
+}
+
+/// Renders both versions of each cluster. `live` is the index of the cluster that has the live Services.
+pub(super) fn render<'a>(
+    changes: &mut [ClusterChange],
+    files: [&'a Version<'a>; 2],
+    live: Option<usize>,
+    options: &Options,
+) -> anyhow::Result<()> {
+    let secrets = options.secrets.as_deref().map(yaml::read).transpose()?;
+    let trusted = changes.iter().flat_map(|change| helm::sources(&change.old)).collect();
+    let mut renderer = Renderer { helm: Helm::new(options), files, secrets, trusted };
+    for change in changes.iter_mut().filter(|change| change.is_touched()) {
+        let Some(mut contents) = change.contents.take() else { continue };
+        let versions = [&change.old, &change.new];
+        let is_live = live == Some(change.index) && options.services.is_none();
+        let served = if is_live { served_apis(options)? } else { None };
+        let flags = versions.map(|version| served.clone().unwrap_or_else(|| declared_apis(version)));
+        for (id, title) in concerned(versions) {
+            match renderer.both(&id, versions, &flags) {
+                Ok(outputs) => {
+                    contents.iter_mut().zip(outputs).for_each(|(it, output)| rendered::replace(it, &id, output));
+                }
+                Err(error) => change.notes.push(failure(&title, &error)),
+            }
+        }
+        [change.old, change.new] = contents.map(|it| Desired::collect(it, options.cluster.namespace.as_deref()));
+    }
+    Ok(())
+}
+
+/// A pull request chooses the text, so it must not leave its code span in Markdown.
+fn failure(title: &str, error: &anyhow::Error) -> String {
+    let reason = format!("{title}: {error:#}").replace(|it: char| it == '`' || it.is_control(), " ");
+    let reason = String::from_iter(reason.chars().take(MAX_REASON_CHARS));
+    format!("A chart was not rendered, so the plan infers its Services from its values: `{reason}`.")
+}
+
+/// The ID and title of each release that differs, or whose pods a changed load balancer may select.
+fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
+    let selectors = |version: &Desired| {
+        let services = version.entries.iter().map(|it| &it.document).filter(|it| is_load_balancer(it));
+        Vec::from_iter(services.map(|it| (it.id(), it.value["spec"]["selector"].clone())))
+    };
+    let (mut found, selectors_differ) = (BTreeMap::new(), selectors(old) != selectors(new));
+    for (version, other) in [(old, new), (new, old)] {
+        let own = Configuration::among(&version.entries);
+        for release in helm::releases(version) {
+            let is_same = |it: &Object| {
+                it.is_same(release)
+                    && Remote::of(it, other) == Remote::of(release, version)
+                    && values_from(it, other) == values_from(release, version)
+            };
+            let is_read = release.is_expanded || own.has(&release.document) || is_installation(release, false);
+            let is_selected = selectors_differ && pods::is_selected(version, release);
+            if !is_read && (is_selected || !helm::releases(other).any(is_same)) {
+                found.insert(release.document.id(), release.document.qualified_title());
+            }
+        }
+    }
+    found
+}
+
+/// The repository's objects that the `valuesFrom` of a release names, and those from which a controller makes them.
+fn values_from<'a>(Object { document, .. }: &Object, version: &'a Desired) -> Vec<&'a Value> {
+    let names = Vec::from_iter(items(&document.value["spec"]["valuesFrom"]).filter_map(|it| it["name"].as_str()));
+    let is_named = |it: &&Document| {
+        let name = if ["ConfigMap", "Secret"].contains(&it.kind()) { Some(it.name()) } else { it.secret_name() };
+        name.is_some_and(|name| names.contains(&name))
+    };
+    version.entries.iter().map(|it| &it.document).filter(is_named).map(|it| &it.value).collect()
+}
+
+impl Renderer<'_> {
+    /// The output of a release in both versions. One without the other would make every object look changed.
+    fn both(
+        &mut self,
+        id: &str,
+        versions: [&Desired; 2],
+        flags: &[Vec<String>; 2],
+    ) -> anyhow::Result<[Vec<Document>; 2]> {
+        let releases =
+            versions.map(|version| Vec::from_iter(helm::releases(version).filter(|it| it.document.id() == id)));
+        ensure!(
+            releases.iter().all(|it| it.len() <= 1),
+            "several releases have this name; choose a cluster with --path"
+        );
+        if let Some((old, new)) = releases[0].first().zip(releases[1].first()) {
+            ensure!(
+                self.secrets.is_none() || values_from(old, versions[0]) == values_from(new, versions[1]),
+                "an object of spec.valuesFrom differs, and --secrets has only one version of it"
+            );
+        }
+        let mut side = |index: usize| match releases[index].first() {
+            Some(release) => self.one(index, release, versions[index], &flags[index]),
+            None => Ok(Vec::new()),
+        };
+        Ok([side(0)?, side(1)?])
+    }
+
+    fn one(
+        &mut self,
+        side: usize,
+        release: &Object,
+        version: &Desired,
+        flags: &[String],
+    ) -> anyhow::Result<Vec<Document>> {
+        let document = &release.document;
+        ensure!(!helm::is_patched(document), "Helm does not apply its post-renderers or patches");
+        let config = find(&version.entries, "HelmChartConfig", document.name(), document.namespace());
+        ensure!(config.is_none(), "Helm does not read its HelmChartConfig");
+        let values = helm::complete_values(release, version, self.secrets.as_deref())?;
+        let program = self.helm.as_mut().map_err(|error| anyhow!("{error:#}"))?;
+        let (mut fetch, copy) = (Fetch::new(program, &self.trusted), TempDir::new()?);
+        let chart = if let Some(path) = &release.local_chart {
+            let (tree, target) = (self.files[side].tree()?, copy.path().join("chart"));
+            fetch.copy(&tree, &tree.root.join(path), &target)?;
+            target
+        } else {
+            let remote = Remote::of(release, version);
+            fetch.pull(&remote.context("no manifest has the URL of a Helm or OCI repository for its chart")?)?
+        };
+        let (namespace, name) = installed_as(document);
+        let name = prefixed_name(document).unwrap_or_else(|| name.to_owned());
+        let mut flags = flags.to_vec();
+        flags.push(format!("--namespace={}", namespace.unwrap_or("default")));
+        let template = || program.template(&name, &chart, &values, &flags);
+        let (mut output, again) = (template()?, template()?);
+        ensure!(output.len() == again.len(), "its chart makes objects at random");
+        ensure!(
+            !output.iter().any(|it| is_any_release(it) || gitops::is_applier(it)),
+            "its chart installs further releases or applications"
+        );
+        output.iter_mut().zip(&again).for_each(|(first, second)| mask_random(&mut first.value, &second.value));
+        Ok(output)
+    }
+}
+
+/// Replaces the values that differ between two runs on the same input, so that they are equal in both versions.
+fn mask_random(first: &mut Value, second: &Value) {
+    if let Some(map) = first.as_object_mut() {
+        map.iter_mut().for_each(|(key, value)| mask_random(value, &second[key]));
+    } else if let Some(list) = first.as_array_mut() {
+        list.iter_mut().enumerate().for_each(|(index, value)| mask_random(value, &second[index]));
+    } else if *first != *second {
+        *first = if first.is_string() { rendered::PLACEHOLDER.into() } else { Value::Null };
+    }
+}
+
+/// Helm's flags for the version and the APIs of the kubeconfig's cluster.
+fn served_apis(options: &Options) -> anyhow::Result<Option<Vec<String>>> {
+    let Some(cluster) = options.cluster.connect_if_configured()? else { return Ok(None) };
+    let mut flags = api_flags(cluster.kinds()?);
+    flags.push(format!("--kube-version={}", cluster.version()?.git_version));
+    Ok(Some(flags))
+}
+
+/// Helm's flags for the APIs that the manifests use or define.
+fn declared_apis(version: &Desired) -> Vec<String> {
+    let mut kinds = Vec::from(MONITORING_KINDS.map(|kind| ("monitoring.coreos.com/v1".to_owned(), kind.to_owned())));
+    for Object { document, .. } in version.entries.iter().filter(|it| it.left_out.is_none()) {
+        kinds.push((document.api_version().to_owned(), document.kind().to_owned()));
+        if document.kind() == "CustomResourceDefinition" {
+            let spec = &document.value["spec"];
+            let (group, kind) = (text(&spec["group"]), text(&spec["names"]["kind"]));
+            kinds.extend(items(&spec["versions"]).map(|it| (format!("{group}/{}", text(&it["name"])), kind.clone())));
+        }
+    }
+    api_flags(kinds)
+}
+
+/// Charts ask for an API both with and without a kind.
+fn api_flags(kinds: Vec<(String, String)>) -> Vec<String> {
+    let names = kinds.into_iter().flat_map(|(api, kind)| [format!("{api}/{kind}"), api]);
+    let names = BTreeSet::from_iter(names.filter(|name| helm::is_name(name)));
+    names.iter().map(|name| format!("--api-versions={name}")).collect()
+}
