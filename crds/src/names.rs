@@ -88,9 +88,9 @@ pub mod label {
 
 /// Annotations.
 pub mod annotation {
-    /// On a Service: the pool to allocate from. It takes precedence over MetalLB's annotations.
+    /// On a Service: the pool to allocate from, or a list of pools. It takes precedence over MetalLB's annotations.
     pub const ADDRESS_POOL: &str = "lbstack.dev/address-pool";
-    /// On a Service: one or two addresses, separated by a comma. It takes precedence over MetalLB's annotations.
+    /// On a Service: up to eight addresses, separated by commas. It takes precedence over MetalLB's annotations.
     pub const LOAD_BALANCER_IPS: &str = "lbstack.dev/loadBalancerIPs";
     /// On a Service: the sharing key. It takes precedence over MetalLB's annotations.
     pub const ALLOW_SHARED_IP: &str = "lbstack.dev/allow-shared-ip";
