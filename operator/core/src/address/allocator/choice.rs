@@ -59,7 +59,9 @@ pub(super) fn request(registry: &Registry, record: &Record, held: &[Held]) -> Re
     if held.is_empty() {
         request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))
     } else {
-        request.or_foreign_list(&record.facts, &held.iter().map(|held| held.address).collect::<Vec<_>>())
+        let is_own = |source: &Blocker| matches!(source, Blocker::Exchange(to) if *to == record.facts.key);
+        let is_promised = |address: IpAddr| registry.addresses.blocked.blockers(address).any(is_own);
+        request.or_foreign_list(&record.facts, &held.iter().map(|held| held.address).collect::<Vec<_>>(), is_promised)
     }
 }
 

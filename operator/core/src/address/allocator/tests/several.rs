@@ -65,6 +65,15 @@ fn foreign_list_without_a_held_address_moves_nothing() {
 }
 
 #[test]
+fn stale_foreign_list_adds_no_address_and_blocks_no_move() {
+    let mut world = two_pools();
+    set(&mut world, "web", CILIUM, "192.0.2.1");
+    assert_eq!(set(&mut world, "web", CILIUM, "192.0.2.2,192.0.2.1"), ["192.0.2.1"]);
+    assert!(world.message("web").contains("is ignored"));
+    assert_eq!(set(&mut world, "web", POOLS, "dmz"), ["192.0.2.8"]);
+}
+
+#[test]
 fn each_listed_pool_gives_the_families_that_it_has() {
     let mut world = two_pools();
     world.put(dual("web", 1, FamilyPolicy::PreferDualStack));
@@ -133,6 +142,31 @@ fn random_lists_are_granted_whole_or_change_nothing() {
                 let old = before.get(key).map(|facts| facts.status.addresses.clone()).unwrap_or_default();
                 assert_eq!(*shown, if must_wait { old } else { wanted }, "{key}");
             }
+        }
+        Ok(())
+    });
+    result.unwrap();
+}
+
+#[test]
+fn random_lists_of_pools_keep_the_address_of_each_pool_that_stays() {
+    let config = Config { cases: 100, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() };
+    let lists = ["lan", "dmz", "lan,dmz", "dmz,lan", "dmz,typo"];
+    let pool_of = |address: &String| if ip(address) < ip("192.0.2.8") { "lan" } else { "dmz" };
+    let edits = collection::vec((0usize..3, 0..lists.len()), 1..9);
+    let result = TestRunner::new(config).run(&edits, |edits| {
+        let mut world = two_pools();
+        let mut held: [Vec<String>; 3] = Default::default();
+        for (number, list) in edits {
+            let (list, old) = (lists[list], &held[number]);
+            let new = set(&mut world, ["a", "b", "c"][number], POOLS, list);
+            if list.contains("typo") {
+                assert_eq!(new, *old);
+            } else {
+                assert_eq!(new.iter().map(pool_of).collect::<Vec<_>>().join(","), list);
+                assert!(old.iter().all(|address| new.contains(address) || !list.contains(pool_of(address))));
+            }
+            held[number] = new;
         }
         Ok(())
     });

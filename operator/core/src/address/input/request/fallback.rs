@@ -3,8 +3,8 @@
 //! They count only for a Service that has no address and names none. They never move an address, so an upgrade or a stale annotation
 //! cannot renumber a Service. A request that does not count is reported.
 //!
-//! An annotation with several addresses of one family still counts while it names an address that the Service holds.
-//! Otherwise the Service would lose all but the first.
+//! An annotation with several addresses of one family still counts while the Service holds several, and it names one of them.
+//! Otherwise the Service would lose all but the first. A Service with one address gains none, except in an exchange.
 
 use super::{Family, Refusal, Request, ServiceFacts, annotation, parse_list, read, repeated_family};
 use std::net::IpAddr;
@@ -43,7 +43,13 @@ impl Request {
     }
 
     /// Adds another product's request for several addresses of one family, for a Service that holds `held`.
-    pub(crate) fn or_foreign_list(mut self, facts: &ServiceFacts, held: &[IpAddr]) -> Result<Self, Refusal> {
+    /// `is_promised` tells whether an exchange is handing an address to it.
+    pub(crate) fn or_foreign_list(
+        mut self,
+        facts: &ServiceFacts,
+        held: &[IpAddr],
+        is_promised: impl Fn(IpAddr) -> bool,
+    ) -> Result<Self, Refusal> {
         let Some((key, named)) = annotated(facts).next() else { return Ok(self) };
         let holds_several = repeated_family(held).is_some();
         let depends_on_list = holds_several && self.addresses.is_empty() && self.pools.len() < 2;
@@ -53,11 +59,12 @@ impl Request {
             Err(_) => return Ok(self),
         };
         // `spec.loadBalancerIP` may repeat an entry of the list, which must not cost the Service the other entries.
-        let is_repeated = holds_several
+        let names_several = repeated_family(&named).is_some();
+        let is_in_use = holds_several || (names_several && named.iter().copied().any(is_promised));
+        let is_repeated = is_in_use
             && read(&facts.annotations, annotation::LOAD_BALANCER_IPS).is_none()
             && self.addresses.iter().all(|address| named.contains(address));
-        let names_several = repeated_family(&named).is_some();
-        let counts = is_repeated || (names_several && self.addresses.is_empty());
+        let counts = is_repeated || (is_in_use && names_several && self.addresses.is_empty());
         if counts && !replaces_family(&named, held) {
             (self.addresses, self.fallback) = (named, Some(key));
         } else if names_several && depends_on_list {
