@@ -45,7 +45,7 @@ impl Helm {
             program: program.context("helm is not on the PATH; install it")?,
             home: TempDir::new()?,
             logins: options.registry_config.as_deref().map(absolute),
-            hides_errors: has_variables || options.secrets.is_some(),
+            hides_errors: has_variables || !options.base_vars_from.is_empty() || options.secrets.is_some(),
             deadline: Instant::now() + TOTAL_TIMEOUT,
             pulled: BTreeMap::new(),
         })
