@@ -253,7 +253,7 @@ impl<'repo> Tree<'repo> {
     }
 
     /// Each link that a listing has left out so far, with its target.
-    pub(crate) fn skipped_links(&self) -> Vec<(PathBuf, PathBuf)> {
+    pub fn skipped_links(&self) -> Vec<(PathBuf, PathBuf)> {
         let target = |link: &Path| match fs::read_link(link) {
             Ok(name) if self.reads_disk => normalize(&link.with_file_name(name)),
             _ => self.follow(link).0,

@@ -25,6 +25,9 @@ mod program;
 
 /// Charts refuse to render a monitor without these. Another chart usually installs them, so no manifest shows them.
 const MONITORING_KINDS: [&str; 3] = ["ServiceMonitor", "PodMonitor", "PrometheusRule"];
+/// The fields of a release that can move, reinstall or edit its Services while Helm's output stays the same.
+const INSTALLER_FIELDS: [&str; 5] =
+    ["kubeConfig", "storageNamespace", "releaseName", "serviceAccountName", "commonMetadata"];
 const MAX_REASON_CHARS: usize = 400;
 
 struct Renderer<'a> {
@@ -120,6 +123,14 @@ impl Renderer<'_> {
             "several releases have this name; choose a cluster with --path"
         );
         if let Some((old, new)) = releases[0].first().zip(releases[1].first()) {
+            for field in INSTALLER_FIELDS {
+                ensure!(
+                    old.document.value["spec"][field] == new.document.value["spec"][field],
+                    "spec.{field} differs, and Helm's output does not show the effect"
+                );
+            }
+            let [before, after] = [old, new].map(|release| release.variables.iter().filter(|it| it.unset.is_some()));
+            ensure!(before.eq(after), "a variable without a value differs; pass its value with --vars-from");
             ensure!(
                 self.secrets.is_none() || values_from(old, versions[0]) == values_from(new, versions[1]),
                 "an object of spec.valuesFrom differs, and --secrets has only one version of it"
@@ -149,6 +160,7 @@ impl Renderer<'_> {
         let chart = if let Some(path) = &release.local_chart {
             let (tree, target) = (self.files[side].tree()?, copy.path().join("chart"));
             fetch.copy(&tree, &tree.root.join(path), &target)?;
+            ensure!(tree.skipped_links().is_empty(), "its chart has a link that leads to no file of the repository");
             target
         } else {
             let remote = Remote::of(release, version);
@@ -164,6 +176,10 @@ impl Renderer<'_> {
         ensure!(
             !output.iter().any(|it| is_any_release(it) || gitops::is_applier(it)),
             "its chart installs further releases or applications"
+        );
+        ensure!(
+            output.iter().any(pods::is_workload) || !pods::is_selected(version, release),
+            "a load balancer may select its pods, and Helm's output shows none"
         );
         output.iter_mut().zip(&again).for_each(|(first, second)| mask_random(&mut first.value, &second.value));
         Ok(output)
