@@ -149,3 +149,17 @@ fn plan_without_helm_falls_back_and_says_why() {
     let directory = clone.edit("a.yaml", "1.0.0", "2.0.0").0.path();
     lbstack_with(directory, directory, "plan --render").expect(3, &["helm is not on the PATH", "Unknown: "]);
 }
+
+#[test]
+fn helm_gets_neither_the_plugins_nor_the_home_of_the_user() {
+    let script =
+        "#!/bin/sh\ntest -e \"$HOME/helm\" || echo \"Error: inherited [$HELM_PLUGINS$XDG_DATA_HOME]\" >&2\nexit 1\n";
+    let user = Checkout::with(&[("helm", script)]);
+    let home = user.0.path();
+    fs::set_permissions(home.join("helm"), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let clone = with_stack(&[("a.yaml", &installed_from("https://example.com"))]);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_lbstack"));
+    command.env_clear().envs(["PATH", "HOME", "HELM_PLUGINS", "XDG_DATA_HOME"].map(|name| (name, home)));
+    command.current_dir(&clone.edit("a.yaml", "1.0.0", "2.0.0").0);
+    Run::of(command.args(["plan", "--render", "--offline"])).expect(3, &["inherited []"]);
+}
