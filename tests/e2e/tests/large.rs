@@ -31,7 +31,8 @@ fn new_service(lab: &Lab) -> Result<()> {
     // The controller manager finds new CRDs within 30 s, and its watches then start with an event for each object.
     until("the controller manager to watch lbstack's kinds beside the operator", DEFAULT_TIMEOUT, || {
         let watches = cluster.traffic()?.watches;
-        ensure!(watches.get("bfdprofiles") >= Some(&2.0), "the open watches are {watches:?}");
+        // The operator has one watch for its own namespace, and one for all others.
+        ensure!(watches.get("bfdprofiles") >= Some(&3.0), "the open watches are {watches:?}");
         Ok(())
     })?;
     cluster.settle()?;
