@@ -1187,7 +1187,9 @@ spec:
                         description: Addresses that are reserved for one Service.
                         properties:
                           addresses:
-                            description: The reserved addresses, at most one per address family.
+                            description: >-
+                              The reserved addresses, at most eight. An entry can list several, with commas.
+                              The Service gets one of each family, unless it requests more.
                             items:
                               maxLength: 64
                               type: string
@@ -1199,12 +1201,6 @@ spec:
                             maxItems: 2
                             minItems: 1
                             type: array
-                            x-kubernetes-validations:
-                            - message: "a Service has at most one address per family: one IPv4 and one IPv6 address"
-                              reason: FieldValueInvalid
-                              rule: >-
-                                self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() !=
-                                ip(self[1]).family()
                           service:
                             description: The Service, as `namespace/name`.
                             maxLength: 127

@@ -191,6 +191,7 @@
   refused: {field: "reservations[0].addresses[0]", message: must be an IPv4 or IPv6 address}
 - name: a reservation of two addresses of one family is accepted
   spec: {addresses: [192.0.2.0/26], reservations: [{service: web/shop, addresses: [192.0.2.10, 192.0.2.11]}]}
+  becomes: {addresses: [192.0.2.0/26], reservations: [{service: web/shop, addresses: [192.0.2.10, 192.0.2.11]}], autoAssign: true, avoidBuggyIPs: false}
 - name: two reservations for one Service are refused
   spec: {addresses: [192.0.2.0/26], reservations: [{service: web/shop, addresses: [192.0.2.10]}, {service: web/shop, addresses: [192.0.2.11]}]}
   refused: {field: "reservations[1]", message: Duplicate value}

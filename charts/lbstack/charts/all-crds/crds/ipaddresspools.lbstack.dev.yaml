@@ -186,7 +186,9 @@ spec:
                   description: Addresses that are reserved for one Service.
                   properties:
                     addresses:
-                      description: The reserved addresses, at most one per address family.
+                      description: >-
+                        The reserved addresses, at most eight. An entry can list several, with commas.
+                        The Service gets one of each family, unless it requests more.
                       items:
                         maxLength: 64
                         type: string
@@ -195,15 +197,9 @@ spec:
                           messageExpression: "!self.contains(':') && self.matches('(^|[-. ])0[0-9]') ? 'must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10: remove the leading zero, which some programs read as octal' : self.contains('-') && self.contains('/') ? 'must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10: a range takes no prefix length' : 'must be an IPv4 or IPv6 address, such as 192.0.2.10 or 2001:db8::10'"
                           reason: FieldValueInvalid
                           rule: isIP(self) || self.matches('[,;]|[^!-~]|/(32|128)$')
-                      maxItems: 2
+                      maxItems: 8
                       minItems: 1
                       type: array
-                      x-kubernetes-validations:
-                      - message: "a Service has at most one address per family: one IPv4 and one IPv6 address"
-                        reason: FieldValueInvalid
-                        rule: >-
-                          self.size() < 2 || !self.all(a, isIP(a)) || ip(self[0]).family() !=
-                          ip(self[1]).family()
                     service:
                       description: The Service, as `namespace/name`.
                       maxLength: 127
