@@ -151,7 +151,6 @@ impl Ownership {
         let nodes = view.nodes_by_mac();
         let node = |address: IpAddr| match self.states.get(address)?.owner {
             Owner::Local(_) | Owner::LocalPaused { .. } => Some(&view.node),
-            Owner::Member { .. } if self.states.get(address)?.is_used_by_late_member() => None,
             Owner::Member { mac, .. } => nodes.get(&mac).copied().filter(|_| !self.preempts),
             Owner::Unknown | Owner::Disputed => None,
         };
@@ -173,7 +172,7 @@ impl Ownership {
             let is_preempted = self.preempts && self.states.get(address).is_some_and(|it| it.owner.member().is_some());
             let facts = Facts {
                 was_announced: reported.announces(address),
-                may_be_in_use: (is_reported_in_use || self.new_addresses.contains(address)) && !is_preempted,
+                may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified,

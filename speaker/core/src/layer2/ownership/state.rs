@@ -130,7 +130,6 @@ impl State {
             // A member answered but lost the election, so it is releasing the address: the message that it is leaving
             // can be faster than its own responder.
             Probe::Pending { .. } if facts.owned_by_member && !facts.may_be_in_use => Probe::NotNeeded,
-            Probe::Answered { .. } if self.is_used_by_late_member() => Probe::NotNeeded,
             probe @ (Probe::NotNeeded | Probe::Pending { .. } | Probe::Answered { .. } | Probe::Unanswered) => probe,
         };
         self.owner_probe = match self.owner_probe.at(now) {
@@ -139,12 +138,6 @@ impl State {
             Probe::NotNeeded => Probe::Pending { until: now + OWNER_PROBE_TIMEOUT },
             probe @ (Probe::Pending { .. } | Probe::Answered { .. } | Probe::Unanswered) => probe,
         };
-    }
-
-    /// Whether the foreign host that answered the probe has since become a member. Another load balancer on its node may
-    /// have answered, and would stop without notice. This node therefore takes the address, and a speaker there yields.
-    pub(super) fn is_used_by_late_member(&self) -> bool {
-        self.owner.member().is_some_and(|by| self.conflict_probe == Probe::Answered { by })
     }
 
     /// Applies a responder's event to everything but the owner. Returns whether the report changes.

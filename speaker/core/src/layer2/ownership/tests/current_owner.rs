@@ -137,20 +137,3 @@ impl Ownership {
         self.handle_wanted(&view(), [(X, wanted.get(&X).copied())], false, now);
     }
 }
-
-#[test]
-fn address_is_taken_from_a_host_that_answered_before_it_became_a_member() {
-    let mut ownership = Ownership::default();
-    ownership.reacts_to(&Output::InUse { address: X, mac: B }, epoch());
-    assert!(ownership.reacts_to(&Output::Heard { address: X, from: B }, epoch()));
-    assert_eq!(owner(&ownership), None);
-    let facts = Facts {
-        was_announced: false,
-        may_be_in_use: true,
-        owner_unknown: true,
-        owned_by_member: false,
-        owners_unverified: false,
-    };
-    ownership.states.change(X, |state| state.handle_elected(facts, epoch()));
-    assert_eq!(ownership.take_new(X), Take::AtOnce);
-}
