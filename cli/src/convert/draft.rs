@@ -235,7 +235,9 @@ impl Draft {
         self.spec["rollout"] = json!(crds::stack::Rollout::Guarded);
         self.set("fastFailover.paths", true.into());
         // A preferred node gets its addresses back only by preemption.
-        if self.list(Protocol::Layer2.list()).iter().all(|it| is_empty(&it["preferredNodeSelectors"])) {
+        let has_no_preference =
+            self.list(Protocol::Layer2.list()).iter().all(|it| is_empty(&it["preferredNodeSelectors"]));
+        if has_no_preference && self.spec["speakers"]["preempt"].is_null() {
             self.set("speakers.preempt", false.into());
         }
         json!({
