@@ -119,6 +119,13 @@ impl<'p> Paths<'p> {
         self.platform.replace_spec_and_wait(&spec(false))?;
         self.wait_returned()?;
         self.wait_conditions("")?;
+        // A failure that a Speaker still reports would take the node out again.
+        until("the speakers to withdraw their probe results", DEFAULT_TIMEOUT, || {
+            let results = "--output=jsonpath={.items[*].status.probes[*]}";
+            let results = self.platform.lab.kubectl(&["get", "speakers", "-n", super::NAMESPACE, results])?;
+            ensure!(results.trim().is_empty(), "{results}");
+            Ok(())
+        })?;
         self.platform.replace_spec_and_wait(&spec(true))?;
         self.wait_reachable()
     }
