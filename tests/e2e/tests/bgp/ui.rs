@@ -66,7 +66,9 @@ fn page(lab: &Lab) -> Result<()> {
 
     hostile_annotation_stays_text(lab, browser)?;
     let lists = proxy.requests().into_iter().filter(|it| it.path.contains("/services?") && !it.path.contains("watch="));
-    ensure!(lists.count() == 1, "the Services were listed again: {:?}", proxy.requests());
+    // Each watch starts with a request for one object, which reads the server's revision.
+    let lists = Vec::from_iter(lists.filter(|it| !it.path.contains("limit=1&")));
+    ensure!(lists.len() == 1, "the Services were listed again: {lists:?}");
     serves_the_json_of_the_commands(lab, &viewer)?;
 
     proxy.after(0, Fault::Hang, |_| true);
