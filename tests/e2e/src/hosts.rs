@@ -245,6 +245,8 @@ fn start_script(cluster: &Cluster<'_>, setup: &Setup, guest: &Guest) -> Result<S
         cd {image}; [ ! -d lib64 ] || tar -c lib* | tar -x -C /
         cp {directory}/* /
         {proxy}
+        # A busy speaker would otherwise keep the only processor from the kernel thread that passes its heartbeats on.
+        renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)
         sh -c 'renice -n -15 -p $$; exec env {speaker}' 2>&1 | cat > {speaker_log} &",
         number = guest.host.ipv4().octets()[3],
         script = setup.script,
