@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Instant;
 
+use crate::bgp::Family;
 use crate::eligibility::PROGRAMMING_TIME;
 use crate::nodes::failures::BOOT_TIME;
 use crate::view::{NodeName, Port, Services};
@@ -51,13 +52,17 @@ impl OwnEndpoints {
     }
 }
 
-/// The ready pods on this node of the Services with a probed TCP port.
+/// The ready pods on this node of the Services with a probed TCP port. One family shows whether a pod exists, and that
+/// is IPv4 where a Service has both, because many applications listen only there.
 pub(super) fn pods(services: &Services, node: &NodeName) -> PodPorts {
-    let probed = services.iter().filter(|it| it.probing.ports.iter().any(|port| matches!(port, Port::Tcp(_))));
     let mut pods = PodPorts::new();
-    for slice in probed.flat_map(|service| service.backends.slices.iter()) {
-        for (pod, _) in slice.pods.iter().filter(|(_, on)| on.as_ref() == Some(node)) {
-            slice.ports.iter().for_each(|(_, port)| _ = pods.entry(*pod).or_default().insert(*port));
+    for service in services.iter().filter(|it| it.probing.ports.iter().any(|port| matches!(port, Port::Tcp(_)))) {
+        let family = service.addresses.iter().min().copied().map(Family::of);
+        for slice in &service.backends.slices {
+            let own = slice.pods.iter().filter(|(_, on)| on.as_ref() == Some(node));
+            for (pod, _) in own.filter(|(pod, _)| Some(Family::of(*pod)) == family) {
+                slice.ports.iter().for_each(|(_, port)| _ = pods.entry(*pod).or_default().insert(*port));
+            }
         }
     }
     pods

@@ -1,6 +1,10 @@
+use std::net::IpAddr;
+use std::sync::Arc;
+
 use super::Check::{Bad, Good, Refused, Timeout, Unclear};
 use super::*;
 use crate::testing::epoch;
+use crate::view::{Backends, PodSlice, Port, Probing, Service, ServiceName, TrafficPolicy};
 
 const FIT: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Healthy });
 const WITHOUT_PROXY: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Unknown });
@@ -168,4 +172,36 @@ fn booted_node_is_unfit_until_its_proxy_knows_its_new_pods() {
     assert!(is_fit_after(&[false, true, true, true]));
     assert!(is_fit_after(&[true, false]), "a pod that fails later is no sign of a boot");
     assert!(is_fit_after(&[false; 125]), "a pod that never answers must not keep the node unfit");
+}
+
+#[test]
+fn booted_node_looks_for_a_dual_stack_pod_in_one_family() {
+    let ip = |text: &str| text.parse::<IpAddr>().unwrap();
+    let (node, [ipv4_pod, ipv6_pod]) = (NodeName::from("a"), ["10.0.0.2", "fd00::2"].map(ip));
+    let slice = |pod| {
+        let (ports, pods) = ([("http".into(), 8080)].into(), [(pod, Some(node.clone()))].into());
+        Arc::new(PodSlice { ports, pods, terminating: [].into() })
+    };
+    let checked = |addresses: &[&str]| {
+        let service = Service {
+            name: ServiceName::new("shop", "web"),
+            labels: Default::default(),
+            addresses: addresses.iter().copied().map(ip).collect(),
+            traffic_policy: TrafficPolicy::Cluster,
+            endpoints: Default::default(),
+            endpoints_v6: None,
+            allocation: 0,
+            in_use: false,
+            always_announce: false,
+            has_source_ranges: false,
+            skips_relay: false,
+            backends: Backends { slices: [ipv4_pod, ipv6_pod].map(slice).into(), ..Backends::default() },
+            probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
+            health_check_port: None,
+        };
+        let pods = Fitness::new(epoch()).pods_to_check(&Services::from_iter([service]), &node);
+        Vec::from_iter(pods.unwrap().into_keys())
+    };
+    assert_eq!(checked(&["2001:db8::1", "192.0.2.1"]), [ipv4_pod], "the application may listen only on 0.0.0.0");
+    assert_eq!(checked(&["2001:db8::1"]), [ipv6_pod]);
 }
