@@ -10,7 +10,7 @@ pub(crate) const POD_RANGES: [&str; 2] = ["10.244.0.0/16", "fd00:10:244::/48"];
 pub enum PodNetwork {
     /// The default: the plugin `ptp` with static routes between the nodes, and kube-proxy in nftables mode.
     Ptp,
-    /// The network of k3s: Flannel with VXLAN, and kube-proxy in iptables mode. See also [`Self::is_like_k3s`].
+    /// The network of k3s: Flannel with VXLAN, and kube-proxy in iptables mode. See also `is_like_k3s`.
     Flannel,
     /// Cilium with VXLAN, and without kube-proxy.
     Cilium,
