@@ -9,7 +9,7 @@ use rtnetlink::{Handle, LinkUnspec, LinkVeth};
 use serde_json::{Value, json};
 use speaker_core::Mac;
 use speaker_core::bgp::Family;
-use speaker_core::view::{self, Endpoints, Labels, NodeName, Service, ServiceName, TrafficPolicy};
+use speaker_core::view::{self, Endpoints, NodeName, Service, ServiceName};
 use tokio::time::Instant;
 
 use crate::cluster::observe;
@@ -104,20 +104,9 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
 /// A Service `default/<name>` with an endpoint on node `a`.
 pub(crate) fn service(name: &str, address: &str) -> Service {
     Service {
-        name: ServiceName::new("default", name),
-        labels: Labels::default(),
         addresses: [address.parse::<IpAddr>().unwrap()].into(),
-        traffic_policy: TrafficPolicy::Cluster,
         endpoints: Endpoints::from_iter([NodeName::from("a")]),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        probing: Default::default(),
-        health_check_port: None,
+        ..Service::named(ServiceName::new("default", name))
     }
 }
 

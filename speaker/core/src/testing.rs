@@ -13,7 +13,9 @@ use std::time::{Duration, Instant};
 use crate::hash;
 use crate::layer2::{Output, Responder};
 use crate::mac::Mac;
-use crate::view::{Availability, Liveness, Member, MemberRecord, NodeName, Service, Services, Sessions};
+use crate::view::{
+    Availability, Liveness, Member, MemberRecord, NodeName, Service, ServiceName, Services, Sessions, TrafficPolicy,
+};
 
 mod frames;
 
@@ -329,6 +331,29 @@ impl Attached {
 
 fn destination(frame: &[u8]) -> Mac {
     frame.first_chunk().map_or(Mac::BROADCAST, |bytes| Mac(*bytes))
+}
+
+impl Service {
+    /// A `Cluster` Service without addresses, endpoints, ports or annotations.
+    #[must_use]
+    pub fn named(name: ServiceName) -> Self {
+        Self {
+            name,
+            labels: Default::default(),
+            addresses: [].into(),
+            traffic_policy: TrafficPolicy::Cluster,
+            endpoints: Default::default(),
+            endpoints_v6: None,
+            allocation: 0,
+            in_use: false,
+            always_announce: false,
+            has_source_ranges: false,
+            skips_relay: false,
+            backends: Default::default(),
+            probing: Default::default(),
+            health_check_port: None,
+        }
+    }
 }
 
 impl Services {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use super::Check::{Bad, Good, Refused, Timeout, Unclear};
 use super::*;
 use crate::testing::epoch;
-use crate::view::{Backends, PodSlice, Port, Probing, Service, ServiceName, TrafficPolicy};
+use crate::view::{Backends, PodSlice, Port, Probing, Service, ServiceName};
 
 const FIT: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Healthy });
 const WITHOUT_PROXY: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Unknown });
@@ -184,20 +184,10 @@ fn booted_node_looks_for_a_dual_stack_pod_in_one_family() {
     };
     let checked = |addresses: &[&str]| {
         let service = Service {
-            name: ServiceName::new("shop", "web"),
-            labels: Default::default(),
             addresses: addresses.iter().copied().map(ip).collect(),
-            traffic_policy: TrafficPolicy::Cluster,
-            endpoints: Default::default(),
-            endpoints_v6: None,
-            allocation: 0,
-            in_use: false,
-            always_announce: false,
-            has_source_ranges: false,
-            skips_relay: false,
             backends: Backends { slices: [ipv4_pod, ipv6_pod].map(slice).into(), ..Backends::default() },
             probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
-            health_check_port: None,
+            ..Service::named(ServiceName::new("shop", "web"))
         };
         let pods = Fitness::new(epoch()).pods_to_check(&Services::from_iter([service]), &node);
         Vec::from_iter(pods.unwrap().into_keys())

@@ -51,20 +51,15 @@ fn configuration(dice: &mut Dice) -> Arc<Configuration> {
 
 fn service(name: &ServiceName, allocation: u32, dice: &mut Dice) -> Service {
     Service {
-        name: name.clone(),
-        labels: Labels::default(),
         addresses: BTreeSet::from([(); 2].map(|()| dice.pick(&ADDRESSES).parse().unwrap())).into_iter().collect(),
         traffic_policy: dice.pick(&[TrafficPolicy::Cluster, TrafficPolicy::Local]),
         endpoints: endpoints(dice),
-        endpoints_v6: None,
         allocation,
         in_use: dice.rarely() && dice.rarely(),
-        always_announce: false,
         has_source_ranges: dice.rarely(),
         skips_relay: dice.rarely(),
-        backends: Default::default(),
-        health_check_port: None,
         probing: Probing { ports: [Port::Tcp(dice.pick(&[80, 443]))].into(), ..Probing::default() },
+        ..Service::named(name.clone())
     }
 }
 

@@ -6,8 +6,8 @@ use crate::Mac;
 use crate::eligibility::Withheld;
 use crate::layer2::election::{AddressDecision, Outcome};
 use crate::view::{
-    BgpAdvertisement, Configuration, Endpoints, L2Advertisement, Labels, NodeAddress, NodeAddresses, NodeRole, Service,
-    ServiceName, TrafficPolicy,
+    BgpAdvertisement, Configuration, L2Advertisement, NodeAddress, NodeAddresses, NodeRole, Service, ServiceName,
+    TrafficPolicy,
 };
 
 /// An address in the subnet of `eth1`.
@@ -47,22 +47,7 @@ impl World {
         let advertisement = L2Advertisement { name: "dmz".into(), pools: vec!["dmz".into()], ..Default::default() };
         let mut world = Self {
             configuration: Configuration { pools, l2_advertisements: vec![advertisement], ..Default::default() },
-            service: Service {
-                name: ServiceName::new("shop", "web"),
-                labels: Labels::default(),
-                addresses: [ip(ADDRESS)].into(),
-                traffic_policy: TrafficPolicy::Cluster,
-                endpoints: Endpoints::default(),
-                endpoints_v6: None,
-                allocation: 0,
-                in_use: false,
-                always_announce: false,
-                has_source_ranges: false,
-                skips_relay: false,
-                backends: Default::default(),
-                probing: Default::default(),
-                health_check_port: None,
-            },
+            service: Service { addresses: [ip(ADDRESS)].into(), ..Service::named(ServiceName::new("shop", "web")) },
             node_addresses: NodeAddresses::new(),
             layer2: Announcements::default(),
             bgp: routes::Decisions::default(),

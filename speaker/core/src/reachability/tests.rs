@@ -12,7 +12,7 @@ use crate::layer2::election::elect;
 use crate::testing::epoch;
 use crate::view::{
     AddressRange, Availability, BgpAdvertisement, Configuration, EndpointConditions, Endpoints, Interface, KubeProxy,
-    L2Advertisement, Labels, Liveness, Member, MemberRecord, Node, NodeName, Pool, Port, Probing, Service, ServiceName,
+    L2Advertisement, Liveness, Member, MemberRecord, Node, NodeName, Pool, Port, Probing, Service, ServiceName,
     Sessions, SpeakerEndpoint, TrafficPolicy, View,
 };
 use crate::{Mac, hash};
@@ -51,20 +51,10 @@ fn address(service: u8) -> IpAddr {
 
 fn service(number: u8) -> Arc<Service> {
     Arc::new(Service {
-        name: ServiceName::new("web", &number.to_string()),
-        labels: Labels::default(),
         addresses: [address(number)].into(),
-        traffic_policy: TrafficPolicy::Cluster,
         endpoints: (1..=3).map(name).collect(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        health_check_port: None,
         probing: Probing { ports: [Port::Tcp(80)].into(), ..Probing::default() },
+        ..Service::named(ServiceName::new("web", &number.to_string()))
     })
 }
 

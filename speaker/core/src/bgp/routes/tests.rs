@@ -144,20 +144,11 @@ fn named(name: &str) -> Vec<Selector> {
 
 fn service(name: &str, address: &str, traffic_policy: TrafficPolicy, nodes: &[&str]) -> Service {
     Service {
-        name: ServiceName::new("shop", name),
         labels: [("name", name)].into_iter().collect(),
         addresses: [address.parse().unwrap()].into(),
         traffic_policy,
         endpoints: nodes.iter().map(|node| NodeName::from(*node)).collect(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        probing: Default::default(),
-        health_check_port: None,
+        ..Service::named(ServiceName::new("shop", name))
     }
 }
 

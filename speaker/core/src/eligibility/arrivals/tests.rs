@@ -1,23 +1,13 @@
 use super::*;
 use crate::testing::epoch;
-use crate::view::{EndpointConditions, Labels};
+use crate::view::EndpointConditions;
 
 fn service(traffic_policy: TrafficPolicy, nodes: &[&str]) -> Services {
     Services::from_iter([Service {
-        name: ServiceName::new("web", "shop"),
-        labels: Labels::default(),
-        addresses: [].into(),
         traffic_policy,
         endpoints: nodes.iter().map(|node| NodeName::from(*node)).collect::<Endpoints>(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        probing: Default::default(),
         health_check_port: Some(30_000),
+        ..Service::named(ServiceName::new("web", "shop"))
     }])
 }
 

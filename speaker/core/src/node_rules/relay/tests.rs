@@ -74,20 +74,10 @@ impl World {
 
     fn move_to(&mut self, nodes: &[u8]) -> &mut Self {
         self.view.services = Services::from_iter([Service {
-            name: ServiceName::new("shop", "web"),
             addresses: [ip(ADDRESS)].into(),
             traffic_policy: TrafficPolicy::Local,
             endpoints: nodes.iter().copied().map(name).collect(),
-            skips_relay: false,
-            backends: Default::default(),
-            labels: Default::default(),
-            probing: Default::default(),
-            endpoints_v6: None,
-            health_check_port: None,
-            allocation: 0,
-            in_use: false,
-            always_announce: false,
-            has_source_ranges: false,
+            ..Service::named(ServiceName::new("shop", "web"))
         }]);
         self.observe()
     }

@@ -11,7 +11,7 @@ use speaker_core::membership::gossip::ClusterId;
 use speaker_core::view::{
     AddressRange, Configuration, EndpointConditions, Endpoints, Interface, InterfaceName, KubeProxy, L2Advertisement,
     Labels, MemberRecord, Node, NodeName, Pool, PoolName, PreferredNodes, Selector, Service, ServiceName, Services,
-    SpeakerEndpoint, Speakers, TrafficPolicy, View,
+    SpeakerEndpoint, Speakers, View,
 };
 
 pub(super) const CLUSTER: ClusterId = ClusterId(1);
@@ -56,20 +56,9 @@ impl Site {
             ..Configuration::default()
         };
         let service = Service {
-            name: ServiceName::new("web", "shop"),
-            labels: Labels::default(),
             addresses: addresses.into(),
-            traffic_policy: TrafficPolicy::Cluster,
             endpoints: Endpoints::new([(None, EndpointConditions::default())]),
-            endpoints_v6: None,
-            allocation: 0,
-            in_use: false,
-            always_announce: false,
-            has_source_ranges: false,
-            skips_relay: false,
-            backends: Default::default(),
-            probing: Default::default(),
-            health_check_port: None,
+            ..Service::named(ServiceName::new("web", "shop"))
         };
         Self {
             speakers: Speakers {

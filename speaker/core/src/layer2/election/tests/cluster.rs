@@ -155,20 +155,11 @@ pub(super) fn pool(name: &str, network: &str) -> Pool {
 pub(super) fn service(name: &str, addresses: &[&str], traffic_policy: TrafficPolicy, endpoints: &[&str]) -> Service {
     let (namespace, name) = name.split_once('/').unwrap();
     Service {
-        name: ServiceName::new(namespace, name),
         labels: [("app", name)].into_iter().collect(),
         addresses: addresses.iter().copied().map(ip).collect(),
         traffic_policy,
         endpoints: endpoints.iter().map(|node| NodeName::from(*node)).collect(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        probing: Default::default(),
-        health_check_port: None,
+        ..Service::named(ServiceName::new(namespace, name))
     }
 }
 

@@ -5,7 +5,7 @@ use crate::eligibility::Withheld;
 use crate::layer2::election::{AddressDecision, Outcome};
 use crate::layer2::ownership::new_addresses::SETTLE_TIME;
 use crate::layer2::ownership::state::{CLAIM_TIMEOUT, CONFLICT_PROBE_TIMEOUT, YIELD_TIMEOUT};
-use crate::view::{Endpoints, Labels, Service, ServiceName, TrafficPolicy};
+use crate::view::{Service, ServiceName};
 
 const ME: &str = "a";
 const OTHER: &str = "b";
@@ -246,20 +246,10 @@ impl World {
 
     fn service(&mut self, address: &str, allocation: u32, in_use: bool) {
         self.services.push(Arc::new(Service {
-            name: ServiceName::new("web", &format!("{address}-{}", self.services.len())),
-            labels: Labels::default(),
             addresses: [ip(address)].into(),
-            traffic_policy: TrafficPolicy::Cluster,
-            endpoints: Endpoints::default(),
-            endpoints_v6: None,
             allocation,
             in_use,
-            always_announce: false,
-            has_source_ranges: false,
-            skips_relay: false,
-            backends: Default::default(),
-            probing: Default::default(),
-            health_check_port: None,
+            ..Service::named(ServiceName::new("web", &format!("{address}-{}", self.services.len())))
         }));
     }
 

@@ -187,20 +187,10 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
 
 fn service((name, tier, address): (&str, &str, &str)) -> Arc<view::Service> {
     Arc::new(view::Service {
-        name: ServiceName::new(NAMESPACE, name),
         labels: Labels::from_iter([("tier", tier)]),
         addresses: [address.parse().unwrap()].into(),
-        traffic_policy: view::TrafficPolicy::Cluster,
         endpoints: [NodeName::from("node0")].into_iter().collect(),
-        endpoints_v6: None,
-        allocation: 0,
-        in_use: false,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        backends: Default::default(),
-        probing: Default::default(),
-        health_check_port: None,
+        ..view::Service::named(ServiceName::new(NAMESPACE, name))
     })
 }
 
