@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::daemon::{self, Daemon};
@@ -51,9 +51,10 @@ impl Frr {
             let mut command = daemon::command(site, netns, program);
             command.args(["-N", name, "-P", "0", "--log", "stdout"]).args(more);
             let process = site.spawn(&format!("{name}-{program}"), &mut command)?;
-            until(&format!("{program} of {name} to listen"), DEFAULT_TIMEOUT, || {
-                ensure!(sockets.join(format!("{program}.vty")).exists(), "see {}", process.log().display());
-                Ok(())
+            // The socket's file exists before the daemon listens, and `vtysh -f` silently skips a daemon that does not.
+            until(&format!("{program} of {name} to answer"), DEFAULT_TIMEOUT, || {
+                command::output(site.command("vtysh").args(["-N", name, "-d", program, "-c", "show version"]))
+                    .with_context(|| format!("see {}", process.log().display()))
             })?;
             anyhow::Ok(process)
         };
