@@ -130,9 +130,11 @@ fmt: ## Check the formatting
 	@$(CARGO) fmt --all --check
 	@! gofmt -d tests/e2e/tools | grep .
 
+# The fuzz targets have their own workspace and lock file. The variable keeps libFuzzer's C++ from being compiled.
 clippy: ## Lint everything; a warning fails
 	@$(CARGO) clippy $(LOCKED) --all-targets -- -D warnings
 	@$(CARGO) clippy $(LOCKED) --test suites -- -D warnings
+	@CUSTOM_LIBFUZZER_PATH=/dev/null $(CARGO) clippy $(LOCKED) --manifest-path speaker/core/fuzz/Cargo.toml --target-dir target -- -D warnings
 
 shellcheck: ## Lint the shell scripts
 	@.ci/shellcheck
