@@ -95,7 +95,6 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
         node_addresses: Vec::new(),
         established: [("tor".to_owned(), Family::ALL.into())].into(),
         without_password: Vec::new(),
-        has_other_responder: false,
         lacks_relay: false,
         awaits_turn: false,
     }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use resolved::{OwnPods, PoolIndex};
 
 use crate::view::{
-    Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Selector,
-    Service, ServiceName, Services, Settings,
+    Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Probing,
+    Selector, Service, ServiceName, Services, Settings,
 };
 
 mod arrivals;
@@ -121,6 +121,12 @@ impl<'a> Holding<'a> {
             (OwnPods::Unknown, true) => Prospect::Works,
             _ => Prospect::Fails,
         }
+    }
+
+    /// Whether the node's speaker has reported that it answers for the address, according to the condition `Announced`.
+    pub(crate) fn is_reported_on(&self, node: &NodeName) -> bool {
+        let mut owners = self.services().flat_map(|service| &service.probing.owners);
+        owners.any(|owner| *owner == Probing::ticket(self.address, node.as_str()))
     }
 
     /// Whether the node is in the list of some `Local` Service.

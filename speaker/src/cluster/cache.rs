@@ -354,7 +354,6 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             node_addresses: speaker.node_addresses,
             established: speaker.established,
             without_password: Vec::new(),
-            has_other_responder: false,
             lacks_relay: false,
             awaits_turn: false,
         };

@@ -216,7 +216,7 @@ pub(crate) struct SpeakerStatus {
     pub(crate) node_addresses: Vec<crds::speaker::NodeAddress>,
     #[serde(default, deserialize_with = "or_empty")]
     pub(crate) bgp: crds::speaker::BGPStatus,
-    /// Only `AnotherResponder`, `AwaitingTurn` and those about the relay are read.
+    /// Only `AwaitingTurn` and those about the relay are read.
     #[serde(default, deserialize_with = "or_empty")]
     pub(crate) warnings: Vec<crds::speaker::Warning>,
 }

@@ -55,9 +55,7 @@ fn sessions(snapshot: &Snapshot) -> BTreeMap<NodeName, Sessions> {
 
 /// The speakers' pods and published records.
 pub(crate) fn speakers(snapshot: &Snapshot) -> Speakers {
-    let shared = snapshot.speakers.iter().filter(|(_, speaker)| speaker.has_other_responder);
     Speakers {
-        other_responders: shared.map(|(node, _)| node.clone()).collect(),
         endpoints: Arc::clone(&snapshot.endpoints),
         published: snapshot.speakers.iter().map(|(node, speaker)| (node.clone(), speaker.record.clone())).collect(),
         failures: snapshot.failures,

@@ -98,8 +98,6 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) written: Option<crds::speaker::MemberRecord>,
     /// The addresses of its node and of that node's gateways.
     pub(crate) node_addresses: Vec<NodeAddress>,
-    /// Whether another process on its node listens for ARP.
-    pub(crate) has_other_responder: bool,
     /// Whether it has turned its relay off.
     pub(crate) lacks_relay: bool,
     /// Whether one of its sessions will reset in a staged rollout.

@@ -92,7 +92,7 @@ pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerSt
     stored.member != wanted.member
         || stored.node_addresses != wanted.node_addresses
         || established(stored) != established(wanted)
-        || [AnnouncementReason::AnotherResponder, AnnouncementReason::AwaitingTurn].into_iter().any(differs)
+        || differs(AnnouncementReason::AwaitingTurn)
         || stored.warnings.iter().any(observe::is_relay_off) != wanted.warnings.iter().any(observe::is_relay_off)
 }
 

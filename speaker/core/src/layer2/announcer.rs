@@ -254,7 +254,12 @@ impl Announcer {
             }
             Change::Report => true,
         };
-        if needs_election {
+        let has_taken_monitored_address = matches!(
+            event,
+            responder::Output::Taken { address } | responder::Output::TakenBack { address }
+                if self.emitted.elected.monitored.contains_key(address)
+        );
+        if needs_election || has_taken_monitored_address {
             self.batch_ends.get_or_insert(now + EVENT_BATCH);
         }
         if let (responder::Output::LeaveComplete, Phase::Leaving(pending)) = (event, &mut self.phase) {
@@ -321,7 +326,6 @@ impl Announcer {
         let membership = members.membership.snapshot();
         view.members = self.members.handle_observation(members, now);
         self.availability.apply_hold_downs(view, membership, now);
-        self.ownership.handle_other_responders(&members.speakers.other_responders);
         self.ownership.handle_view(view, membership, now);
     }
 

@@ -27,7 +27,7 @@ pub(super) use explain::explain;
 pub(super) use unserved::find_unserved;
 pub use unserved::{Cause, Unserved, UnservedByAddress};
 
-use address::Candidates;
+use address::{Candidates, Elected};
 
 /// The version of the election rule, which each member's record carries. There has only been one, so nothing reads it
 /// yet. A release that changes the election must take the next number, and keep using this rule for as long as any
@@ -41,6 +41,8 @@ pub struct Announcements {
     pub addresses: SharedMap<IpAddr, AddressDecision>,
     /// Those that are this node's own, by `allowNodeAddresses`.
     pub own: AddressSet,
+    /// The addresses of other nodes that this node [monitors](super::ownership#monitoring), each with its interfaces.
+    pub monitored: SharedMap<IpAddr, Arc<[InterfaceName]>>,
 }
 
 /// The election's result for one address.
@@ -108,6 +110,11 @@ impl Announcements {
         }
     }
 
+    /// Whether this node monitors the address on this interface.
+    pub(super) fn monitors(&self, address: IpAddr, interface: &InterfaceName) -> bool {
+        self.monitored.get(&address).is_some_and(|interfaces| interfaces.contains(interface))
+    }
+
     /// Whether another node owns the address. A responder that still answers for it then hands it over instead of
     /// dropping it.
     pub(super) fn hands_over(&self, address: IpAddr) -> bool {
@@ -119,10 +126,16 @@ impl Announcements {
         let mut election = Election { cluster: Cluster::new(view), by_class: BTreeMap::new() };
         for &address in addresses {
             let bound = election.cluster.pools.node_with(address, &view.node_addresses);
-            let decision = view.services.holding(address).and_then(|holding| match bound {
-                Some(bound) => Some(node_address::decide(view, &holding, bound)),
-                None => election.decision(&holding),
-            });
+            let mut monitored_on = None;
+            let decision = match (view.services.holding(address), bound) {
+                (None, _) => None,
+                (Some(holding), Some(bound)) => Some(node_address::decide(view, &holding, bound)),
+                (Some(holding), None) => election.run(&holding).map(|elected| {
+                    monitored_on = elected.monitored_on;
+                    AddressDecision { services: holding.names(), owner: elected.owner, outcome: elected.outcome }
+                }),
+            };
+            self.monitored.set(address, monitored_on);
             self.own.include(address, decision.is_some() && bound.is_some_and(|bound| bound.node == view.node));
             self.addresses.set(address, decision);
         }
@@ -154,14 +167,17 @@ struct Election<'a> {
 
 impl<'a> Election<'a> {
     /// `None` for an address that only BGP announces.
-    fn decision(&mut self, holding: &Holding<'_>) -> Option<AddressDecision> {
+    fn run(&mut self, holding: &Holding<'_>) -> Option<Elected> {
         let pool = self.cluster.pools.announcing(holding.address);
         if pool.is_ok_and(|pool| self.is_bgp_only(holding, pool)) {
             return None;
         }
         let decided = pool.and_then(|pool| self.decide(holding, pool));
-        let (owner, outcome) = decided.unwrap_or_else(|reason| (None, Outcome::Withheld(reason)));
-        Some(AddressDecision { services: holding.names(), owner, outcome })
+        Some(decided.unwrap_or_else(|reason| Elected {
+            owner: None,
+            outcome: Outcome::Withheld(reason),
+            monitored_on: None,
+        }))
     }
 
     /// Whether a BGP advertisement covers the address and no layer-2 advertisement does.
@@ -174,7 +190,7 @@ impl<'a> Election<'a> {
     }
 
     /// Returns the owner and this node's outcome, or else the reason that applies to every node.
-    fn decide(&mut self, holding: &Holding<'_>, pool: &Pool) -> Result<(Option<NodeName>, Outcome), Withheld> {
+    fn decide(&mut self, holding: &Holding<'_>, pool: &Pool) -> Result<Elected, Withheld> {
         let (cluster, address, served) = (&self.cluster, holding.address, holding.served(Needs::AnyEndpoint));
         let paths = cluster.paths(holding, pool, served.clone());
         if cluster.view.node_addresses.contains_key(&address) {
@@ -190,11 +206,11 @@ impl<'a> Election<'a> {
             let candidates = self.by_class.entry(paths.class);
             candidates.or_insert_with(|| Candidates::new(cluster, paths, address)).elect(cluster, holding)
         };
-        let (owner, outcome) = elect(paths);
-        if owner.is_none() && elect(cluster.paths_without_exclusion(address, pool, served)).0.is_some() {
+        let elected = elect(paths);
+        if elected.owner.is_none() && elect(cluster.paths_without_exclusion(address, pool, served)).owner.is_some() {
             return Err(Withheld::AllNodesExcluded);
         }
-        Ok((owner, outcome))
+        Ok(elected)
     }
 }
 

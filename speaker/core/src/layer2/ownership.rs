@@ -18,6 +18,16 @@
 //! The election has no memory, so it would give a returning node its addresses back. The network serves as the memory:
 //! an owner announces its addresses to everyone, and the member that was heard last keeps an address for as long as it
 //! is among the preferred candidates. This only changes which node the election picks; it never makes two nodes answer.
+//!
+//! # Monitoring
+//!
+//! A frame from a member's MAC address does not prove that its speaker answers. Another load balancer on that node may
+//! have sent it, and may stop without notice. Only the speaker's own report is proof, and all nodes read that in the
+//! Service's condition `Announced`. So they agree on the node that would win the election with the reported owner.
+//!
+//! That node either is elected, or monitors the address ([`Take::IfAbandoned`]): it probes until the condition names the
+//! member that it hears, and takes the address if the replies stop. Whatever each node has heard, one of them thus
+//! answers or probes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -108,12 +118,6 @@ impl Ownership {
         self.preempts
     }
 
-    /// Takes the nodes on which another load balancer may answer, before each view. It can stop without notice, so
-    /// their addresses are probed like those of a restarted member.
-    pub fn handle_other_responders(&mut self, nodes: &[NodeName]) {
-        self.incarnations.retain(|node, _| !nodes.contains(node));
-    }
-
     /// Takes the view before an election, and expires owners. `membership` is `None` when gossip is not running.
     pub fn handle_view(&mut self, view: &View, membership: Option<&MembershipSnapshot>, now: Instant) {
         // Inherited addresses wait: a speaker starts from a cached configuration, in which preemption may still be on.
@@ -171,8 +175,9 @@ impl Ownership {
             let is_reported_in_use = view.services.holders(address).iter().any(|service| service.in_use);
             // A member that answers has already probed. It would answer this node's probes too, and never yield.
             let is_preempted = may_preempt && self.states.get(address).is_some_and(|it| it.owner.member().is_some());
+            let was_taken_by_monitoring = reported.monitored.contains_key(&address) && owner == Some(&view.node);
             let facts = Facts {
-                was_announced: reported.announces(address),
+                was_announced: reported.announces(address) || was_taken_by_monitoring,
                 may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),

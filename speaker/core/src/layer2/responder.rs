@@ -95,6 +95,9 @@ pub enum Take {
     /// This is for a newly allocated address, and for one that may have an owner unknown to this node. An address that
     /// is still answered here, even during a hand-over, is not probed.
     IfSilent,
+    /// Probe in the same way for an address that another node was elected for. If this node is elected later, the
+    /// announcements that it has heard meanwhile do not delay [`Take::AtOnce`].
+    IfAbandoned,
 }
 
 /// Answers for addresses on one interface. The crate documentation describes the `handle_*` and `poll_*` interface.
@@ -105,6 +108,8 @@ pub struct Responder {
     members: Members,
     rejoined: Rejoined,
     state: State,
+    /// [`Wanted::answer`] of the last call.
+    last_wanted: SharedMap<IpAddr, Take>,
     addresses: Addresses,
     claims: Claims,
     probe_pacer: ProbePacer,
@@ -131,6 +136,7 @@ impl Responder {
             members: Members::default(),
             rejoined: Rejoined::default(),
             state: State::Serving,
+            last_wanted: SharedMap::default(),
             addresses: Addresses::default(),
             claims: Claims::default(),
             probe_pacer: ProbePacer::default(),
@@ -143,6 +149,7 @@ impl Responder {
     /// leaving node takes no new address.
     pub fn handle_wanted(&mut self, wanted: &Wanted, now: Instant) {
         let (gone, new) = self.compare(wanted);
+        self.last_wanted = wanted.answer.clone();
         for address in gone {
             self.release(address, wanted.hand_over.contains(&address), now);
         }
@@ -150,11 +157,13 @@ impl Responder {
             let (phase, due) = match take {
                 Take::AtOnce => (Phase::Answering(Schedule::default()), now),
                 // A hand-over still answers, and probing would interrupt that. The status waits for a probe's result.
-                Take::IfSilent if self.addresses.due(address).is_some() => {
+                Take::IfSilent | Take::IfAbandoned if self.addresses.due(address).is_some() => {
                     self.outputs.push(Output::TakenBack { address });
                     (Phase::Answering(Schedule::default()), now)
                 }
-                Take::IfSilent => (Phase::Probing(Probing::new()), self.probe_pacer.first_slot(now)),
+                Take::IfSilent | Take::IfAbandoned => {
+                    (Phase::Probing(Probing::new()), self.probe_pacer.first_slot(now))
+                }
             };
             self.addresses.enter(address, phase, due);
         }
@@ -261,10 +270,10 @@ impl Responder {
             }
             let take = answer.next_if(|(candidate, _)| *candidate == address).map(|(_, take)| take);
             match (&held.phase, take) {
-                (Phase::Answering(_), Some(_)) | (Phase::Probing(_), Some(Take::IfSilent)) => {}
+                (Phase::Answering(_), Some(_)) | (Phase::Probing(_), Some(Take::IfSilent | Take::IfAbandoned)) => {}
                 (Phase::Probing(probing), Some(Take::AtOnce)) => match probing.origin() {
-                    Origin::Yielded { .. } => {}
-                    Origin::New { .. } => new.push((address, Take::AtOnce)),
+                    Origin::Yielded { .. } if self.last_wanted.get(&address) != Some(&Take::IfAbandoned) => {}
+                    Origin::Yielded { .. } | Origin::New { .. } => new.push((address, Take::AtOnce)),
                 },
                 (Phase::HandingOver | Phase::GivingBack, Some(take)) => new.push((address, take)),
                 (Phase::Answering(_) | Phase::Probing(_) | Phase::HandingOver | Phase::GivingBack, None) => {

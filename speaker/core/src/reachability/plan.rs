@@ -159,7 +159,7 @@ impl<'a> Pass<'a> {
         let is_steady = |it: &&Candidate<'_>| is_fit(&it.node) && !holding.is_terminating_on(it.node.name);
         let score = |it: &Candidate<'_>| Probing::ticket(holding.address, it.node.name.as_str());
         // Without preemption, the election names the real owner only if this speaker has heard its announcement.
-        let is_reported = |node: &&Candidate<'_>| holding.services().any(|it| it.probing.owners.contains(&score(node)));
+        let is_reported = |candidate: &&Candidate<'_>| holding.is_reported_on(candidate.node.name);
         let stays = self.input.view.configuration.settings.addresses_stay;
         let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
         let owner = owner.map(|elected| reported().map_or(elected, |it| it.node.name));

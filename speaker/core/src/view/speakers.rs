@@ -20,8 +20,6 @@ pub struct Speakers {
     pub endpoints: Arc<[SpeakerEndpoint]>,
     /// The `Speaker` objects, each with the record in its status if it has one.
     pub published: BTreeMap<NodeName, Option<Arc<MemberRecord>>>,
-    /// The nodes that report another process that listens for ARP.
-    pub other_responders: Vec<NodeName>,
     /// The latest run of watch failures.
     pub failures: Option<Failures>,
     /// Whether this was read from the cache on disk, because the API server has never answered this process.

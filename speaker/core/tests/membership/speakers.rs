@@ -208,3 +208,24 @@ fn preferred_node_takes_the_addresses_when_it_joins_or_returns_although_it_knows
         assert_preferred_owns_all(&cluster, format!("seed {seed}, after the return"));
     }
 }
+
+/// With a gap of 40 s, the first node keeps all addresses, so most owners are not the winners of the hash.
+#[test]
+fn addresses_that_another_program_on_a_node_has_announced_are_answered_within_three_seconds() {
+    for (seed, (gap, has_operator)) in (0..).zip([(1, false), (1, true), (40, false), (40, true)]) {
+        let mut cluster = Cluster::install(Setup::new(3, seed), Duration::from_secs(gap), Duration::ZERO, None);
+        cluster.run_for(Duration::from_secs(15));
+        for node in [1, 2, 0] {
+            if has_operator {
+                cluster.report_owners();
+            }
+            for _ in 0..5 {
+                cluster.run_for(Duration::from_millis(150));
+                cluster.announce_from_other_program(node);
+            }
+            cluster.run_for(Duration::from_secs(3));
+            let expected = (cluster.answers.count(), 0);
+            assert_eq!((cluster.answers.with(1), cluster.misreported()), expected, "seed {seed}, node {node}");
+        }
+    }
+}

@@ -214,7 +214,6 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
         record: status.member.as_ref().map(|written| Arc::new(record::record(written, status.configuration))),
         written: status.member,
         node_addresses: status.node_addresses,
-        has_other_responder: has_warning(&status.warnings, AnnouncementReason::AnotherResponder),
         awaits_turn: has_warning(&status.warnings, AnnouncementReason::AwaitingTurn),
         lacks_relay: status.warnings.iter().any(is_relay_off),
         established: established(&status.bgp),

@@ -96,16 +96,28 @@ impl Assignment<'_> {
                 self.previous.has(&from.interface.name, address) && !keeps
             };
             let is_moving = || !self.previous.has(name, address) && siblings.iter().any(loses);
-            answer.set(address, elected.contains(name).then(|| self.ownership.take(address, is_moving)));
+            let take = if elected.contains(name) {
+                Some(self.ownership.take(address, is_moving))
+            } else {
+                self.elected.monitors(address, name).then_some(Take::IfAbandoned)
+            };
+            answer.set(address, take);
         }
         Wanted { answer, hand_over: self.hand_over.clone() }
+    }
+}
+
+impl InterfacePlan {
+    /// How the interface takes an address that this node was elected for.
+    fn take(&self, address: IpAddr) -> Option<Take> {
+        self.wanted.answer.get(&address).copied().filter(|take| *take != Take::IfAbandoned)
     }
 }
 
 impl Plan {
     /// How the interfaces take the address; `None` if none has it.
     pub(super) fn take(&self, address: IpAddr) -> Option<Take> {
-        self.interfaces.values().rev().find_map(|plan| plan.wanted.answer.get(&address).copied())
+        self.interfaces.values().rev().find_map(|plan| plan.take(address))
     }
 
     /// Whether this plan gives the address to an interface that did not have it.
@@ -114,6 +126,6 @@ impl Plan {
     }
 
     fn has(&self, interface: &InterfaceName, address: IpAddr) -> bool {
-        self.interfaces.get(interface).is_some_and(|plan| plan.wanted.answer.contains_key(&address))
+        self.interfaces.get(interface).is_some_and(|plan| plan.take(address).is_some())
     }
 }

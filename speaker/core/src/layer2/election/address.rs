@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use resolved::paths::{Obstacle, Paths, Subnets};
 
@@ -14,7 +15,15 @@ use super::rendezvous::{Bid, Ticket};
 use crate::cluster::Cluster;
 use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
 use crate::nodes::NodeState;
-use crate::view::{NodeName, View};
+use crate::view::{InterfaceName, NodeName, View};
+
+/// The result for one address.
+pub(super) struct Elected {
+    pub(super) owner: Option<NodeName>,
+    pub(super) outcome: Outcome,
+    /// See [`super::Announcements::monitored`].
+    pub(super) monitored_on: Option<Arc<[InterfaceName]>>,
+}
 
 /// The nodes that could answer for the addresses of one class, if their endpoints allow it.
 pub(super) struct Candidates<'a> {
@@ -89,13 +98,22 @@ impl<'a> Candidates<'a> {
         Some(self.get(owner)?.weight).filter(|weight| *weight < own.weight)
     }
 
-    /// Returns the owner and this node's outcome.
-    pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>) -> (Option<NodeName>, Outcome) {
-        let ballot = Ballot::new(cluster, holding, self);
-        let winner = ballot.winner();
-        let owner = winner.map(|(_, it)| it.node.name.clone());
-        let outcome = self.announcement.clone().filter(|_| owner.as_ref() == Some(&cluster.view.node));
-        (owner, outcome.unwrap_or_else(|| Outcome::Withheld(ballot.reason(winner.map(|(best, _)| best)))))
+    pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>) -> Elected {
+        let ballot = Ballot::new(cluster, holding, self, cluster.view.answering.get(&holding.address));
+        let Some((best, winner)) = ballot.winner() else {
+            return Elected { owner: None, outcome: Outcome::Withheld(ballot.reason(None)), monitored_on: None };
+        };
+
+        let owner = winner.node.name;
+        let withheld = || Outcome::Withheld(ballot.reason(Some(best)));
+        let (outcome, monitored_on) = match &self.announcement {
+            Some(announcement) if *owner == cluster.view.node => (announcement.clone(), None),
+            Some(Outcome::Announce { interfaces, .. }) if ballot.must_monitor(owner) => {
+                (withheld(), Some(Arc::clone(interfaces)))
+            }
+            _ => (withheld(), None),
+        };
+        Elected { owner: Some(owner.clone()), outcome, monitored_on }
     }
 }
 
@@ -116,8 +134,12 @@ struct Ballot<'a, 'c> {
 }
 
 impl<'a, 'c> Ballot<'a, 'c> {
-    fn new(cluster: &'c Cluster<'a>, holding: &'c Holding<'c>, candidates: &'c Candidates<'a>) -> Self {
-        let current_owner = cluster.view.answering.get(&holding.address);
+    fn new(
+        cluster: &'c Cluster<'a>,
+        holding: &'c Holding<'c>,
+        candidates: &'c Candidates<'a>,
+        current_owner: Option<&'a NodeName>,
+    ) -> Self {
         let ballot = Self {
             cluster,
             holding,
@@ -142,6 +164,24 @@ impl<'a, 'c> Ballot<'a, 'c> {
         let best = self.winner()?.0.path.endpoints;
         let soon = Self { promotion: Some((EndpointState::Arriving, best)), current_owner: None, ..*self };
         (self.endpoints(soon.winner()?.1.node.name) != best).then_some(best)
+    }
+
+    /// Whether this node must monitor an address that it leaves to `owner`: it would win if the current owner were the
+    /// one that the Services' conditions name, in place of the one that it has heard.
+    fn must_monitor(&self, owner: &NodeName) -> bool {
+        let view = self.cluster.view;
+        if !view.configuration.settings.addresses_stay || self.holding.is_reported_on(owner) {
+            return false;
+        }
+
+        let mut nodes = self.candidates.nodes.iter().map(|candidate| candidate.node.name);
+        let reported_owner = nodes.find(|node| self.holding.is_reported_on(node));
+        if reported_owner == self.current_owner {
+            return false;
+        }
+
+        let by_report = Self::new(self.cluster, self.holding, self.candidates, reported_owner);
+        by_report.winner().is_some_and(|(_, winner)| *winner.node.name == view.node)
     }
 
     /// Of equal candidates, the first by name wins.

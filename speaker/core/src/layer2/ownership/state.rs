@@ -106,7 +106,7 @@ pub(super) enum Owner {
 /// The facts about an address that this node was elected for.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Facts {
-    /// The last report already showed this node announcing it.
+    /// This node already answers for it.
     pub(super) was_announced: bool,
     /// It is newly allocated, or its Service reports that a foreign host uses it.
     pub(super) may_be_in_use: bool,
@@ -288,7 +288,7 @@ impl Owner {
         *self = match (*self, wanted) {
             (Self::Local(_), None) => Self::LocalPaused { until: now + OWNER_TIMEOUT },
             (Self::Disputed, None) => Self::Unknown,
-            (Self::Disputed, Some(_)) | (_, None | Some(Take::IfSilent)) => *self,
+            (Self::Disputed, Some(_)) | (_, None | Some(Take::IfSilent | Take::IfAbandoned)) => *self,
             (_, Some(Take::AtOnce)) => Self::Local(Take::AtOnce),
         };
     }

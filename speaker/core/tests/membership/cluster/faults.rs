@@ -1,6 +1,8 @@
 //! Injects faults into nodes and the network.
 
-use super::Cluster;
+use speaker_core::layer2::{Output, Responder, Take, Wanted};
+
+use super::{Cluster, site};
 
 impl Cluster {
     /// Kills the node without a graceful leave.
@@ -23,6 +25,18 @@ impl Cluster {
     pub(crate) fn drop_outbound(&mut self, node: usize) {
         self.answers.orphan(node, self.now);
         (self.stations[node].drops_outbound, self.stations[node].faulty) = (true, true);
+    }
+
+    /// Another program on the node announces every address once, with the node's MAC address.
+    pub(crate) fn announce_from_other_program(&mut self, node: usize) {
+        let answer = (0..self.answers.count()).map(|address| (site::service_address(address), Take::AtOnce)).collect();
+        let mut program = Responder::new(site::mac(node), 0);
+        program.handle_wanted(&Wanted { answer, ..Wanted::default() }, self.instant());
+        while let Some(output) = program.poll_output() {
+            if let Output::Send { frame, .. } = output {
+                self.broadcast(node, frame.as_bytes());
+            }
+        }
     }
 
     /// Blocks the gossip port on all nodes. ARP still passes.

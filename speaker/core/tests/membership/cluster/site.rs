@@ -10,8 +10,8 @@ use speaker_core::membership::crypto::{Key, Keyring};
 use speaker_core::membership::gossip::ClusterId;
 use speaker_core::view::{
     AddressRange, Configuration, EndpointConditions, Endpoints, Interface, InterfaceName, KubeProxy, L2Advertisement,
-    Labels, MemberRecord, Node, NodeName, Pool, PoolName, PreferredNodes, Selector, Service, ServiceName, Services,
-    SpeakerEndpoint, Speakers, View,
+    Labels, MemberRecord, Node, NodeName, Pool, PoolName, PreferredNodes, Probing, Selector, Service, ServiceName,
+    Services, SpeakerEndpoint, Speakers, View,
 };
 
 pub(super) const CLUSTER: ClusterId = ClusterId(1);
@@ -91,6 +91,13 @@ impl Site {
         self.nodes.insert(self.names[node].clone(), Node { labels, ..Node::default() });
     }
 
+    /// Writes the owner of each address into the Service's condition, as the operator does.
+    pub(super) fn report_owners(&mut self, owners: &[usize]) {
+        let ticket =
+            |(address, node): (usize, &usize)| Probing::ticket(service_address(address), self.names[*node].as_str());
+        self.services.edit(|service| service.probing.owners = owners.iter().enumerate().map(ticket).collect());
+    }
+
     /// The cluster as the API server shows it to a node.
     pub(super) fn view(&self, node: &NodeName) -> View {
         View {
@@ -118,7 +125,7 @@ pub(super) fn service(address: IpAddr) -> Option<usize> {
     number(address, SERVICES)
 }
 
-fn service_address(number: usize) -> IpAddr {
+pub(super) fn service_address(number: usize) -> IpAddr {
     ipv4(SERVICES, number)
 }
 

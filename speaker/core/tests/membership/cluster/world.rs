@@ -145,6 +145,16 @@ impl Cluster {
         cluster
     }
 
+    /// Lets all speakers read the present owners in the Service's condition.
+    pub(crate) fn report_owners(&mut self) {
+        let owners = Vec::from_iter((0..self.answers.count()).map(|address| self.answers.by(address)[0]));
+        self.site.report_owners(&owners);
+        let now = self.instant();
+        for node in 0..self.setup.nodes {
+            self.act(node, |speaker, site| speaker.handle_site(site, now));
+        }
+    }
+
     /// The number of addresses that a node reports without answering for them, or the reverse.
     pub(crate) fn misreported(&self) -> usize {
         self.stations.iter().filter_map(|it| it.speaker.as_ref()).map(Speaker::misreported).sum()

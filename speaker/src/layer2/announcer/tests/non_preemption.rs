@@ -1,6 +1,7 @@
 //! With preemption off: the election picks node `a`, but node `b` answers.
 
 use speaker_core::layer2::ownership::{OWNER_TIMEOUT, RESTART_GRACE};
+use speaker_core::view::Probing;
 
 use super::*;
 
@@ -50,16 +51,17 @@ async fn address_that_a_leaving_member_still_answers_is_taken_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn address_that_another_load_balancer_may_answer_is_probed_after_each_reply() {
-    let (mut world, address) = owned_by_member().await;
-    let mut snapshot = without_preemption();
-    Arc::make_mut(Arc::make_mut(&mut snapshot.speakers).get_mut("b").unwrap()).has_other_responder = true;
-    world.see(snapshot);
+async fn address_that_no_speaker_reports_is_probed_and_taken_when_the_replies_stop() {
+    let (mut world, address) = heard_from_member().await;
     for _ in 0..3 {
-        assert_eq!(answer(&*world.plan().await).get(&address), Some(&Take::IfSilent));
         world.event(Output::Heard { address, from: MEMBER }).await;
-        assert_eq!(answer(&*world.plan().await).get(&address), None);
+        time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(answer(&world.plans.borrow()).get(&address), Some(&Take::IfAbandoned));
+        assert!(!world.decision().announcements.announces(address));
     }
+    world.event(Output::Taken { address }).await;
+    assert_eq!(answer(&*world.plan().await).get(&address), Some(&Take::AtOnce));
+    assert!(world.decision().announcements.announces(address));
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,8 +102,21 @@ fn without_preemption() -> Snapshot {
     snapshot
 }
 
-/// A speaker that has just left one address to another member, and that address.
+/// A speaker that has just left one address to a member whose speaker reports it, and that address.
 async fn owned_by_member() -> (World, IpAddr) {
+    let (mut world, address) = heard_from_member().await;
+    let before = answer(&world.plans.borrow()).len();
+    let mut snapshot = without_preemption();
+    snapshot.services.edit(|service| service.probing.owners = [Probing::ticket(address, "b")].into());
+    world.see(snapshot);
+    let after = world.plan().await;
+    assert_eq!(answer(&after).len(), before - 1);
+    assert!(!answer(&after).contains_key(&address));
+    (world, address)
+}
+
+/// A speaker whose probe for one address has had a reply from the member's MAC address, and that address.
+async fn heard_from_member() -> (World, IpAddr) {
     let mut world = World::start();
     world.see(without_preemption());
     let before = world.plan().await;
@@ -112,9 +127,7 @@ async fn owned_by_member() -> (World, IpAddr) {
     world.plans.mark_unchanged();
     let address = *answer(&before).keys().next().unwrap();
     world.event(Output::Heard { address, from: MEMBER }).await;
-    let after = world.plan().await;
-    assert_eq!(answer(&after).len(), answer(&before).len() - 1);
-    assert!(!answer(&after).contains_key(&address));
+    assert_eq!(answer(&*world.plan().await).len(), answer(&before).len());
     (world, address)
 }
 
