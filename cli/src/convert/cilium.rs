@@ -148,8 +148,6 @@ fn pool(object: &Object, draft: &mut Draft) -> Option<String> {
 }
 
 fn l2_policy(object: &Object, pools: &[String], draft: &mut Draft) {
-    // Without preemption, speakers take Cilium's ARP replies for each other's, and do not notice when they stop.
-    draft.set("speakers.preempt", true.into());
     let spec = object.spec();
     let external = spec.get("externalIPs");
     if external.is_on(false) {

@@ -51,13 +51,7 @@ fn move_in(lab: &Lab, preempt: bool) -> Result<()> {
     if preempt {
         wait_until_the_stack_names_the_old_speakers(&platform)?;
     } else {
-        for node in NODES {
-            until(&format!("{node} to report the old speaker"), DEFAULT_TIMEOUT * 2, || {
-                let warnings = lab.get_json(&["speaker", "-n", NAMESPACE, node])?["status"]["warnings"].to_string();
-                ensure!(warnings.contains("AnotherResponder"), "{warnings}");
-                Ok(())
-            })?;
-        }
+        until("the speakers to start", DEFAULT_TIMEOUT, || platform.wait_speakers())?;
     }
     remove_old_speakers(&platform, &router, &mut old)?;
     // Both products answered until now.
