@@ -98,7 +98,11 @@ impl DesiredStatus {
             set: Vec::new(),
             removed: Vec::new(),
         };
-        change.condition(ConditionType::ServiceAllocated, &self.allocated, observed.allocated.as_ref(), now);
+        // The condition starts again with a new address, because speakers rank the holders of an address by its time.
+        let gains_address = change.addresses.iter().flatten().any(|address| !observed.addresses.contains(address));
+        let is_restored = observed.addresses.is_empty();
+        let allocated = if gains_address && !is_restored { None } else { observed.allocated.as_ref() };
+        change.condition(ConditionType::ServiceAllocated, &self.allocated, allocated, now);
         change.condition(ConditionType::ServiceAnnounced, &self.announced, observed.announced.as_ref(), now);
         change.condition(ConditionType::ServiceReachable, &self.reachable, observed.reachable.as_ref(), now);
         let empty = change.addresses.is_none() && change.set.is_empty() && change.removed.is_empty();

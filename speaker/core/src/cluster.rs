@@ -9,9 +9,9 @@ use std::rc::Rc;
 use resolved::paths::{self, Advertisement, PathFinder, Paths, Routers};
 use resolved::{ConfiguredPeer, Family};
 
-use crate::eligibility::{Holding, Pools, Withheld, is_excluded};
+use crate::eligibility::{Holding, Needs, Pools, is_excluded};
 use crate::nodes::NodeState;
-use crate::view::{Configuration, Interface, Pool, Service, View};
+use crate::view::{Configuration, Interface, OwnPods, Pool, Service, View};
 
 /// A view, prepared for questions about single addresses.
 #[derive(Debug)]
@@ -53,6 +53,27 @@ impl<'a> Cluster<'a> {
         Self { view, pools: Pools::new(&view.configuration), nodes, me, finder }
     }
 
+    /// The Services of an address, without the `Local` partners that no node can serve together with the others.
+    pub(crate) fn holding(&self, address: IpAddr) -> Option<Holding<'a>> {
+        let mut holding = self.view.services.holding(address)?;
+        if holding.local().count() < 2 || self.view.node_addresses.contains_key(&address) {
+            return Some(holding);
+        }
+        let Ok(pool) = self.pools.announcing(address) else { return Some(holding) };
+
+        let paths = self.paths(&holding, pool, holding.served(Needs::AnyEndpoint));
+        let mut nodes = Vec::new();
+        for (position, node) in self.nodes.iter().enumerate() {
+            let has_layer2 = paths.layer2.nodes[position].as_ref().is_ok_and(|subnets| !subnets.interfaces.is_empty());
+            let forwards = node.record.is_some_and(|record| record.own_pods != Some(OwnPods::Failing));
+            if node.is_alive() && forwards && (has_layer2 || paths.bgp.nodes[position].is_ok()) {
+                nodes.push(node.name);
+            }
+        }
+        holding.pass_over_partners(nodes);
+        Some(holding)
+    }
+
     pub(crate) fn is_api_server(&self, holding: &Holding<'_>) -> bool {
         holding.is_api_server(&self.view.configuration.settings)
     }
@@ -85,15 +106,6 @@ impl<'a> Cluster<'a> {
     ) -> impl Iterator<Item = (&'p NodeState<'a>, &'p Routers<'a>)> + Clone {
         let nodes = paths.bgp.iter().map(|(node, routers)| (&self.nodes[node], routers));
         nodes.filter(|(node, _)| holding.is_served_on(node.name))
-    }
-
-    /// Why this node cannot serve the `Local` Services of the address.
-    pub(crate) fn missing_endpoints(&self, holding: &Holding<'_>) -> Option<Withheld> {
-        if holding.is_served_on(&self.view.node) {
-            return None;
-        }
-        let has_no_node = holding.local().count() > 1 && !self.view.members.keys().any(|it| holding.is_served_on(it));
-        Some(if has_no_node { Withheld::NoCommonNode } else { Withheld::NoLocalEndpoints })
     }
 }
 

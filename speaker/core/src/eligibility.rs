@@ -25,12 +25,15 @@ pub(crate) struct Holding<'a> {
     pub(crate) address: IpAddr,
     /// Sorted by name; at least one.
     services: &'a [Arc<Service>],
+    /// See [`Holding::pass_over_partners`].
+    passed_over: Vec<&'a ServiceName>,
 }
 
 impl Services {
     /// `None` if no Service holds the address.
     pub(crate) fn holding(&self, address: IpAddr) -> Option<Holding<'_>> {
-        Some(Holding { address, services: self.holders(address) }).filter(|it| !it.services.is_empty())
+        Some(Holding { address, services: self.holders(address), passed_over: Vec::new() })
+            .filter(|it| !it.services.is_empty())
     }
 }
 
@@ -94,9 +97,46 @@ impl<'a> Holding<'a> {
         self.services().filter(move |service| needs.is_met(service, address))
     }
 
-    /// The served Services that only nodes with an endpoint may announce.
+    /// The served Services that only nodes with an endpoint may announce, unless they are passed over.
     pub(crate) fn local(&self) -> impl Iterator<Item = &'a Service> + Clone {
-        self.served(Needs::UsableEndpoint).filter(|service| service.is_local(self.address))
+        self.served(Needs::UsableEndpoint)
+            .filter(|service| service.is_local(self.address) && !self.passes_over(service))
+    }
+
+    /// Passes over each `Local` Service that has no endpoint on a node that can serve the earlier holders too. One
+    /// partner thus cannot take the address from the others. `nodes` are those that could announce the address.
+    pub(crate) fn pass_over_partners(&mut self, mut nodes: Vec<&NodeName>) {
+        let mut partners = Vec::from_iter(self.local());
+        partners.sort_by_key(|service| service.held_since);
+
+        for service in &partners {
+            let endpoints = service.endpoints_for(self.address);
+            if nodes.iter().any(|node| endpoints.on(node)) {
+                nodes.retain(|node| endpoints.on(node));
+            } else {
+                self.passed_over.push(&service.name);
+            }
+        }
+
+        // Without any `Local` Service left, every node would count as serving the address.
+        if self.passed_over.len() == partners.len() {
+            self.passed_over.clear();
+        }
+    }
+
+    /// Whether the address is announced without regard to this Service, which then gets no traffic.
+    pub(crate) fn passes_over(&self, service: &Service) -> bool {
+        self.passed_over.contains(&&service.name)
+    }
+
+    /// Why a node that does not serve the `Local` Services withholds the address.
+    pub(crate) fn why_not_served_on(&self, node: &NodeName) -> Withheld {
+        let mut passed_over = self.services().filter(|service| self.passes_over(service));
+        if passed_over.any(|service| service.endpoints_for(self.address).on(node)) {
+            Withheld::NoCommonNode
+        } else {
+            Withheld::NoLocalEndpoints
+        }
     }
 
     /// Whether the node has an endpoint of every `Local` Service.

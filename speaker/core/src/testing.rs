@@ -345,6 +345,7 @@ impl Service {
             endpoints: Default::default(),
             endpoints_v6: None,
             allocation: 0,
+            held_since: 0,
             in_use: false,
             always_announce: false,
             has_source_ranges: false,

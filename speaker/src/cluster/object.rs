@@ -65,6 +65,8 @@ pub(crate) struct ServiceCondition {
     pub(crate) status: String,
     pub(crate) reason: String,
     pub(crate) message: String,
+    #[serde(rename = "lastTransitionTime")]
+    pub(crate) last_transition_time: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -49,6 +49,7 @@ pub(super) fn of_unserved(unserved: &Unserved) -> Option<UnservedService> {
         Cause::NoReadyEndpoints => return None,
         Cause::NoEndpoints => (AnnouncementReason::NoEndpoints, &[][..]),
         Cause::NoLocalEndpoints => (AnnouncementReason::NoLocalEndpoints, &[][..]),
+        Cause::NoCommonNode => (AnnouncementReason::NoCommonNode, &[][..]),
         Cause::EndpointsDown(nodes) => (AnnouncementReason::EndpointsDown, nodes.as_slice()),
     };
     let nodes = nodes.iter().map(ToString::to_string).collect();

@@ -145,3 +145,10 @@ fn an_address_that_another_wrote_without_a_mode_gets_ours_once() {
     observed.exact = false;
     assert_eq!(change(&keep("192.0.2.1"), None, &observed), None, "the operator does not fight another writer");
 }
+
+#[test]
+fn condition_allocated_has_the_time_at_which_the_addresses_were_replaced() {
+    let observed = after(&change(&keep("192.0.2.1"), None, &empty()).unwrap(), &empty());
+    let moved = DesiredStatus::of(&keep("192.0.2.2"), None, &observed).change(&observed, time(200)).unwrap();
+    assert_eq!(after(&moved, &observed).allocated.unwrap().last_transition_time.0, time(200));
+}

@@ -144,7 +144,7 @@ fn evaluate(
     own_path: impl FnOnce(&Paths<'_>) -> Result<OwnPath, Reason>,
     address: IpAddr,
 ) -> Option<(Decision, Option<Route>)> {
-    let (holding, pool) = (&input.view.services.holding(address)?, cluster.pools.announcing(address).ok()?);
+    let (holding, pool) = (&cluster.holding(address)?, cluster.pools.announcing(address).ok()?);
     let covering = cluster.paths(holding, pool, holding.services());
     // The layer-2 election reports a node's own address, whatever the advertisements.
     if covering.bgp.advertisements.is_empty() || cluster.pools.node_with(address, &input.view.node_addresses).is_some()
@@ -191,19 +191,19 @@ impl OwnPath {
 }
 
 fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reason>, has_layer2: bool) -> Decision {
-    let Others { cluster, holding, .. } = others;
+    let holding = others.holding;
     let is_node_address = input.view.node_addresses.contains_key(&holding.address);
     let mut has_other_node = !is_node_address && others.any_is_eligible();
     let cause = step_back(input, holding);
-    let peers = match (own, cluster.missing_endpoints(holding)) {
+    let peers = match own {
         _ if is_node_address => Err(Reason::Shared(Withheld::AddressInUse)),
-        (Err(reason), _) => Err(*reason),
-        (Ok(_), Some(reason)) => Err(Reason::Shared(reason)),
-        (Ok(_), None) if others.can_replace(cause, input.stale) => {
+        Err(reason) => Err(*reason),
+        Ok(_) if !holding.is_served_on(&input.view.node) => Err(Reason::Shared(Withheld::NoLocalEndpoints)),
+        Ok(_) if others.can_replace(cause, input.stale) => {
             has_other_node = true;
             Err(Reason::Shared(cause.unwrap_or(Withheld::NoLocalEndpoints)))
         }
-        (Ok(own), None) => Ok(Arc::clone(&own.peers)),
+        Ok(own) => Ok(Arc::clone(&own.peers)),
     };
     Decision {
         address: holding.address,

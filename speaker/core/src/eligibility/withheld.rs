@@ -16,7 +16,7 @@ pub enum Withheld {
     NoEndpoints,
     /// No advertisement covers its pool and a Service that holds it.
     NoAdvertisement,
-    /// Services that share it are `externalTrafficPolicy: Local` and have no node with a speaker in common.
+    /// This node has an endpoint of a `Local` Service that has no node in common with the earlier holders.
     NoCommonNode,
     /// Every node that could announce it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
     AllNodesExcluded,

@@ -127,7 +127,7 @@ impl Announcements {
         for &address in addresses {
             let bound = election.cluster.pools.node_with(address, &view.node_addresses);
             let mut monitored_on = None;
-            let decision = match (view.services.holding(address), bound) {
+            let decision = match (election.cluster.holding(address), bound) {
                 (None, _) => None,
                 (Some(holding), Some(bound)) => Some(node_address::decide(view, &holding, bound)),
                 (Some(holding), None) => election.run(&holding).map(|elected| {
@@ -199,8 +199,6 @@ impl<'a> Election<'a> {
             return Err(Withheld::NoEndpoints);
         } else if paths.layer2.advertisements.is_empty() {
             return Err(Withheld::NoAdvertisement);
-        } else if cluster.missing_endpoints(holding) == Some(Withheld::NoCommonNode) {
-            return Err(Withheld::NoCommonNode);
         }
         let mut elect = |paths: Rc<Paths<'a>>| {
             let candidates = self.by_class.entry(paths.class);

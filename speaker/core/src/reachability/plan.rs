@@ -74,7 +74,7 @@ impl Planner {
         }
         let (mut pass, cluster, mut by_class) = (Pass::new(input, self), Cluster::new(view), BTreeMap::new());
         for &address in &changes.addresses {
-            let (first, holding) = (pass.targets.len(), view.services.holding(address));
+            let (first, holding) = (pass.targets.len(), cluster.holding(address));
             if let (Some(holding), Some(bound)) = (&holding, cluster.pools.node_with(address, &view.node_addresses)) {
                 let (node, interfaces) = (view.node_state(&bound.node), Some(vec![bound.interface.as_str()]));
                 pass.add(holding, Role::Primary, &Candidate { node, interfaces, has_session: false }, &[]);
@@ -189,7 +189,7 @@ impl<'a> Pass<'a> {
     /// Adds the targets of an address through one node, if this speaker is one of its probers.
     fn add(&mut self, holding: &Holding<'_>, role: Role, through: &Candidate<'a>, controls: &[&Candidate<'a>]) {
         let (view, address) = (self.input.view, holding.address);
-        for service in holding.services() {
+        for service in holding.services().filter(|service| !holding.passes_over(service)) {
             let (first, second) = self.probers_of(through, service, address);
             // The first prober is the control of the second.
             let second = second.filter(|_| controls.iter().any(|it| it.node.name == first));

@@ -41,6 +41,7 @@ pub(crate) struct ServiceFacts {
     pub(crate) addresses: Few<IpAddr>,
     pub(crate) traffic_policy: TrafficPolicy,
     pub(crate) class: Option<String>,
+    pub(crate) held_since: u32,
     /// Its condition reports that a foreign host uses one of its addresses.
     pub(crate) in_use: bool,
     /// It is announced even without endpoints.
@@ -78,6 +79,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         addresses,
         traffic_policy: if is_local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
         class: object.spec.load_balancer_class.clone(),
+        held_since: held_since(object).unwrap_or(u32::MAX),
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
@@ -88,6 +90,14 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),
     })
+}
+
+/// The time of the condition `Allocated`, which the operator renews when a Service gets a new address.
+fn held_since(object: &ServiceObject) -> Option<u32> {
+    let mut conditions = object.status.conditions.iter();
+    let allocated = conditions.find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str())?;
+    let time: Timestamp = allocated.last_transition_time.as_deref()?.parse().ok()?;
+    time.as_second().try_into().ok()
 }
 
 fn port(ServicePort { port, protocol, .. }: &ServicePort) -> Port {

@@ -47,7 +47,6 @@ const PROOFS: &[(&str, Proof)] = &[
     ("PoolSilenced", Proof::Address("silenced", None)),
     ("NoEndpoints", Proof::Address("empty", None)),
     ("NoAdvertisement", Proof::Address("direct", None)),
-    ("NoCommonNode", Proof::Address("disjoint", None)),
     (
         "AllNodesExcluded",
         Proof::Everywhere(Change {
@@ -291,29 +290,7 @@ fn world() -> Vec<Value> {
     objects.extend([local, in_pool(service("empty", "nobody"), "production")]);
     // The Service requests a missing pool, so the operator leaves a foreign address in its status untouched.
     objects.push(in_pool(service("foreign", "web"), "nosuch"));
-    objects.extend(partner("disjoint-b", "b", 80).into_iter().chain(partner("disjoint", "c", 81)));
     objects
-}
-
-/// One of two Services that share an address but have no node in common. It has no selector, so the backends count as
-/// identical for sharing, and its only endpoint is on `node`.
-fn partner(name: &str, node: &str, port: u16) -> [Value; 2] {
-    let mut service = in_pool(service(name, "web"), "production");
-    service["metadata"]["annotations"]["lbstack.dev/allow-shared-ip"] = json!("both");
-    service["spec"]["externalTrafficPolicy"] = json!("Local");
-    service["spec"]["ports"][0]["port"] = json!(port);
-    if let Some(spec) = service["spec"].as_object_mut() {
-        spec.remove("selector");
-    }
-    let slice = json!({
-        "apiVersion": "discovery.k8s.io/v1",
-        "kind": "EndpointSlice",
-        "metadata": {"name": name, "namespace": WORLD, "labels": {"kubernetes.io/service-name": name}},
-        "addressType": "IPv4",
-        "endpoints": [{"addresses": ["10.244.0.250"], "nodeName": node, "conditions": {"ready": true}}],
-        "ports": [{"port": 9898, "protocol": "TCP"}],
-    });
-    [service, slice]
 }
 
 fn service(name: &str, app: &str) -> Value {

@@ -277,7 +277,24 @@ impl Announcements {
         holdings.routed = routed.collect();
         holdings.unannounced = unannounced;
         holdings.warnings.extend_from_slice(&self.warnings);
+        holdings.warnings.extend(self.without_common_node());
         holdings.dead_speakers.clone_from(self.liveness.dead());
+    }
+
+    /// The stack's warning about the Services whose address is announced only for its other holders. It names no address,
+    /// because it does not concern those holders.
+    fn without_common_node(&self) -> Option<Warning> {
+        let reason = AnnouncementReason::NoCommonNode;
+        let unserved = self.unserved.iter().filter(|(_, why)| why.reason == reason.as_str());
+        let mut services = Vec::from_iter(unserved.map(|((service, _), _)| service.to_string()));
+        services.dedup();
+        if services.is_empty() {
+            return None;
+        }
+        Some(Warning::new(
+            reason,
+            format!("no traffic reaches {}, because {}", named("Service", &services), reason.meaning()),
+        ))
     }
 
     /// The warnings that name one of these addresses, each with that address, the most severe first.

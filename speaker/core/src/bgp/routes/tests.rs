@@ -267,13 +267,15 @@ fn a_service_needs_a_usable_endpoint_unless_it_is_always_announced() {
 }
 
 #[test]
-fn local_services_that_share_an_address_need_a_common_node() {
+fn local_services_without_a_common_node_are_routed_to_the_first_holder() {
     let mut world = World::new();
     world.services = vec![service("one", "192.0.2.1", TrafficPolicy::Local, &["b"])];
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
     assert!(world.compute().1[0].has_other_node);
     world.services.push(service("two", "192.0.2.1", TrafficPolicy::Local, &["a"]));
-    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoCommonNode)));
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::NoLocalEndpoints)));
+    world.services[0].held_since = 1;
+    assert_eq!(world.reason(), None);
 }
 
 #[test]

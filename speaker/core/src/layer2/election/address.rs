@@ -225,7 +225,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
             _ if node.is_network_unavailable() => Withheld::NodeNetworkUnavailable,
             Err(Obstacle::NotSelected) => Withheld::NodeNotSelected,
             Err(Obstacle::Excluded) => Withheld::NodeExcluded,
-            _ if !self.holding.is_served_on(node.name) => Withheld::NoLocalEndpoints,
+            _ if !self.holding.is_served_on(node.name) => self.holding.why_not_served_on(node.name),
             Err(Obstacle::NoInterface | Obstacle::NoPeer) => Withheld::NoInterface,
             Ok(own) if own.is_fallback && best.is_some_and(|it| !it.path.is_fallback) => Withheld::NoInterface,
             Ok(_) => match (self.candidates.get(node.name), best) {

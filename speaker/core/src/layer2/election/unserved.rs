@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 
 use super::Announcements;
+use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Needs, Pools};
 use crate::incremental::SharedMap;
 use crate::view::{NodeName, Service, ServiceName, View};
@@ -28,6 +29,8 @@ pub enum Cause {
     NoEndpoints,
     /// The Service is `externalTrafficPolicy: Local`, and has no endpoint on the node whose own address it holds.
     NoLocalEndpoints,
+    /// The Service is `Local`, and has no endpoint on a node that can serve the earlier holders of the address.
+    NoCommonNode,
     /// Its usable endpoints are all on these nodes, whose speakers are dead or lost.
     EndpointsDown(Vec<NodeName>),
     /// It has endpoints, but none is usable. This tells a failed Service from one that is scaled to zero.
@@ -39,10 +42,10 @@ pub type UnservedByAddress = SharedMap<IpAddr, Box<[Unserved]>>;
 
 /// Updates the entries of these addresses.
 pub(crate) fn find_unserved(all: &mut UnservedByAddress, view: &View, elected: &Announcements, addresses: &[IpAddr]) {
-    let pools = Pools::new(&view.configuration);
+    let cluster = Cluster::new(view);
     for &address in addresses {
         let needs = if elected.addresses.contains_key(&address) { Needs::AnyEndpoint } else { Needs::UsableEndpoint };
-        let found = view.services.holding(address).map(|holding| unserved(view, &pools, &holding, needs));
+        let found = cluster.holding(address).map(|holding| unserved(view, &cluster.pools, &holding, needs));
         all.set(address, found.filter(|found| !found.is_empty()));
     }
 }
@@ -60,8 +63,10 @@ fn unserved(view: &View, pools: &Pools<'_>, holding: &Holding<'_>, needs: Needs)
             Some(Cause::NoEndpoints)
         } else if bound.is_some_and(|bound| !service.is_served_on(&bound.node, address)) {
             Some(Cause::NoLocalEndpoints)
+        } else if endpoints.are_all_on(is_down) {
+            Some(Cause::EndpointsDown(endpoints.nodes().to_vec()))
         } else {
-            endpoints.are_all_on(is_down).then(|| Cause::EndpointsDown(endpoints.nodes().to_vec()))
+            holding.passes_over(service).then_some(Cause::NoCommonNode)
         };
         cause.filter(|_| is_announced).into_iter().chain(is_unready.then_some(Cause::NoReadyEndpoints))
     };

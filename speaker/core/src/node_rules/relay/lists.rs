@@ -88,7 +88,7 @@ impl Lists {
         let draining = draining.filter(|_| is_uninformed).map(|node| node.name);
         let (entries, mut updated) = (self.entries.clone(), BTreeMap::new());
         let mut list = |address: IpAddr| {
-            let holding = view.services.holding(address).filter(|holding| is_relayed(view, holding))?;
+            let holding = cluster.holding(address).filter(|holding| is_relayed(view, holding))?;
             let paths = cluster.paths(&holding, cluster.pools.announcing(address).ok()?, holding.services());
             let before = entries.get(&address).unwrap_or(&first);
             let owner = layer2.addresses.get(&address).and_then(|it| it.owner.as_ref());

@@ -173,6 +173,7 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         addresses: [address.parse().unwrap()].into(),
         traffic_policy: TrafficPolicy::Cluster,
         class: None,
+        held_since: 0,
         in_use: false,
         always_announce: false,
         has_source_ranges: false,

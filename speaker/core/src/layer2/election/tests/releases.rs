@@ -55,14 +55,23 @@ fn draw(dice: &mut Dice) -> Facts {
     facts
 }
 
-/// The digest comes from running this test on release 0.6.0.
+/// Whether several `Local` Services share the address, and no owner serves them all. Releases up to 0.7.0 then withheld it.
+fn lacks_common_node(view: &View, address: std::net::IpAddr, owner: Option<&NodeName>) -> bool {
+    let holding = view.services.holding(address).unwrap();
+    holding.local().count() > 1 && !owner.is_some_and(|owner| holding.is_served_on(owner))
+}
+
+/// The digest comes from running this test on release 0.7.0, which had all results of 0.6.0.
 #[test]
 fn random_clusters_have_the_owners_interfaces_and_reasons_of_release_0_6_0() {
     let (mut dice, mut results) = (Dice(0), String::new());
     for _ in 0..3_000 {
-        for decision in draw(&mut dice).announce("a").addresses.values() {
-            results += &format!("{:?} {:?}\n", decision.owner, decision.outcome);
+        let view = draw(&mut dice).view("a");
+        for (address, decision) in elect(&view).addresses.iter() {
+            if !lacks_common_node(&view, *address, decision.owner.as_ref()) {
+                results += &format!("{:?} {:?}\n", decision.owner, decision.outcome);
+            }
         }
     }
-    assert_eq!(hash::fnv1a(results.as_bytes()), 16_625_874_994_933_919_417);
+    assert_eq!(hash::fnv1a(results.as_bytes()), 2_011_347_549_575_098_891);
 }

@@ -1,6 +1,7 @@
 //! Addresses that several Services share.
 
 use super::*;
+use crate::view::OwnPods;
 
 #[test]
 fn a_shared_address_is_announced_if_one_partner_has_endpoints() {
@@ -24,13 +25,41 @@ fn candidates_for_a_shared_address_are_common_to_its_local_partners() {
 }
 
 #[test]
-fn local_partners_without_a_common_node_are_silent() {
-    let mut facts = Facts::new(&["a", "b", "c"]);
-    facts.services = vec![
-        service("web/one", &[ADDRESS], TrafficPolicy::Local, &["a"]),
-        service("web/two", &[ADDRESS], TrafficPolicy::Local, &["c"]),
+fn address_stays_with_its_first_holder_if_a_local_partner_has_no_common_node() {
+    for (joiner, owner, other) in [(0, "c", "a"), (1, "a", "c")] {
+        let mut facts = Facts::new(&["a", "b", "c"]);
+        facts.services = vec![
+            service("web/one", &[ADDRESS], TrafficPolicy::Local, &["a"]),
+            service("web/two", &[ADDRESS], TrafficPolicy::Local, &["c"]),
+        ];
+        facts.services[joiner].held_since = 1;
+        assert_eq!((facts.owner().as_deref(), facts.withheld(other)), (Some(owner), Some(Withheld::NoCommonNode)));
+
+        let mut unserved = UnservedByAddress::default();
+        find_unserved(&mut unserved, &facts.view("b"), &facts.announce("b"), &[ip(ADDRESS)]);
+        let service = facts.services[joiner].name.clone();
+        assert_eq!(*unserved[&ip(ADDRESS)], [Unserved { service, address: ip(ADDRESS), cause: Cause::NoCommonNode }]);
+    }
+}
+
+#[test]
+fn local_partner_whose_only_node_cannot_announce_costs_the_other_nothing() {
+    let faults: [fn(&mut Facts); 3] = [
+        |facts| facts.record("b").own_pods = Some(OwnPods::Failing),
+        |facts| facts.members.get_mut("b").unwrap().liveness = Liveness::Dead,
+        |facts| facts.label("b", EXCLUDE_LABEL, ""),
     ];
-    assert_eq!((facts.withheld("a"), facts.owner()), (Some(Withheld::NoCommonNode), None));
+    for fault in faults {
+        for single in ["web/earlier", "web/later"] {
+            let mut facts = Facts::new(&["a", "b", "c"]);
+            facts.services = vec![
+                service(single, &[ADDRESS], TrafficPolicy::Local, &["b"]),
+                service("web/ingress", &[ADDRESS], TrafficPolicy::Local, &["a", "b"]),
+            ];
+            fault(&mut facts);
+            assert_eq!(facts.owner().as_deref(), Some("a"), "{single}");
+        }
+    }
 }
 
 #[test]
