@@ -92,6 +92,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
     let (mut fitness, mut arrivals) = (Fitness::new(now()), Arrivals::default());
     let (mut health_ports, mut running) = (health_ports::HealthPorts::default(), FuturesUnordered::new());
     let (mut tick, mut is_new) = (time::interval(CHECK_INTERVAL), true);
+    let mut awaited_pod = None;
     tick.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
     let Ok(Some(mut snapshot)) = snapshots.wait_for(Option::is_some).await.map(|it| it.clone()) else { return };
     loop {
@@ -114,13 +115,16 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
                 let nodes = snapshot.endpoints.iter().filter(|pod| pod.ready).filter_map(|pod| pod.address);
                 // The state file has no pods.
                 let pods = fitness.pods_to_check(&snapshot.services, &node).filter(|_| !snapshot.restored);
-                let pods = OptionFuture::from(pods.map(checks::pods_exist));
+                let pods = OptionFuture::from(pods.map(checks::missing_pod));
                 running.push(join(check(fitness.awaits_agent().then(|| nodes.collect())), pods));
             }
             Some(((check, ports), pods)) = running.next() => {
                 fitness.handle_check(check, ports, now());
-                if let Some(all_exist) = pods {
-                    fitness.handle_pods(all_exist, now());
+                if let Some(missing) = pods {
+                    fitness.handle_pods(missing.is_none(), now());
+                    if let Some(pod) = missing && awaited_pod.replace(pod) != Some(pod) {
+                        tracing::info!(%pod, "a listed pod of this node does not answer; it may predate a boot");
+                    }
                 }
             }
             Some(results) = health_ports.next() => {

@@ -28,7 +28,7 @@ use crate::view::{KubeProxy, NodeName, Services};
 mod own_endpoints;
 
 use own_endpoints::OwnEndpoints;
-pub use own_endpoints::PodPorts;
+pub use own_endpoints::{ListedPod, ListedPods, PodAnswer};
 
 /// A restarting kube-proxy fails fewer checks in a row than this, while its rules keep working.
 const FAILURE_THRESHOLD: u32 = 5;
@@ -175,11 +175,11 @@ impl Fitness {
 
     /// The pods to connect to in the next check; `None` once that is no longer needed.
     #[must_use]
-    pub fn pods_to_check(&self, services: &Services, node: &NodeName) -> Option<PodPorts> {
+    pub fn pods_to_check(&self, services: &Services, node: &NodeName) -> Option<ListedPods> {
         (self.own_endpoints != OwnEndpoints::Current).then(|| own_endpoints::pods(services, node))
     }
 
-    /// Takes whether each of those pods has accepted a connection on some port.
+    /// Takes whether each of those pods exists.
     pub fn handle_pods(&mut self, all_exist: bool, now: Instant) {
         self.own_endpoints.handle_check(all_exist, now);
     }

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use futures::future::join_all;
-use speaker_core::fitness::{AgentPorts, Check, PodPorts};
+use speaker_core::fitness::{AgentPorts, Check, ListedPods, PodAnswer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time;
@@ -35,12 +35,22 @@ pub(super) async fn agents(own: IpAddr, nodes: &[IpAddr], port: u16, has_interfa
     AgentPorts { is_closed, is_open_elsewhere: answers.into_iter().flatten().max(), has_interface }
 }
 
-/// Whether each pod has an open port. Many Services list ports that nothing uses.
-pub(super) async fn pods_exist(pods: PodPorts) -> bool {
-    let checks = pods.into_iter().map(|(pod, ports)| {
-        join_all(ports.into_iter().map(|port| runtime::tcp::connect((pod, port).into(), POD_TIMEOUT)))
+/// The first listed pod that does not exist.
+pub(super) async fn missing_pod(pods: ListedPods) -> Option<IpAddr> {
+    let checks = pods.into_iter().map(|(address, pod)| async move {
+        let answers = join_all(pod.ports.iter().map(|port| ask_pod((address, *port).into()))).await;
+        let best = answers.into_iter().max()?;
+        (!pod.exists(best)).then_some(address)
     });
-    join_all(checks).await.iter().all(|results| results.iter().any(Result::is_ok))
+    join_all(checks).await.into_iter().flatten().next()
+}
+
+async fn ask_pod(address: SocketAddr) -> PodAnswer {
+    match runtime::tcp::connect(address, POD_TIMEOUT).await {
+        Ok(_) => PodAnswer::Accepted,
+        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => PodAnswer::Refused,
+        Err(_) => PodAnswer::None,
+    }
 }
 
 /// `None` if the node does not answer.

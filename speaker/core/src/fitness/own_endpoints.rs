@@ -2,8 +2,10 @@
 //!
 //! Pods get new addresses in a boot. If the node ran the only controller manager, nothing marked the old ones as not
 //! ready, and the speaker starts before that manager has its Lease again. kube-proxy meanwhile forwards to the old
-//! addresses. No network policy keeps a node from its own pods, so an address without any open port has no pod, or
-//! belongs to another one.
+//! addresses. No network policy keeps a node from its own pods, so a silent address has no pod.
+//!
+//! A Service that is broken by itself must not make the node unfit. So a Service that already fails is left out, and a
+//! closed port counts only if the probes have found it open.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,8 +16,40 @@ use crate::eligibility::PROGRAMMING_TIME;
 use crate::nodes::failures::BOOT_TIME;
 use crate::view::{NodeName, Port, Services};
 
-/// The addresses of pods, each with its ports.
-pub type PodPorts = BTreeMap<IpAddr, BTreeSet<u16>>;
+/// The pods that the EndpointSlices list on this node, by address.
+pub type ListedPods = BTreeMap<IpAddr, ListedPod>;
+
+/// How to recognize a listed pod.
+#[derive(Debug, Default)]
+pub struct ListedPod {
+    /// The ports to connect to. Many Services list some that nothing uses.
+    pub ports: BTreeSet<u16>,
+    /// Whether the probes of one of its Services are answered.
+    has_open_port: bool,
+}
+
+/// The result of a connection to a pod, from the worst to the best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PodAnswer {
+    /// The address is silent or unreachable.
+    None,
+    /// The port is closed.
+    Refused,
+    /// The port is open.
+    Accepted,
+}
+
+impl ListedPod {
+    /// Whether the best answer of its ports shows that the pod exists. After a boot, another pod may have its address.
+    #[must_use]
+    pub fn exists(&self, answer: PodAnswer) -> bool {
+        match answer {
+            PodAnswer::None => false,
+            PodAnswer::Refused => !self.has_open_port,
+            PodAnswer::Accepted => true,
+        }
+    }
+}
 
 /// The checks end for good with the first one that finds every pod, and at the latest `by` the given time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,14 +88,22 @@ impl OwnEndpoints {
 
 /// The ready pods on this node of the Services with a probed TCP port. One family shows whether a pod exists, and that
 /// is IPv4 where a Service has both, because many applications listen only there.
-pub(super) fn pods(services: &Services, node: &NodeName) -> PodPorts {
-    let mut pods = PodPorts::new();
-    for service in services.iter().filter(|it| it.probing.ports.iter().any(|port| matches!(port, Port::Tcp(_)))) {
+pub(super) fn pods(services: &Services, node: &NodeName) -> ListedPods {
+    let mut pods = ListedPods::new();
+    for service in services.iter() {
+        let has_tcp_port = service.probing.ports.iter().any(|port| matches!(port, Port::Tcp(_)));
+        if !has_tcp_port || service.probing.is_failing {
+            continue;
+        }
+
         let family = service.addresses.iter().min().copied().map(Family::of);
-        for slice in &service.backends.slices {
-            let own = slice.pods.iter().filter(|(_, on)| on.as_ref() == Some(node));
-            for (pod, _) in own.filter(|(pod, _)| Some(Family::of(*pod)) == family) {
-                slice.ports.iter().for_each(|(_, port)| _ = pods.entry(*pod).or_default().insert(*port));
+        for slice in service.backends.slices.iter().filter(|slice| !slice.ports.is_empty()) {
+            for (address, pod_node) in &slice.pods {
+                if pod_node.as_ref() == Some(node) && Some(Family::of(*address)) == family {
+                    let pod = pods.entry(*address).or_default();
+                    pod.ports.extend(slice.ports.iter().map(|(_, port)| port));
+                    pod.has_open_port |= service.probing.is_answered;
+                }
             }
         }
     }

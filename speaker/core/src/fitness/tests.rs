@@ -195,3 +195,28 @@ fn booted_node_looks_for_a_dual_stack_pod_in_one_family() {
     assert_eq!(checked(&["2001:db8::1", "192.0.2.1"]), [ipv4_pod], "the application may listen only on 0.0.0.0");
     assert_eq!(checked(&["2001:db8::1"]), [ipv6_pod]);
 }
+
+#[test]
+fn service_with_a_wrong_target_port_is_no_sign_of_a_boot() {
+    let node = NodeName::from("a");
+    let looks_like_boot = |probing: Probing, answer| {
+        let pods = [([10, 0, 0, 2].into(), Some(node.clone()))].into();
+        let slice = PodSlice { ports: [("http".into(), 8080)].into(), pods, terminating: [].into() };
+        let service = Service {
+            addresses: [[192, 0, 2, 1].into()].into(),
+            backends: Backends { slices: [Arc::new(slice)].into(), ..Backends::default() },
+            probing: Probing { ports: [Port::Tcp(80)].into(), ..probing },
+            ..Service::named(ServiceName::new("shop", "web"))
+        };
+        let pods = Fitness::new(epoch()).pods_to_check(&Services::from_iter([service]), &node).unwrap();
+        pods.values().any(|pod| !pod.exists(answer))
+    };
+    for (probing, expected) in [
+        (Probing { is_failing: true, ..Probing::default() }, [false, false, false]),
+        (Probing::default(), [true, false, false]),
+        (Probing { is_answered: true, ..Probing::default() }, [true, true, false]),
+    ] {
+        let answers = [PodAnswer::None, PodAnswer::Refused, PodAnswer::Accepted];
+        assert_eq!(answers.map(|answer| looks_like_boot(probing.clone(), answer)), expected, "{probing:?}");
+    }
+}
