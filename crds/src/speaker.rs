@@ -380,6 +380,9 @@ pub struct MemberRecord {
     /// healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
+    /// Whether the node keeps the addresses that its rules still serve, although its kube-proxy has stopped answering.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_addresses: bool,
     /// Whether the API server on this node fails its readiness check. It is set only with `spec.apiServer`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub api_server_not_ready: bool,

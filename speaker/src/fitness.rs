@@ -12,6 +12,7 @@ use futures::stream::FuturesUnordered;
 use runtime::deadline::sleep_until;
 use speaker_core::eligibility::{Arrivals, Arriving};
 use speaker_core::fitness::{AgentPorts, Check, Fitness, Signals, Verdict};
+use speaker_core::incremental::AddressSet;
 use speaker_core::view::{KubeProxy, NodeName, SpeakerEndpoint};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -47,6 +48,7 @@ pub(crate) struct Assessment {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Health {
     pub(crate) verdict: Verdict,
+    pub(crate) outdated: Option<AddressSet>,
     pub(crate) arriving: Arriving,
     pub(crate) arriving_for_routes: Arriving,
     pub(crate) departing: Arriving,
@@ -100,12 +102,14 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
             arrivals.handle_services(&snapshot.services, now());
             health_ports.set(arrivals.checks(), &snapshot);
         }
-        if let Some(verdict) = fitness.handle_signals(&signals(&snapshot, &node, &pod), now()) {
+        let signals = signals(&snapshot, &node, &pod);
+        if let Some(verdict) = fitness.handle_signals(&signals, now()) {
+            let outdated = fitness.outdated_addresses(&signals, &snapshot.services);
             let (arriving, arriving_for_routes) = (arrivals.nodes(), arrivals.nodes_for_routes(&node));
             publish(
                 &assessments,
                 &snapshot,
-                Health { verdict, arriving, arriving_for_routes, departing: arrivals.departing() },
+                Health { verdict, outdated, arriving, arriving_for_routes, departing: arrivals.departing() },
             );
         }
         is_new = false;
@@ -119,7 +123,7 @@ async fn run<F: Future<Output = (Check, AgentPorts)>>(
                 running.push(join(check(fitness.awaits_agent().then(|| nodes.collect())), pods));
             }
             Some(((check, ports), pods)) = running.next() => {
-                fitness.handle_check(check, ports, now());
+                fitness.handle_check(check, ports, &snapshot.services, now());
                 if let Some(missing) = pods {
                     fitness.handle_pods(missing.is_none(), now());
                     if let Some(pod) = missing && awaited_pod.replace(pod) != Some(pod) {
@@ -156,7 +160,7 @@ fn publish(assessments: &watch::Sender<Option<Arc<Assessment>>>, snapshot: &Arc<
     let previous = assessments.borrow().clone();
     match (previous.as_ref().and_then(|it| it.health.verdict.cause), health.verdict.cause) {
         (before, Some(cause)) if before != Some(cause) => {
-            tracing::info!(%cause, "this node is unfit to carry addresses")
+            tracing::info!(%cause, keeps_addresses = health.outdated.is_some(), "this node is unfit to carry addresses")
         }
         (Some(_), None) => tracing::info!("this node is fit again"),
         _ => {}

@@ -12,6 +12,9 @@
 //! | `Hung` | the proxy has stopped answering | unfit | `Syncing` |
 //! | `Failing` | the proxy answers 503 | unfit | `Working` |
 //!
+//! A node that is unfit only because its proxy has stopped answering keeps the addresses that its rules still serve
+//! ([`Fitness::outdated_addresses`]).
+//!
 //! A speaker cannot tell a boot from a restart of its container, and the records in the API server predate both. So it
 //! also waits once for the network plugin, and for its own endpoints. Only a successor in a rollout starts from what its
 //! predecessor has published.
@@ -22,13 +25,16 @@
 use std::time::{Duration, Instant};
 
 use crate::eligibility::{PROGRAMMING_TIME, Withheld};
+use crate::incremental::AddressSet;
 pub use crate::view::Cause;
 use crate::view::{KubeProxy, NodeName, Services};
 
 mod own_endpoints;
+mod proxy_rules;
 
 use own_endpoints::OwnEndpoints;
 pub use own_endpoints::{ListedPod, ListedPods, PodAnswer};
+use proxy_rules::ProxyRules;
 
 /// A restarting kube-proxy fails fewer checks in a row than this, while its rules keep working.
 const FAILURE_THRESHOLD: u32 = 5;
@@ -130,6 +136,7 @@ pub struct Fitness {
     is_agent_loading: bool,
     awaits_taints: bool,
     own_endpoints: OwnEndpoints,
+    proxy_rules: ProxyRules,
     has_verdict: bool,
 }
 
@@ -145,12 +152,13 @@ impl Fitness {
             is_agent_loading: false,
             awaits_taints: true,
             own_endpoints: OwnEndpoints::new(now),
+            proxy_rules: ProxyRules::default(),
             has_verdict: false,
         }
     }
 
     /// Takes a check of this node, which is due once a second. `ports` count only while [`Fitness::awaits_agent`].
-    pub fn handle_check(&mut self, check: Check, ports: AgentPorts, now: Instant) {
+    pub fn handle_check(&mut self, check: Check, ports: AgentPorts, services: &Services, now: Instant) {
         self.timeouts_in_a_row = if check == Check::Timeout { self.timeouts_in_a_row.saturating_add(1) } else { 0 };
         self.state = match (self.state, check) {
             (State::Working { .. }, _) if self.timeouts_in_a_row >= TIMEOUT_THRESHOLD => State::Hung,
@@ -166,6 +174,12 @@ impl Fitness {
             (_, Check::Bad) => State::Failing,
             (_, Check::Refused | Check::Timeout | Check::Unclear) => State::Absent,
         };
+        match self.state {
+            State::Working { .. } if check == Check::Good => self.proxy_rules.follow(services),
+            State::Failing => self.proxy_rules = ProxyRules::Unknown,
+            State::Unchecked | State::Absent | State::Syncing { .. } | State::Working { .. } | State::Hung => {}
+        }
+
         let is_late = ports.is_open_elsewhere.unwrap_or(self.is_agent_loading);
         // In a cold start, no node has opened its port yet.
         let may_come = is_late || ports.has_interface || self.state == State::Absent;
@@ -210,6 +224,18 @@ impl Fitness {
         Some(self.verdict(signals))
     }
 
+    /// The value for [`crate::view::View::outdated`]. Call it after each [`Fitness::handle_signals`].
+    pub fn outdated_addresses(&mut self, signals: &Signals<'_>, services: &Services) -> Option<AddressSet> {
+        let has_proxy_fault =
+            matches!(self.verdict(signals).cause, Some(Cause::ServiceProxy | Cause::ServiceProxyHangs));
+        let has_other_fault =
+            self.is_booting() || self.is_agent_loading || signals.network_unavailable || signals.is_taken_out;
+        if !has_proxy_fault || has_other_fault {
+            return None;
+        }
+        self.proxy_rules.outdated(services)
+    }
+
     /// When the verdict changes without new input.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
@@ -222,6 +248,10 @@ impl Fitness {
         self.agent_by.is_some()
     }
 
+    fn is_booting(&self) -> bool {
+        self.awaits_taints || self.own_endpoints.are_stale()
+    }
+
     fn verdict(&self, signals: &Signals<'_>) -> Verdict {
         let proxy = match self.state {
             _ if self.is_agent_loading => KubeProxy::Unhealthy,
@@ -231,7 +261,7 @@ impl Fitness {
                 KubeProxy::Unhealthy
             }
         };
-        let is_booting = self.awaits_taints || self.own_endpoints.are_stale();
+        let is_booting = self.is_booting();
         let causes = [
             (signals.is_drained, Cause::Draining),
             (proxy == KubeProxy::Unhealthy && self.state != State::Hung, Cause::ServiceProxy),

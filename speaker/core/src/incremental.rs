@@ -85,6 +85,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         without_relay,
         sessions,
         own_fault,
+        outdated,
         node_addresses,
         services: _,
         answering: _,
@@ -95,6 +96,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         && (node, nodes, members, taken_out) == (&seen.node, &seen.nodes, &seen.members, &seen.taken_out)
         && (sessions, own_fault, node_addresses) == (&seen.sessions, &seen.own_fault, &seen.node_addresses)
         && *without_relay == seen.without_relay
+        && *outdated == seen.outdated
 }
 
 /// Sets of addresses by key.

@@ -126,6 +126,11 @@ impl NodeState<'_> {
         self.record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
     }
 
+    /// See [`MemberRecord::keeps_addresses`].
+    pub(crate) fn keeps_addresses(&self) -> bool {
+        self.record.is_some_and(|record| record.keeps_addresses)
+    }
+
     /// Whether an address works through the node, according to its record.
     pub(crate) fn prospect(&self, holding: &Holding<'_>) -> Prospect {
         match self.record.and_then(|record| record.own_pods) {

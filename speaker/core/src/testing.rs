@@ -351,6 +351,7 @@ impl Service {
             has_source_ranges: false,
             skips_relay: false,
             backends: Default::default(),
+            proxy_input: Default::default(),
             probing: Default::default(),
             health_check_port: None,
         }

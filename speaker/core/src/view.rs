@@ -39,6 +39,7 @@ pub use resolved::{
 pub use services::Services;
 pub use speakers::{Established, Failures, SAME_OUTAGE, Sessions, SpeakerEndpoint, Speakers};
 
+use crate::incremental::AddressSet;
 use crate::mac::Mac;
 
 /// The label that excludes a Node from load balancing, whatever its value (KEP-1143).
@@ -65,6 +66,9 @@ pub struct View {
     pub sessions: BTreeMap<NodeName, Sessions>,
     /// Why this node may not forward, by its own checks.
     pub own_fault: Option<Cause>,
+    /// While a stopped service proxy is this node's only fault: the addresses that its rules may no longer serve. The
+    /// node keeps its other addresses.
+    pub outdated: Option<AddressSet>,
     /// The current owner of each address that is to be elected. Empty unless [`Settings::addresses_stay`] is set.
     pub answering: BTreeMap<IpAddr, NodeName>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
@@ -215,6 +219,17 @@ pub struct Service {
     pub probing: Probing,
     /// Its ports and pods. A `Local` or exempt Service has no ports, and only a speaker with node rules stores pods.
     pub backends: Backends,
+    /// Changes whenever a service proxy must change its rules for the Service.
+    pub proxy_input: ProxyInput,
+}
+
+/// Digests of the fields from which a service proxy builds its rules. They are comparable only within one process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ProxyInput {
+    /// Of the Service's spec.
+    pub spec: u64,
+    /// Of its usable endpoints and their ports.
+    pub endpoints: u64,
 }
 
 impl Service {

@@ -141,9 +141,13 @@ impl Advertiser {
         let has_session = sessions.iter().any(|it| it.status.state == SessionState::Established);
         let end = catch_up::end(snapshot.failures, snapshot.restored);
         self.catch_up.handle_state(members.rejoin, has_session, end, now.into_std());
-        let phase = self.phase(health.verdict.cause, now);
+        // A pod that ends withdraws by closing its sessions. A node that catches up cannot know whether another route
+        // remains, so it leaves the choice to the routers.
+        let must_signal = *self.inputs.ending.borrow_and_update() || self.catch_up.is_waiting();
+        let phase = self.phase(health.verdict.cause, must_signal, now);
         let mut view = View {
             members: members.by_node,
+            outdated: if must_signal { None } else { health.outdated.clone() },
             arriving: health.arriving_for_routes.clone(),
             ..observe::view(snapshot, &self.node, &self.inputs.links.borrow_and_update())
         };
@@ -193,12 +197,9 @@ impl Advertiser {
         }
     }
 
-    fn phase(&mut self, unfit: Option<Cause>, now: Instant) -> Phase {
+    fn phase(&mut self, unfit: Option<Cause>, must_signal: bool, now: Instant) -> Phase {
         let phase = self.drain.handle_cause(unfit.map(Cause::reason), now.into_std());
-        // A pod that ends withdraws by closing its sessions. A node that catches up cannot know whether another route
-        // remains, so it leaves the choice to the routers.
-        let only_signals = *self.inputs.ending.borrow_and_update() || self.catch_up.is_waiting();
-        if only_signals && phase == Phase::Serving { Phase::Signalling } else { phase }
+        if must_signal && phase == Phase::Serving { Phase::Signalling } else { phase }
     }
 }
 

@@ -19,8 +19,8 @@ mod record;
 pub(crate) use configuration::configuration;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
-    ServiceFacts, established, has_warning, is_relay_off, network_grace, node, pods, ready_on, service, slice, speaker,
-    speaker_endpoints,
+    ServiceFacts, endpoints_digest, established, has_warning, is_relay_off, network_grace, node, pods, ready_on,
+    service, slice, speaker, speaker_endpoints,
 };
 pub(crate) use record::{interface, own_record, record};
 

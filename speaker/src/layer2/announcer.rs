@@ -180,6 +180,7 @@ impl Announcer {
         let api_server_not_ready = inputs.api_server.borrow_and_update().is_not_ready();
         let mut view = observe::view(snapshot, &self.node, &links);
         (view.arriving, view.departing) = (health.arriving.clone(), health.departing.clone());
+        view.outdated.clone_from(&health.outdated);
         let observation = Observation {
             view,
             speakers: &observe::speakers(snapshot),

@@ -153,10 +153,26 @@ fn evaluate(
     }
     let paths = &cluster.paths(holding, pool, holding.served(Needs::UsableEndpoint));
     let own = &own_path(paths);
+    let input =
+        &Input { phase: if keeps_route(input.view, paths, address) { Phase::Serving } else { input.phase }, ..*input };
     let decision = decide(input, &Others { cluster, holding, paths }, own, !covering.layer2.advertisements.is_empty());
     let own = own.as_ref().ok().filter(|_| decision.peers.is_ok());
     let route = own.map(|own| Route::new(holding, Arc::clone(&own.advertisements), input.phase, phase(input, holding)));
     Some((decision, route))
+}
+
+/// Whether the rules of a stopped service proxy still serve every address that this one's routes attract.
+fn keeps_route(view: &View, paths: &Paths<'_>, address: IpAddr) -> bool {
+    let Some(outdated) = &view.outdated else { return false };
+    let advertisements =
+        paths.bgp.advertisements.iter().map(|position| &view.configuration.bgp_advertisements[*position]);
+    for prefix in advertisements.filter_map(|advertisement| aggregate(advertisement, address)) {
+        let first_outdated = outdated.iter_from(&prefix.addr()).next();
+        if first_outdated.is_some_and(|(first, ())| prefix.contains(first)) {
+            return false;
+        }
+    }
+    true
 }
 
 /// This node's phase for one address. A node that is taken out goes on serving the addresses that work through it.

@@ -15,13 +15,20 @@ struct Speaker<'a> {
     fitness: Fitness,
     signals: Signals<'a>,
     ports: AgentPorts,
+    services: Services,
     now: Instant,
 }
 
 impl Speaker<'_> {
     fn new(proxy_runs_elsewhere: bool) -> Self {
         let signals = Signals { proxy_runs_elsewhere, ..Signals::default() };
-        Self { fitness: Fitness::new(epoch()), signals, ports: AgentPorts::default(), now: epoch() }
+        Self {
+            fitness: Fitness::new(epoch()),
+            signals,
+            ports: AgentPorts::default(),
+            services: holders_of(&[1, 2]),
+            now: epoch(),
+        }
     }
 
     fn working() -> Self {
@@ -34,10 +41,26 @@ impl Speaker<'_> {
     fn after(&mut self, checks: &[Check]) -> Option<Verdict> {
         checks.iter().fold(self.fitness.handle_signals(&self.signals, self.now), |_, check| {
             self.now += Duration::from_secs(1);
-            self.fitness.handle_check(*check, self.ports, self.now);
+            self.fitness.handle_check(*check, self.ports, &self.services, self.now);
             self.fitness.handle_signals(&self.signals, self.now)
         })
     }
+
+    fn outdated(&mut self) -> Option<Vec<IpAddr>> {
+        self.fitness.outdated_addresses(&self.signals, &self.services).map(|addresses| addresses.to_vec())
+    }
+}
+
+fn address(host: u8) -> IpAddr {
+    [192, 0, 2, host].into()
+}
+
+fn holder_of(host: u8) -> Service {
+    Service { addresses: [address(host)].into(), ..Service::named(ServiceName::new("shop", &host.to_string())) }
+}
+
+fn holders_of(hosts: &[u8]) -> Services {
+    hosts.iter().copied().map(holder_of).collect()
 }
 
 #[test]
@@ -218,5 +241,51 @@ fn service_with_a_wrong_target_port_is_no_sign_of_a_boot() {
     ] {
         let answers = [PodAnswer::None, PodAnswer::Refused, PodAnswer::Accepted];
         assert_eq!(answers.map(|answer| looks_like_boot(probing.clone(), answer)), expected, "{probing:?}");
+    }
+}
+
+#[test]
+fn stopped_proxy_outdates_only_the_addresses_whose_services_change_or_fail() {
+    let changes: [fn(&mut Service); 3] = [
+        |service| service.proxy_input.endpoints = 1,
+        |service| service.proxy_input.spec = 1,
+        |service| service.probing.is_failing = true,
+    ];
+    for (change, stop) in changes.into_iter().zip([Refused, Timeout, Refused]) {
+        let mut speaker = Speaker::working();
+        speaker.after(&[Good]);
+        speaker.after(&[stop; 600]);
+        assert_eq!(speaker.outdated(), Some(vec![]));
+
+        let mut changed = holder_of(2);
+        change(&mut changed);
+        speaker.services = Services::from_iter([holder_of(1), changed, holder_of(3)]);
+        assert_eq!(speaker.outdated(), Some(vec![address(2), address(3)]));
+
+        speaker.services = holders_of(&[1, 2, 3]);
+        assert_eq!((speaker.after(&[Good]), speaker.outdated()), (UNHEALTHY, Some(vec![address(2), address(3)])));
+        assert_eq!((speaker.after(&[Good; 2]), speaker.outdated()), (FIT, None));
+    }
+}
+
+#[test]
+fn change_just_before_the_last_good_check_counts_as_outdated() {
+    let mut speaker = Speaker::working();
+    speaker.after(&[Good]);
+    speaker.services = holders_of(&[1, 2, 3]);
+    speaker.after(&[Good, Refused, Refused, Refused, Refused, Refused]);
+    assert_eq!(speaker.outdated(), Some(vec![address(3)]));
+}
+
+#[test]
+fn node_keeps_nothing_after_a_boot_a_503_or_a_take_out() {
+    let mut booted = Speaker::new(true);
+    assert_eq!((booted.after(&[Refused; 9]), booted.outdated()), (UNHEALTHY, None));
+
+    for (check, is_taken_out) in [(Bad, false), (Refused, true)] {
+        let mut speaker = Speaker::working();
+        speaker.after(&[Good]);
+        speaker.signals.is_taken_out = is_taken_out;
+        assert_eq!((speaker.after(&[check; 5]), speaker.outdated()), (UNHEALTHY, None));
     }
 }

@@ -196,6 +196,7 @@ impl Announcer {
         // The endpoints in a view that was restored from disk may predate this node's reboot.
         let owners_unverified = speakers.restored
             || self.link_ups.is_recent()
+            || view.live_nodes().any(|(node, _)| node.keeps_addresses())
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
         let preempts = self.ownership.handle_members(view, membership.snapshot(), !owners_unverified, now);
         let (record, segments) = self.update_record(&observation, now);
@@ -340,6 +341,7 @@ impl Announcer {
                 || fitness.cause == Some(Cause::Draining)
                 || self.availability.has_stepped_down(),
             kube_proxy: fitness.kube_proxy,
+            keeps_addresses: view.outdated.is_some(),
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,
             own_pods: view.taken_out.get(&view.node).copied().filter(|_| fitness.cause == Some(Cause::NotForwarding)),

@@ -7,7 +7,8 @@
 //!   3 protocols      lowest 1, highest 1
 //!   4 keys           8 each
 //!   5 status         flags 1 (1: draining, 2: holding down, 4: reaches the API server,
-//!                    8: its own API server is not ready), kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy), flaps 1
+//!                    8: its own API server is not ready, 16: keeps addresses),
+//!                    kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy), flaps 1
 //!   6 configuration  number 8, election rule 4
 //!   7 interface      flags 1 (1: carrier, 2: default route), MAC 6, name length 1, name,
 //!                    IPv4 count 1, each address 4 and prefix length 1; likewise IPv6, each 16 and 1
@@ -67,6 +68,7 @@ const DRAINING: u8 = 1;
 const HOLDING: u8 = 2;
 const ANSWERED: u8 = 4;
 const API_SERVER_NOT_READY: u8 = 8;
+const KEEPS_ADDRESSES: u8 = 16;
 const CARRIER: u8 = 1;
 const DEFAULT_ROUTE: u8 = 2;
 
@@ -235,6 +237,7 @@ impl Record {
         let flags = flag(self.facts.draining, DRAINING)
             | flag(self.facts.reaches_api_server, ANSWERED)
             | flag(self.facts.api_server_not_ready, API_SERVER_NOT_READY)
+            | flag(self.facts.keeps_addresses, KEEPS_ADDRESSES)
             | holding;
         put_section(&mut out, STATUS, &[flags, kube_proxy, flaps]);
         put_section(&mut out, CONFIGURATION, &[configuration.as_slice(), &election_rule].concat());
@@ -541,6 +544,7 @@ fn status(bytes: &mut Reader<'_>) -> Option<(HoldDown, MemberRecord)> {
         kube_proxy,
         reaches_api_server: flags & ANSWERED != 0,
         api_server_not_ready: flags & API_SERVER_NOT_READY != 0,
+        keeps_addresses: flags & KEEPS_ADDRESSES != 0,
         ..MemberRecord::default()
     };
     Some((hold_down, facts))

@@ -161,7 +161,8 @@ impl<'a> Pass<'a> {
         // Without preemption, the election names the real owner only if this speaker has heard its announcement.
         let is_reported = |candidate: &&Candidate<'_>| holding.is_reported_on(candidate.node.name);
         let stays = self.input.view.configuration.settings.addresses_stay;
-        let reported = || stays.then(|| serving.clone().find(is_reported)).flatten();
+        let reported =
+            || serving.clone().filter(|candidate| stays || candidate.node.keeps_addresses()).find(is_reported);
         let owner = owner.map(|elected| reported().map_or(elected, |it| it.node.name));
         let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node.name == owner));
         let is_only_path = |it: &Candidate<'_>| it.node.prospect(holding) == Prospect::OnlyPath;
@@ -179,6 +180,7 @@ impl<'a> Pass<'a> {
             } else if self.predecessors.contains_key(through.node.name)
                 && (is_steady(&through)
                     || through.node.is_taken_out()
+                    || through.node.keeps_addresses()
                     || (is_drained(&through) && has_clients(&through)))
             {
                 self.add(holding, Role::Standby, through, &controls);

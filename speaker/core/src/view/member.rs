@@ -72,6 +72,9 @@ pub struct MemberRecord {
     pub draining: bool,
     /// The health of its kube-proxy.
     pub kube_proxy: KubeProxy,
+    /// Whether the node keeps some addresses although its kube-proxy is unhealthy ([`super::View::outdated`]). Only the
+    /// node knows which, so the others probe before they take one.
+    pub keeps_addresses: bool,
     /// Whether the node reports that it reaches the API server.
     pub reaches_api_server: bool,
     /// Whether the API server on this node fails its readiness check.

@@ -1,5 +1,6 @@
 //! Translates Services, EndpointSlices, Nodes and Speakers.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +53,8 @@ pub(crate) struct ServiceFacts {
     pub(crate) probing: Probing,
     /// The ports for which a node rule may pick the pods.
     pub(crate) ports: Few<(Port, PortName)>,
+    /// See [`speaker_core::view::ProxyInput`].
+    pub(crate) spec_digest: u64,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
     pub(crate) in_service: bool,
 }
@@ -87,6 +90,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         health_check_port: object.spec.health_check_node_port,
         probing: probing(object, exemption.is_some_and(Exemption::pins_clients)),
         ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
+        spec_digest: digest(spec),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),
     })
@@ -145,6 +149,19 @@ pub(crate) fn pods(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeNam
         serving.clone().filter(|it| conditions(it).is_ready() == is_ready).filter_map(&mut pod).collect()
     });
     PodSlice { ports: ports.collect(), pods, terminating }
+}
+
+/// A digest of the usable endpoints of a slice. It is a sum, so their order and their division into slices do not count.
+pub(crate) fn endpoints_digest(object: &SliceObject) -> u64 {
+    let ports = object.ports.iter().map(digest).fold(0, u64::wrapping_add);
+    let usable = object.endpoints.iter().flatten().filter(|endpoint| conditions(endpoint).usable());
+    let digests = usable
+        .map(|endpoint| digest((&endpoint.addresses, &endpoint.node_name, conditions(endpoint).is_ready(), ports)));
+    digests.fold(0, u64::wrapping_add)
+}
+
+fn digest(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 /// How many ready endpoints of a slice are on a node.

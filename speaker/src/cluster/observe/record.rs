@@ -27,6 +27,7 @@ pub(crate) fn own_record(links: &[Link], filter: &InterfaceFilter, own: &MemberR
             KubeProxy::Unhealthy => KubeProxyHealth::Unhealthy,
         },
         api_server_not_ready: own.api_server_not_ready,
+        keeps_addresses: own.keeps_addresses,
         own_pods: own.own_pods,
         interfaces: interfaces.collect(),
     }
@@ -51,6 +52,7 @@ pub(crate) fn record(written: &Written, configuration: Option<u64>) -> MemberRec
         // The status does not carry this flag. A node that is cut off can step down only through gossip.
         reaches_api_server: false,
         api_server_not_ready: written.api_server_not_ready,
+        keeps_addresses: written.keeps_addresses,
         own_pods: written.own_pods,
         configuration: configuration.unwrap_or_default(),
         election_rule: written.rule,

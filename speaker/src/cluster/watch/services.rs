@@ -9,7 +9,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use speaker_core::view::{self, Backends, Endpoints, Few, NodeName, PodSlice, Port, PortName, Service, ServiceName};
+use speaker_core::view::{
+    self, Backends, Endpoints, Few, NodeName, PodSlice, Port, PortName, ProxyInput, Service, ServiceName,
+};
 
 use super::interned::Interned;
 use super::listed::Listed;
@@ -18,8 +20,15 @@ use crate::cluster::observe::{ServiceFacts, is_ours};
 /// The Service and a hash of the slice's namespace and name. The slices of one Service are thus adjacent.
 type SliceKey = (ServiceName, u64);
 
-/// The summary of a slice, and its pods if they are stored.
-type Slice = (Endpoints, Option<Arc<PodSlice>>);
+/// The stored form of an EndpointSlice.
+#[derive(Debug, PartialEq)]
+pub(super) struct Slice {
+    pub(super) endpoints: Endpoints,
+    /// Only node rules need the pods.
+    pub(super) pods: Option<Arc<PodSlice>>,
+    /// Its part of [`ProxyInput::endpoints`].
+    pub(super) digest: u64,
+}
 
 /// The join of Services and EndpointSlices.
 #[derive(Debug, Default)]
@@ -83,6 +92,7 @@ impl Services {
             health_check_port,
             probing,
             ports,
+            spec_digest,
             in_service,
         }) = facts
         else {
@@ -108,6 +118,7 @@ impl Services {
             health_check_port,
             probing,
             backends: self.backends_of(&name, ports),
+            proxy_input: self.proxy_input_of(&name, spec_digest),
         };
         self.held.put(name.clone(), HeldService { service: Arc::new(service), class }) && self.publish(&name)
     }
@@ -129,21 +140,15 @@ impl Services {
     }
 
     /// Stores a slice of this Service.
-    pub(super) fn put_slice(
-        &mut self,
-        service: &ServiceName,
-        slice: &str,
-        endpoints: Endpoints,
-        pods: Option<PodSlice>,
-    ) -> bool {
+    pub(super) fn put_slice(&mut self, service: &ServiceName, name: &str, slice: Slice) -> bool {
         let service = self.shared(service);
-        let endpoints = self.endpoints.share(endpoints);
-        let key = (service.clone(), self.slice_names.hash_one((service.namespace(), slice)));
+        let endpoints = self.endpoints.share(slice.endpoints);
+        let key = (service.clone(), self.slice_names.hash_one((service.namespace(), name)));
         let is_new = self.known_slices.insert(key.1);
         // A list contains each slice once, and stale entries are removed when it completes.
         let may_have_moved = !is_new && !self.slices.is_listing() && self.slices.get(&key).is_none();
         let moved = may_have_moved && self.forget_slice_elsewhere(key.1);
-        let changed = self.slices.put(key, (endpoints, pods.map(Arc::new)));
+        let changed = self.slices.put(key, Slice { endpoints, ..slice });
         (changed && self.rejoin(&service)) || moved
     }
 
@@ -182,20 +187,26 @@ impl Services {
         let Some(HeldService { service, .. }) = self.held.get(name) else { return false };
         let (endpoints, endpoints_v6) = self.endpoints_of(name);
         let backends = self.backends_of(name, service.backends.ports.clone());
-        let joined = Service { endpoints, endpoints_v6, backends, ..Service::clone(service) };
+        let proxy_input = self.proxy_input_of(name, service.proxy_input.spec);
+        let joined = Service { endpoints, endpoints_v6, backends, proxy_input, ..Service::clone(service) };
         let Some(entry) = self.held.get_mut(name).filter(|entry| *entry.service != joined) else { return false };
         entry.service = Arc::new(joined);
         self.publish(name)
     }
 
     fn backends_of(&self, name: &ServiceName, ports: Few<(Port, PortName)>) -> Backends {
-        let slices = self.slices_of(name).filter_map(|(_, (_, pods))| pods.clone());
+        let slices = self.slices_of(name).filter_map(|(_, slice)| slice.pods.clone());
         Backends { slices: slices.collect(), ports }
+    }
+
+    fn proxy_input_of(&self, name: &ServiceName, spec: u64) -> ProxyInput {
+        let digests = self.slices_of(name).map(|(_, slice)| slice.digest);
+        ProxyInput { spec, endpoints: digests.fold(0, u64::wrapping_add) }
     }
 
     /// The endpoints of a Service, and its IPv6 endpoints if they differ.
     fn endpoints_of(&self, name: &ServiceName) -> (Endpoints, Option<Endpoints>) {
-        let all = || self.slices_of(name).map(|(_, (endpoints, _))| endpoints);
+        let all = || self.slices_of(name).map(|(_, slice)| &slice.endpoints);
         let mut slices = all();
         let (Some(first), second) = (slices.next(), slices.next()) else { return (Endpoints::default(), None) };
         if second.is_none() {

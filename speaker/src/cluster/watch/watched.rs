@@ -1,5 +1,7 @@
 //! Applies the events of each watched kind to the [`Cluster`].
 
+use std::sync::Arc;
+
 use crds::configuration::{TakenOut, Turns};
 use crds::names::{label, object};
 use k8s_openapi::jiff::Timestamp;
@@ -9,6 +11,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::progress::Watch;
+use super::services::Slice;
 use crate::cluster::object::{
     ConfigMapObject, NodeObject, OwnSpeaker, ServiceObject, SliceObject, SpeakerObject, SpeakerPods,
 };
@@ -65,7 +68,8 @@ impl Watched for SliceObject {
         let endpoints = observe::slice(&self, |node| cluster.services.intern(node));
         let endpoints = endpoints.with_ready_here(observe::ready_on(&self, &cluster.node));
         let pods = cluster.stores_pods.then(|| observe::pods(&self, |node| cluster.services.intern(node)));
-        let changed = cluster.services.put_slice(&service, &self.name_any(), endpoints, pods);
+        let slice = Slice { endpoints, pods: pods.map(Arc::new), digest: observe::endpoints_digest(&self) };
+        let changed = cluster.services.put_slice(&service, &self.name_any(), slice);
         cluster.services_changed(changed, now);
     }
 

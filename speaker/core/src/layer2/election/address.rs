@@ -1,7 +1,7 @@
 //! The election for one address: among the live nodes with a path, the one with the best [`Precedence`] wins.
 //!
-//! The owner depends only on facts that all nodes share, except while a preferred node preempts it. The reason and the
-//! interfaces are specific to this node.
+//! The owner depends only on facts that all nodes share, except while a preferred node preempts it, or while it
+//! keeps the address without a service proxy. The reason and the interfaces are specific to this node.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -98,8 +98,9 @@ impl<'a> Candidates<'a> {
         Some(self.get(owner)?.weight).filter(|weight| *weight < own.weight)
     }
 
-    pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>) -> Elected {
-        let ballot = Ballot::new(cluster, holding, self, cluster.view.answering.get(&holding.address));
+    /// `was_elected` says whether this node won the previous election.
+    pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>, was_elected: bool) -> Elected {
+        let ballot = Ballot::new(cluster, holding, self, cluster.view.answering.get(&holding.address), was_elected);
         let Some((best, winner)) = ballot.winner() else {
             return Elected { owner: None, outcome: Outcome::Withheld(ballot.reason(None)), monitored_on: None };
         };
@@ -127,6 +128,7 @@ struct Ballot<'a, 'c> {
     is_api_server: bool,
     is_local: bool,
     current_owner: Option<&'a NodeName>,
+    was_elected: bool,
     /// The nodes with more than this weight may preempt the current owner.
     preempts_above: Option<u32>,
     /// Endpoints in the first state count as if they were in the second.
@@ -139,6 +141,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
         holding: &'c Holding<'c>,
         candidates: &'c Candidates<'a>,
         current_owner: Option<&'a NodeName>,
+        was_elected: bool,
     ) -> Self {
         let ballot = Self {
             cluster,
@@ -148,6 +151,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
             is_api_server: cluster.is_api_server(holding),
             is_local: holding.local().next().is_some(),
             current_owner,
+            was_elected,
             preempts_above: current_owner.and_then(|owner| candidates.outranked_weight(cluster.view, owner)),
             promotion: None,
         };
@@ -180,7 +184,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
             return false;
         }
 
-        let by_report = Self::new(self.cluster, self.holding, self.candidates, reported_owner);
+        let by_report = Self::new(self.cluster, self.holding, self.candidates, reported_owner, self.was_elected);
         by_report.winner().is_some_and(|(_, winner)| *winner.node.name == view.node)
     }
 
@@ -201,10 +205,23 @@ impl<'a, 'c> Ballot<'a, 'c> {
                 is_fallback,
                 endpoints: if self.is_local { self.endpoints(node.name) } else { EndpointState::Steady },
             },
-            prospect: node.prospect(self.holding),
+            prospect: if self.keeps_address(node) { Prospect::Works } else { node.prospect(self.holding) },
             defers: node.defers(self.holding.address),
             owns_or_preempts: Reverse(!is_fallback && self.current_owner.is_some_and(owns_or_preempts)),
             bid: Reverse(Bid::new(weight, ticket, self.ticket)),
+        }
+    }
+
+    /// Whether `node` is this node, and keeps the address although its service proxy has stopped.
+    fn keeps_address(&self, node: &NodeState<'_>) -> bool {
+        let view = self.cluster.view;
+        if !self.was_elected || !node.keeps_addresses() || *node.name != view.node {
+            return false;
+        }
+        match &view.outdated {
+            Some(outdated) => !outdated.contains(&self.holding.address),
+            // The record lags behind a recovery.
+            None => view.own_fault.is_none(),
         }
     }
 

@@ -47,6 +47,7 @@ fn record() -> Record {
             kube_proxy: KubeProxy::Unhealthy,
             reaches_api_server: false,
             api_server_not_ready: false,
+            keeps_addresses: false,
             own_pods: None,
             configuration: 1234,
             election_rule: 1,

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use speaker_core::fitness::Verdict;
+use speaker_core::fitness::{Cause, Verdict};
 use speaker_core::layer2::announcer::{self, Announcer, Link, Observation, Plan};
 use speaker_core::layer2::election::Announcements;
 use speaker_core::layer2::{Frame, FrameKind, Output, Responder, Take, Wanted};
@@ -150,12 +150,17 @@ impl Speaker {
     }
 
     fn observe(&mut self, site: &Site, now: Instant) {
+        let fitness = if site.stopped_proxies.contains_key(&self.node) {
+            Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy }
+        } else {
+            Verdict { cause: None, kube_proxy: KubeProxy::Healthy }
+        };
         let observation = Observation {
             view: site.view(&self.node),
             speakers: &site.speakers,
             membership: &self.state,
             links: std::slice::from_ref(&self.link),
-            fitness: Verdict { cause: None, kube_proxy: KubeProxy::Healthy },
+            fitness,
             api_server_not_ready: false,
             is_ready: true,
         };

@@ -5,9 +5,9 @@ use super::*;
 #[test]
 fn a_service_is_joined_with_its_slices_whichever_came_first() {
     let mut services = Services::default();
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-2", on(&["b", "a"]), None);
+    services.put_slice(&name("x"), "x-2", on(&["b", "a"]).into());
     assert_eq!(nodes(&services, "x"), ["a", "b"]);
     services.remove_slice(&name("x"), "x-1");
     services.remove_slice(&name("x"), "x-2");
@@ -17,7 +17,7 @@ fn a_service_is_joined_with_its_slices_whichever_came_first() {
 #[test]
 fn slices_of_a_service_without_an_address_are_stored_but_are_no_change() {
     let mut services = Services::default();
-    assert!(!services.put_slice(&name("x"), "x-1", on(&["a"]), None));
+    assert!(!services.put_slice(&name("x"), "x-1", on(&["a"]).into()));
     assert!(services.put_service(&name("x"), facts("192.0.2.1")));
     assert_eq!(nodes(&services, "x"), ["a"]);
 }
@@ -26,17 +26,17 @@ fn slices_of_a_service_without_an_address_are_stored_but_are_no_change() {
 fn equal_update_is_no_change() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
     assert!(!services.put_service(&name("x"), facts("192.0.2.1")));
-    assert!(!services.put_slice(&name("x"), "x-1", on(&["a"]), None));
-    assert!(!services.put_slice(&name("x"), "x-2", on(&["a"]), None), "the same node again");
+    assert!(!services.put_slice(&name("x"), "x-1", on(&["a"]).into()));
+    assert!(!services.put_slice(&name("x"), "x-2", on(&["a"]).into()), "the same node again");
     assert!(services.put_service(&name("x"), facts("192.0.2.2")));
 }
 
 #[test]
 fn a_service_that_lost_its_address_is_gone_and_its_slices_wait() {
     let mut services = Services::default();
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
     services.put_service(&name("x"), facts("192.0.2.1"));
     assert!(services.put_service(&name("x"), None));
     assert!(all(&services).is_empty());
@@ -48,13 +48,13 @@ fn a_service_that_lost_its_address_is_gone_and_its_slices_wait() {
 fn each_family_has_the_endpoints_of_its_own_slices() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-4", on(&["a", "b"]), None);
-    services.put_slice(&name("x"), "x-6", on(&["b"]).for_ipv6(), None);
+    services.put_slice(&name("x"), "x-4", on(&["a", "b"]).into());
+    services.put_slice(&name("x"), "x-6", on(&["b"]).for_ipv6().into());
     let on =
         |services: &Services, address: &str| all(services)[0].endpoints_for(address.parse().unwrap()).nodes().to_vec();
     assert_eq!(on(&services, "192.0.2.1"), ["a".into(), "b".into()]);
     assert_eq!(on(&services, "2001:db8::1"), ["b".into()]);
-    assert!(services.put_slice(&name("x"), "x-6", Endpoints::default().for_ipv6(), None));
+    assert!(services.put_slice(&name("x"), "x-6", Endpoints::default().for_ipv6().into()));
     assert_eq!(on(&services, "2001:db8::1"), []);
     services.remove_slice(&name("x"), "x-6");
     assert_eq!(on(&services, "2001:db8::1").len(), 2, "a Service of one family has no slices of the other");
@@ -65,12 +65,12 @@ fn a_slice_that_now_names_another_service_leaves_the_former_one() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     services.put_service(&name("y"), facts("192.0.2.2"));
-    services.put_slice(&name("x"), "s", on(&["a"]), None);
-    assert!(services.put_slice(&name("y"), "s", on(&["a"]), None));
+    services.put_slice(&name("x"), "s", on(&["a"]).into());
+    assert!(services.put_slice(&name("y"), "s", on(&["a"]).into()));
     assert!(nodes(&services, "x").is_empty());
     assert_eq!(nodes(&services, "y"), ["a"]);
     services.begin_slices();
-    services.put_slice(&name("x"), "s", on(&["a"]), None);
+    services.put_slice(&name("x"), "s", on(&["a"]).into());
     services.finish_slices();
     assert!(nodes(&services, "y").is_empty(), "by a relist too");
     assert_eq!(nodes(&services, "x"), ["a"]);
@@ -80,10 +80,10 @@ fn a_slice_that_now_names_another_service_leaves_the_former_one() {
 fn slices_that_a_relist_lacks_are_gone_from_their_services() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
-    services.put_slice(&name("x"), "x-2", on(&["b"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
+    services.put_slice(&name("x"), "x-2", on(&["b"]).into());
     services.begin_slices();
-    services.put_slice(&name("x"), "x-2", on(&["b"]), None);
+    services.put_slice(&name("x"), "x-2", on(&["b"]).into());
     assert_eq!(nodes(&services, "x"), ["a", "b"], "until the list is complete");
     assert!(services.finish_slices());
     assert_eq!(nodes(&services, "x"), ["b"]);
@@ -117,8 +117,8 @@ fn an_endpoint_outside_the_cluster_keeps_a_service_alive_across_two_slices() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
     let outside = Endpoints::new([(None, EndpointConditions::default())]);
-    services.put_slice(&name("x"), "x-1", outside, None);
-    services.put_slice(&name("x"), "x-2", Endpoints::default(), None);
+    services.put_slice(&name("x"), "x-1", outside.into());
+    services.put_slice(&name("x"), "x-2", Endpoints::default().into());
     let held = all(&services);
     assert!(held[0].endpoints.any_usable() && held[0].endpoints.nodes().is_empty());
 }
@@ -127,9 +127,9 @@ fn an_endpoint_outside_the_cluster_keeps_a_service_alive_across_two_slices() {
 fn last_endpoint_turning_unready_is_a_change_and_still_counts_as_an_endpoint() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
     let unready = EndpointConditions { ready: Some(false), serving: Some(false) };
-    assert!(services.put_slice(&name("x"), "x-1", Endpoints::new([(Some("a".into()), unready)]), None));
+    assert!(services.put_slice(&name("x"), "x-1", Endpoints::new([(Some("a".into()), unready)]).into()));
     let held = all(&services);
     assert!(!held[0].endpoints.is_empty() && !held[0].endpoints.any_usable());
 }
@@ -138,7 +138,7 @@ fn last_endpoint_turning_unready_is_a_change_and_still_counts_as_an_endpoint() {
 fn names_are_shared_between_services_and_slices() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-1", on(&["a"]), None);
+    services.put_slice(&name("x"), "x-1", on(&["a"]).into());
     let held = all(&services);
     let (key, _) = services.slices.iter().next().unwrap();
     assert!(std::ptr::eq(held[0].name.as_str(), key.0.as_str()), "one text for both");
@@ -174,6 +174,7 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         traffic_policy: TrafficPolicy::Cluster,
         class: None,
         held_since: 0,
+        spec_digest: 0,
         in_use: false,
         always_announce: false,
         has_source_ranges: false,
@@ -183,6 +184,12 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         health_check_port: None,
         in_service: true,
     })
+}
+
+impl From<Endpoints> for Slice {
+    fn from(endpoints: Endpoints) -> Self {
+        Self { endpoints, pods: None, digest: 0 }
+    }
 }
 
 fn on(nodes: &[&str]) -> Endpoints {
@@ -200,7 +207,7 @@ fn unused_node_names_are_pruned_even_if_endpoint_sets_held_them() {
     let mut services = Services::default();
     for number in 0..3_000 {
         let nodes = [0, 1].map(|other| services.intern(&format!("node-{number}-{other}")));
-        services.put_slice(&name("x"), "x-1", nodes.into_iter().collect(), None);
+        services.put_slice(&name("x"), "x-1", nodes.into_iter().collect::<Endpoints>().into());
         services.remove_slice(&name("x"), "x-1");
     }
     assert!(services.nodes.len() <= 1_000, "{}", services.nodes.len());
@@ -219,7 +226,7 @@ fn a_listed_address_that_was_never_announced_counts_as_newly_allocated() {
 fn ready_endpoints_on_this_node_are_summed_over_slices() {
     let mut services = Services::default();
     services.put_service(&name("x"), facts("192.0.2.1"));
-    services.put_slice(&name("x"), "x-1", on(&["a"]).with_ready_here(2), None);
-    assert!(services.put_slice(&name("x"), "x-2", on(&["a"]).with_ready_here(1), None));
+    services.put_slice(&name("x"), "x-1", on(&["a"]).with_ready_here(2).into());
+    assert!(services.put_slice(&name("x"), "x-2", on(&["a"]).with_ready_here(1).into()));
     assert_eq!(all(&services)[0].endpoints.ready_here(), 3);
 }
