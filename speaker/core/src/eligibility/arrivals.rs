@@ -82,7 +82,9 @@ impl Arrivals {
         let previous = std::mem::replace(&mut self.known, services.clone());
         self.expire(now);
         for versions in services.changed_since(&previous) {
-            if let [Some(before), Some(service)] = versions.map(if_local) {
+            if let [Some(before), Some(service)] = versions.map(if_local)
+                && !joins_served_address(before, &previous)
+            {
                 self.compare(before, service, now);
             }
         }
@@ -197,6 +199,13 @@ impl Arrival {
             Proxy::Programmed { at } => at,
         }
     }
+}
+
+/// Whether a Service without endpoints shares an address that already serves a partner. Its first endpoints would make
+/// every node new, and the address would leave its owner for the node whose proxy is fastest.
+fn joins_served_address(service: &Service, services: &Services) -> bool {
+    let mut holders = service.addresses.iter().flat_map(|address| services.holders(*address));
+    !service.endpoints.any_usable() && holders.any(|holder| holder.endpoints.any_usable())
 }
 
 fn if_local(service: Option<&Service>) -> Option<&Service> {

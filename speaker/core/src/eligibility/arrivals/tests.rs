@@ -132,3 +132,17 @@ fn pod_that_replaces_a_terminating_one_is_new() {
     arrivals.handle_services(&service(TrafficPolicy::Local, &["a"]), epoch());
     assert_eq!(arriving(&arrivals), ["a"]);
 }
+
+#[test]
+fn first_endpoints_of_a_sharing_partner_make_no_node_new() {
+    let holder = |name, nodes: &[&str]| Service {
+        name: ServiceName::new("web", name),
+        addresses: [[192, 0, 2, 1].into()].into(),
+        ..service(TrafficPolicy::Local, nodes).iter().next().unwrap().clone()
+    };
+    let mut arrivals = Arrivals::default();
+    for (nodes, expected) in [(&[][..], &[][..]), (&["a", "b"], &[]), (&["a", "b", "c"], &["c"])] {
+        arrivals.handle_services(&Services::from_iter([holder("tcp", &["a", "b"]), holder("udp", nodes)]), epoch());
+        assert_eq!(arriving(&arrivals), expected);
+    }
+}
