@@ -108,7 +108,7 @@ pub(crate) fn start(
         task.relay_before_joining().await;
         _ = may_announce.send(());
         let offering = handover::relay::offer(task.lists.subscribe());
-        let ending = hangs::end(task.inputs.passes.clone(), task.lists.subscribe());
+        let ending = hangs::end(task.inputs.passes.clone(), task.failed.subscribe(), task.lists.subscribe());
         let finding = failed_nodes::find(task.inputs.passes.clone(), task.failed.clone());
         tokio::join!(finding, task.run(), offering, counting, testing, ending);
     });

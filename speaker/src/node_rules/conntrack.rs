@@ -57,14 +57,12 @@ pub(super) fn count(counts: impl Fn(IpAddr, IpAddr) -> bool) -> io::Result<u32> 
 }
 
 /// The open or half-closed TCP connections that `selects` picks. This call blocks.
-pub(super) fn open_connections(
-    mut selects: impl FnMut(&Connection, Progress) -> bool,
-) -> io::Result<Vec<(Connection, Progress)>> {
+pub(super) fn open_connections(selects: impl Fn(&Connection) -> bool) -> io::Result<Vec<(Connection, Progress)>> {
     let (mut selected, full_timeout) =
         (Vec::new(), timeout_setting("unacknowledged").max(timeout_setting("max_retrans")));
     for_each(|_, entry| {
         let found = connection(entry, TCP_CONNTRACK_CLOSE_WAIT).zip(progress(entry, full_timeout));
-        selected.extend(found.filter(|(connection, progress)| selects(connection, *progress)));
+        selected.extend(found.filter(|(connection, _)| selects(connection)));
         Ok(())
     })?;
     Ok(selected)

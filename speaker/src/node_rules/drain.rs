@@ -73,7 +73,7 @@ impl Drain {
         }
         time::sleep(LINGER).await;
         let Some(lists) = self.pass().map(|_| self.lists.borrow().clone()) else { return };
-        let open = conntrack::open_connections(|it, _| lists.contains(it.service.ip())).unwrap_or_default();
+        let open = conntrack::open_connections(|it| lists.contains(it.service.ip())).unwrap_or_default();
         if !open.is_empty() {
             tracing::info!(connections = open.len(), "ending the connections through this drained node");
             for pause in TICKLES {

@@ -17,9 +17,8 @@ use crate::layer2::announcer::Passes;
 pub(super) async fn find(mut passes: Passes, failed: watch::Sender<FailedNodes>) {
     let (mut failures, mut checks) = (NodeFailures::default(), FuturesUnordered::new());
     loop {
-        match passes.borrow_and_update().as_ref().filter(|pass| pass.view.configuration.settings.fast_failover.pods) {
-            Some(pass) => failures.handle_view(&pass.view, &pass.snapshot.endpoints, now()),
-            None => failures = NodeFailures::default(),
+        if let Some(pass) = passes.borrow_and_update().as_ref() {
+            failures.handle_view(&pass.view, &pass.snapshot.endpoints, now());
         }
         while let Some(check) = failures.poll_check(now()) {
             checks.push(

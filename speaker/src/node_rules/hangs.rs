@@ -3,63 +3,74 @@
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use pauses::Throttle;
-use speaker_core::node_rules::hangs::{Hangs, ROUND, is_suspect};
+use runtime::deadline::sleep_until;
+use speaker_core::node_rules::hangs::{Hangs, ROUND, Suspects};
 use speaker_core::node_rules::relay::Lists;
+use speaker_core::nodes::failures::FailedNodes;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{self, Instant};
 
 use super::{conntrack, tcp};
 use crate::host::alarm::now;
-use crate::layer2::announcer::{Pass, Passes};
+use crate::layer2::announcer::Passes;
 
-/// Each round reads all of the node's connections, and another node may be down for weeks. So the rounds are
-/// slower while no pod is silent.
-const THROTTLE: Throttle = Throttle { factor: 49, longest: Duration::from_secs(1) };
+/// Each round reads all of the node's connections, and idle ones may lead to a taken-out node for days.
+const THROTTLE: Throttle = Throttle { factor: 49, longest: Duration::from_secs(5) };
 /// The most sockets for the SYNs to pods.
 const PARALLEL: usize = 256;
 /// The wait after the kernel has refused a request.
 const RETRY: Duration = Duration::from_secs(60);
 
 /// Runs for as long as the announcer does.
-pub(super) async fn end(mut passes: Passes, lists: watch::Receiver<Lists>) {
+pub(super) async fn end(mut passes: Passes, mut failed: watch::Receiver<FailedNodes>, lists: watch::Receiver<Lists>) {
     let mut hangs = Hangs::default();
     loop {
-        let (pass, lists) = (passes.borrow_and_update().clone(), lists.borrow().clone());
-        let Some(pass) = pass.filter(|it| !lists.is_empty() && hangs.handle_view(&it.view, now())) else {
-            drop(lists);
-            let Ok(()) = passes.changed().await else { return };
+        let pass = passes.borrow_and_update().clone();
+        if let Some(pass) = pass {
+            hangs.handle_view(&pass.view, &failed.borrow_and_update(), now());
+        }
+
+        let is_relay_on = !lists.borrow().is_empty();
+        if is_relay_on && let Some(suspects) = hangs.poll_round() {
+            let lists = lists.borrow().clone();
+            if let Err(error) = round(&mut hangs, suspects, lists).await {
+                tracing::warn!(%error, "cannot reset the connections to dead pods; load the module nf_conntrack_netlink");
+                time::sleep(RETRY).await;
+            }
             continue;
-        };
-        if let Err(error) = round(&mut hangs, pass, lists).await {
-            tracing::warn!(%error, "cannot reset the connections to dead pods; load the module nf_conntrack_netlink");
-            time::sleep(RETRY).await;
+        }
+
+        tokio::select! {
+            changed = passes.changed() => if changed.is_err() { return },
+            Ok(()) = failed.changed() => {}
+            () = sleep_until(hangs.poll_timeout().map(Instant::from_std)) => {}
         }
     }
 }
 
-async fn round(hangs: &mut Hangs, pass: Arc<Pass>, lists: Lists) -> io::Result<()> {
+async fn round(hangs: &mut Hangs, suspects: Suspects, lists: Lists) -> io::Result<()> {
     let started = Instant::now();
-    let listing = move || {
-        let mut is_suspect = is_suspect(&pass.view);
-        conntrack::open_connections(|it, progress| lists.contains(it.service.ip()) && is_suspect(it, progress))
-    };
-    let suspects = spawn_blocking(listing).await??;
-    let (hung, pause) = (hangs.hung(&suspects), THROTTLE.after(started.elapsed()));
+    let listing =
+        move || conntrack::open_connections(|open| lists.contains(open.service.ip()) && suspects.contains(open));
+    let listed = spawn_blocking(listing).await??;
+    let pause = THROTTLE.after(started.elapsed());
+
+    let hung = hangs.hung(&listed);
     if let Some(first) = hung.first() {
-        tracing::info!(connections = hung.len(), example = %first.pod, "resetting the connections to unreachable pods");
+        tracing::info!(connections = hung.len(), example = %first.pod, "resetting connections that hang");
         spawn_blocking(move || conntrack::delete_connections(&hung).map(|()| tcp::tickle(&hung))).await??;
     }
-    let pods = BTreeSet::from_iter(suspects.iter().map(|(it, _)| it.pod));
+
+    let pods = BTreeSet::from_iter(listed.iter().map(|(connection, _)| connection.pod));
     let silent: Vec<_> = stream::iter(pods).map(if_silent).buffer_unordered(PARALLEL).collect().await;
     let silent = BTreeSet::from_iter(silent.into_iter().flatten());
-    hangs.handle_round(&suspects, &silent);
-    time::sleep_until(started + if silent.is_empty() { ROUND.max(pause) } else { ROUND }).await;
+    hangs.handle_round(&listed, &silent);
+    time::sleep_until(started + if hangs.is_urgent() { ROUND } else { ROUND.max(pause) }).await;
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 //! and UDP.
 
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use e2e::cluster::control_plane::on_nodes::api_url;
@@ -79,6 +79,7 @@ fn check(lab: &Lab, event: Event, victim: &str, seconds: u64) -> Result<()> {
     cluster.ensure_rules(false)?;
     let (mut held, clients) = (Held::open(&cluster)?, Clients::start(&cluster)?);
     let unknown = status::unknown("the control plane is down, or no probe has found the fault yet");
+    let injected = Instant::now();
     let repair = inject(&cluster, event, victim)?;
     // Probes need so long to find a fault that TCP's backoff would delay an earlier request by more than the limit.
     let is_death = matches!(event, Power | PowerOfProxysServer | Cable);
@@ -86,7 +87,7 @@ fn check(lab: &Lab, event: Event, victim: &str, seconds: u64) -> Result<()> {
     until("the other nodes to take over", Duration::from_secs(seconds), || cluster.ensure_taken_over())?;
     clients.ensure_served_during(|| {
         (!is_death).then(|| held.request());
-        held.ensure_no_hang(victim)?;
+        held.ensure_no_hang(victim, if is_death { injected } else { Instant::now() })?;
         if event == PowerOfProxysServer {
             cluster.wait_marked()?;
         }

@@ -203,7 +203,7 @@ fn booted_node_looks_for_a_dual_stack_pod_in_one_family() {
     let (node, [ipv4_pod, ipv6_pod]) = (NodeName::from("a"), ["10.0.0.2", "fd00::2"].map(ip));
     let slice = |pod| {
         let (ports, pods) = ([("http".into(), 8080)].into(), [(pod, Some(node.clone()))].into());
-        Arc::new(PodSlice { ports, pods, terminating: [].into() })
+        Arc::new(PodSlice { ports, pods, ..PodSlice::default() })
     };
     let checked = |addresses: &[&str]| {
         let service = Service {
@@ -224,7 +224,7 @@ fn service_with_a_wrong_target_port_is_no_sign_of_a_boot() {
     let node = NodeName::from("a");
     let looks_like_boot = |probing: Probing, answer| {
         let pods = [([10, 0, 0, 2].into(), Some(node.clone()))].into();
-        let slice = PodSlice { ports: [("http".into(), 8080)].into(), pods, terminating: [].into() };
+        let slice = PodSlice { ports: [("http".into(), 8080)].into(), pods, ..PodSlice::default() };
         let service = Service {
             addresses: [[192, 0, 2, 1].into()].into(),
             backends: Backends { slices: [Arc::new(slice)].into(), ..Backends::default() },

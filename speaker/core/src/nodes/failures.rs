@@ -55,6 +55,8 @@ struct Suspect {
 /// See the crate's documentation for the interface.
 #[derive(Debug, Default)]
 pub struct NodeFailures {
+    /// The address of each other node. It outlasts the speaker's pod, which a deletion or a shutdown removes.
+    addresses: BTreeMap<NodeName, IpAddr>,
     suspects: BTreeMap<NodeName, Suspect>,
     returning_until: BTreeMap<NodeName, Instant>,
     taken_out: Vec<NodeName>,
@@ -63,14 +65,17 @@ pub struct NodeFailures {
 impl NodeFailures {
     /// Takes the latest view. The speakers' `pods` have their nodes' addresses.
     pub fn handle_view(&mut self, view: &View, pods: &[SpeakerEndpoint], now: Instant) {
-        let down = pods.iter().filter(|pod| pod.node != view.node && view.node_state(&pod.node).is_down());
-        let down = BTreeMap::from_iter(down.filter_map(|pod| Some((&pod.node, pod.address?))));
+        self.addresses.retain(|node, _| view.nodes.contains_key(node));
+        let others = pods.iter().filter(|pod| pod.node != view.node);
+        self.addresses.extend(others.filter_map(|pod| Some((pod.node.clone(), pod.address?))));
+
+        let down = BTreeMap::from_iter(self.addresses.iter().filter(|(node, _)| view.node_state(node).is_down()));
         for (node, suspect) in self.suspects.extract_if(.., |node, _| !down.contains_key(node)) {
             if suspect.failures > 1 || self.returning_until.contains_key(&node) {
                 self.returning_until.insert(node, now + RETURN_TIME);
             }
         }
-        for (node, address) in down {
+        for (node, &address) in down {
             let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
             self.suspects.entry(node.clone()).or_insert(Suspect { check, due: now, failures: 0 });
         }

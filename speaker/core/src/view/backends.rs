@@ -15,8 +15,8 @@ pub struct Backends {
     pub slices: Few<Arc<PodSlice>>,
 }
 
-/// The serving endpoints of one EndpointSlice.
-#[derive(Debug, PartialEq, Eq)]
+/// The endpoints of one EndpointSlice.
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct PodSlice {
     /// The number that each of the Service's ports has in these pods.
     pub ports: Few<(PortName, u16)>,
@@ -24,6 +24,18 @@ pub struct PodSlice {
     pub pods: Box<[(IpAddr, Option<NodeName>)]>,
     /// The same for the pods that terminate.
     pub terminating: Box<[(IpAddr, Option<NodeName>)]>,
+    /// The same for the pods that do not serve. They may still have open connections.
+    pub unready: Box<[(IpAddr, Option<NodeName>)]>,
+}
+
+impl PodSlice {
+    pub(crate) fn serving(&self) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+        self.pods.iter().chain(&self.terminating)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+        self.serving().chain(&self.unready)
+    }
 }
 
 /// The name that links a Service's port with a slice's, as a hash to save memory.

@@ -140,7 +140,7 @@ pub(crate) fn slice(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeNa
     if object.address_type == "IPv6" { endpoints.for_ipv6() } else { endpoints }
 }
 
-/// The serving pods of a slice, and their ports.
+/// The pods of a slice, and their ports.
 pub(crate) fn pods(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeName) -> PodSlice {
     let serving = object.endpoints.iter().flatten().filter(|it| conditions(it).usable());
     let mut pod = |it: &Endpoint| Some((it.addresses.first()?.parse().ok()?, it.node_name.as_deref().map(&mut intern)));
@@ -148,7 +148,8 @@ pub(crate) fn pods(object: &SliceObject, mut intern: impl FnMut(&str) -> NodeNam
     let [pods, terminating] = [true, false].map(|is_ready| {
         serving.clone().filter(|it| conditions(it).is_ready() == is_ready).filter_map(&mut pod).collect()
     });
-    PodSlice { ports: ports.collect(), pods, terminating }
+    let unready = object.endpoints.iter().flatten().filter(|endpoint| !conditions(endpoint).usable());
+    PodSlice { ports: ports.collect(), pods, terminating, unready: unready.filter_map(pod).collect() }
 }
 
 /// A digest of the usable endpoints of a slice. It is a sum, so their order and their division into slices do not count.

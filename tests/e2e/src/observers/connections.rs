@@ -14,8 +14,12 @@ use crate::network::netns::Netns;
 
 /// A connection that is silent for this long hangs. TCP retransmits five times meanwhile.
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
-/// Once a fault's limit has passed, docs/concepts/guarantees.md promises a response or a reset within this time.
+/// Once a fault's limit has passed, a request gets a response or a reset within this time, unless its pod's node failed.
 pub const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+/// A pod's node may be away for this long without any reset, according to docs/concepts/guarantees.md.
+pub const TOLERATED_ABSENCE: Duration = Duration::from_secs(10);
+/// If that node stays away, a client that has another pod to go to gets its reset within this time of the fault.
+pub const RESET_LIMIT: Duration = Duration::from_secs(20);
 
 /// The result of a connection's last request. A connection that has failed gets no further request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::network::Plug;
-use e2e::observers::connections::{Connections, RESPONSE_LIMIT};
+use e2e::observers::connections::{Connections, RESET_LIMIT};
 use e2e::observers::probe::Probe;
 use jiff::Timestamp;
 
@@ -75,10 +75,10 @@ impl<'a> Held<'a> {
     }
 
     /// Checks that each request gets a response or a reset, and a response if the connection does not need `victim`.
-    pub(super) fn ensure_no_hang(self, victim: &str) -> Result<()> {
-        let began = Instant::now();
+    /// The limit counts from `began`.
+    pub(super) fn ensure_no_hang(self, victim: &str, began: Instant) -> Result<()> {
         for (Target { service, address, .. }, mut held) in self.0.targets.iter().zip(self.1) {
-            let counts = held.wait_responses(RESPONSE_LIMIT.saturating_sub(began.elapsed()));
+            let counts = held.wait_responses(RESET_LIMIT.saturating_sub(began.elapsed()));
             let summary =
                 format!("open connections to {service} at {address}: {counts}, after {:.1?}", began.elapsed());
             let unaffected = held.counts(|it| *service == OTHER && it.node != victim);

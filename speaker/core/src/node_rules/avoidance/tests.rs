@@ -33,7 +33,7 @@ impl World {
             Arc::new(PodSlice {
                 ports: [("dns".into(), 5353), ("http".into(), 8080)].into(),
                 pods,
-                terminating: [].into(),
+                ..PodSlice::default()
             })
         });
         self.service.backends =

@@ -1,0 +1,218 @@
+//! Picks the pods whose connections may be ended. All three conditions must hold:
+//!
+//! 1. The pod was on a node when that node failed. A silent pod on a healthy node is only overloaded.
+//! 2. The failure began at least the [`GRACE_PERIOD`] ago.
+//! 3. The client gains by a reset: a new connection would reach a pod, or Kubernetes has given this one up.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use super::Connection;
+use crate::incremental::Tracker;
+use crate::nodes::failures::{FailedNodes, Failure};
+use crate::view::{NodeName, OwnPods, View};
+
+/// An outage of this length ends no connection. It covers a renegotiated link or a paused virtual machine.
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// How long the pods of a node are remembered after its return. If it has booted, the EndpointSlices show that only once
+/// the control plane runs.
+const AFTERMATH: Duration = Duration::from_secs(300);
+
+/// What may have happened to a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Suspicion {
+    /// The pod's node is dead, or the pod has left its EndpointSlice.
+    PodGone,
+    /// The pod's node runs. Its firewall may drop SYNs and still pass open connections.
+    PodCutOff,
+    /// This node is taken out. Its own SYNs prove nothing, because it does not forward them.
+    NotForwarded,
+}
+
+/// The pods whose connections may be ended.
+#[derive(Debug, Clone, Default)]
+pub struct Suspects {
+    /// By the Service's address, and then by the pod's.
+    pods: BTreeMap<IpAddr, BTreeMap<IpAddr, Suspicion>>,
+    is_own_node_taken_out: bool,
+}
+
+impl Suspects {
+    /// Whether a round must list the connection.
+    #[must_use]
+    pub fn contains(&self, connection: &Connection) -> bool {
+        self.suspicion(connection).is_some()
+    }
+
+    pub(super) fn suspicion(&self, connection: &Connection) -> Option<Suspicion> {
+        if self.is_own_node_taken_out {
+            return Some(Suspicion::NotForwarded);
+        }
+        self.pods.get(&connection.service.ip())?.get(&connection.pod.ip()).copied()
+    }
+}
+
+/// The latest failure of another node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Outage {
+    phase: Phase,
+    /// The end of the grace period, while that lasts.
+    grace_until: Option<Instant>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Dead,
+    TakenOut,
+    Over { remembered_until: Instant },
+}
+
+impl Outage {
+    fn remembered_until(&self) -> Option<Instant> {
+        match self.phase {
+            Phase::Dead | Phase::TakenOut => None,
+            Phase::Over { remembered_until } => Some(remembered_until),
+        }
+    }
+}
+
+/// Keeps the suspects up to date. A healthy cluster costs no work.
+#[derive(Debug, Default)]
+pub(super) struct SuspectFinder {
+    outages: BTreeMap<NodeName, Outage>,
+    tracker: Tracker<BTreeMap<NodeName, Outage>>,
+    /// For each address, the pods that had an outage, with their nodes. An EndpointSlice forgets a replaced pod.
+    affected: BTreeMap<IpAddr, BTreeMap<IpAddr, NodeName>>,
+    suspects: Suspects,
+}
+
+impl SuspectFinder {
+    /// Returns whether there is a new suspicion.
+    pub(super) fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) -> bool {
+        let is_taken_out = view.taken_out.contains_key(&view.node);
+        let mut has_new_suspicion = is_taken_out && !self.suspects.is_own_node_taken_out;
+        self.suspects.is_own_node_taken_out = is_taken_out;
+
+        self.update_outages(failed, now);
+        if self.outages.is_empty() {
+            self.tracker = Tracker::default();
+            self.affected.clear();
+            self.suspects.pods.clear();
+            return has_new_suspicion;
+        }
+
+        for address in self.tracker.changes(view, self.outages.clone()).addresses {
+            has_new_suspicion |= self.update_address(view, address);
+        }
+        has_new_suspicion
+    }
+
+    /// Takes the answer of a connection's pod. If its node is back, the pod has survived the outage.
+    pub(super) fn handle_answer(&mut self, connection: &Connection) {
+        let address = connection.service.ip();
+        let pod = connection.pod.ip();
+        let node = self.affected.get(&address).and_then(|pods| pods.get(&pod));
+        if node.is_some_and(|node| !self.is_failing(node)) {
+            self.affected.entry(address).or_default().remove(&pod);
+            self.suspects.pods.entry(address).or_default().remove(&pod);
+        }
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        self.outages.values().filter_map(|outage| outage.grace_until.or(outage.remembered_until())).min()
+    }
+
+    pub(super) fn suspects(&self) -> &Suspects {
+        &self.suspects
+    }
+
+    fn is_failing(&self, node: &NodeName) -> bool {
+        self.outages.get(node).is_some_and(|outage| matches!(outage.phase, Phase::Dead | Phase::TakenOut))
+    }
+
+    fn update_outages(&mut self, failed: &FailedNodes, now: Instant) {
+        for (node, failure) in failed {
+            let phase = match failure {
+                Failure::Dead => Phase::Dead,
+                Failure::TakenOut => Phase::TakenOut,
+                Failure::Returning => continue,
+            };
+            if self.outages.get(node).is_none_or(|outage| outage.phase != phase) {
+                self.outages.insert(node.clone(), Outage { phase, grace_until: Some(now + GRACE_PERIOD) });
+            }
+        }
+
+        for (node, outage) in &mut self.outages {
+            outage.grace_until.take_if(|until| *until <= now);
+            let is_back = matches!(failed.get(node), None | Some(Failure::Returning));
+            if is_back && outage.remembered_until().is_none() {
+                outage.phase = Phase::Over { remembered_until: now + AFTERMATH };
+            }
+        }
+        self.outages.retain(|_, outage| outage.remembered_until().is_none_or(|until| now < until));
+    }
+
+    /// Returns whether there is a new suspicion.
+    fn update_address(&mut self, view: &View, address: IpAddr) -> bool {
+        let earlier = self.suspects.pods.remove(&address).unwrap_or_default();
+        let mut affected = self.affected.remove(&address).unwrap_or_default();
+        affected.retain(|_, node| self.outages.contains_key(node));
+        for (pod, node) in listed_pods(view, address) {
+            match node {
+                Some(node) if self.is_failing(node) => _ = affected.insert(*pod, node.clone()),
+                // A pod on another node has got the address of a replaced one.
+                _ if affected.get(pod) != node.as_ref() => _ = affected.remove(pod),
+                _ => {}
+            }
+        }
+        if affected.is_empty() || view.services.holders(address).is_empty() {
+            return false;
+        }
+
+        let mut suspects = BTreeMap::new();
+        for (&pod, node) in &affected {
+            let outage = self.outages[node];
+            if outage.grace_until.is_some() || !self.client_gains(view, address, pod, node) {
+                continue;
+            }
+            let is_listed = listed_pods(view, address).any(|(listed, _)| *listed == pod);
+            let is_gone = outage.phase == Phase::Dead || !is_listed;
+            suspects.insert(pod, if is_gone { Suspicion::PodGone } else { Suspicion::PodCutOff });
+        }
+
+        let has_new_suspicion = suspects.iter().any(|(pod, suspicion)| earlier.get(pod) != Some(suspicion));
+        self.affected.insert(address, affected);
+        self.suspects.pods.insert(address, suspects);
+        has_new_suspicion
+    }
+
+    /// Whether a new connection would reach a ready pod of every Service that still counts on this one.
+    fn client_gains(&self, view: &View, address: IpAddr, pod: IpAddr, pod_node: &NodeName) -> bool {
+        // A node whose pod network is cut gets the addresses of its own pods.
+        let is_direct_path = self.outages[pod_node].phase == Phase::TakenOut
+            && view.taken_out.get(pod_node) == Some(&OwnPods::Answering);
+        if is_direct_path {
+            return true;
+        }
+
+        let is_alternative = |(other, node): &(IpAddr, Option<NodeName>)| {
+            let is_on_working_node = node.as_ref().is_none_or(|node| node != pod_node && !self.is_failing(node));
+            other.is_ipv4() == pod.is_ipv4() && is_on_working_node
+        };
+        for service in view.services.holders(address) {
+            let slices = &service.backends.slices;
+            let counts_on_pod = slices.iter().flat_map(|slice| slice.serving()).any(|(serving, _)| *serving == pod);
+            if counts_on_pod && !slices.iter().flat_map(|slice| &slice.pods).any(is_alternative) {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+/// The pods of an address's Services, ready or not, each with its node.
+fn listed_pods(view: &View, address: IpAddr) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+    let slices = view.services.holders(address).iter().flat_map(|service| &service.backends.slices);
+    slices.flat_map(|slice| slice.all()).filter(move |(pod, _)| pod.is_ipv4() == address.is_ipv4())
+}
