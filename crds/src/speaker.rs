@@ -166,6 +166,9 @@ pub struct Warning {
     /// The name of the affected peer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
+    /// With `RelayBlocked`: the node's subnets in which its relay is off. If the list is empty, it is off in all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subnets: Vec<String>,
 }
 
 impl Warning {
@@ -173,7 +176,7 @@ impl Warning {
     #[must_use]
     pub fn new(reason: AnnouncementReason, message: impl Into<String>) -> Self {
         let (fix, message) = (reason.fix().map(str::to_owned), message.into());
-        Self { reason: reason.to_string(), message, fix, addresses: None, peer: None }
+        Self { reason: reason.to_string(), message, fix, addresses: None, peer: None, subnets: Vec::new() }
     }
 
     /// Replaces the fix with a more specific one.

@@ -3,6 +3,7 @@
 //! The tables are named after the pod, so the old and the new speaker of a rollout each have their own. A failure becomes
 //! a warning and stops no announcement. Without the switch, this task only reports asymmetric return paths.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +110,7 @@ pub(crate) fn start(
         _ = may_announce.send(());
         let offering = handover::relay::offer(task.lists.subscribe());
         let ending = hangs::end(task.inputs.passes.clone(), task.failed.subscribe(), task.lists.subscribe());
-        let finding = failed_nodes::find(task.inputs.passes.clone(), task.failed.clone());
+        let finding = failed_nodes::find(task.inputs.passes.clone(), task.failed.clone(), task.running.clone());
         tokio::join!(finding, task.run(), offering, counting, testing, ending);
     });
     (outputs, args.node_rules.then_some(drain))
@@ -127,6 +128,7 @@ struct Task {
     faults: watch::Sender<Faults>,
     rules: NodeRules,
     failed: watch::Sender<FailedNodes>,
+    running: watch::Sender<BTreeSet<NodeName>>,
     avoidance: Avoidance,
     return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,
     warnings: watch::Sender<Option<Vec<Warning>>>,
@@ -147,6 +149,7 @@ impl Task {
             faults: watch::Sender::default(),
             rules: NodeRules::default(),
             failed: watch::Sender::default(),
+            running: watch::Sender::default(),
             avoidance: Avoidance::default(),
             return_paths: Memo::default(),
             warnings: watch::Sender::default(),
@@ -171,6 +174,7 @@ impl Task {
 
     async fn run(mut self) {
         let (mut failed, mut faults) = (self.failed.subscribe(), self.faults.subscribe());
+        let mut running = self.running.subscribe();
         loop {
             let started = Instant::now();
             let evaluated = self.evaluate();
@@ -193,6 +197,7 @@ impl Task {
                 // The announcer ends before the process does, and returning would drop the tables that must linger.
                 changed = self.inputs.passes.changed() => if changed.is_err() { std::future::pending().await },
                 Ok(()) = failed.changed() => {}
+                Ok(()) = running.changed() => {}
                 Ok(()) = faults.changed() => {}
                 Ok(()) = self.inputs.reports.changed(), if self.tables.is_some() => {}
                 () = sleep_until(retry) => {}
@@ -211,7 +216,12 @@ impl Task {
         }
         let mut lists = self.lists.borrow().clone();
         lists.handle_cluster(view, layer2, now());
-        let host = Host { links: &real_links(links), data_path, faults: &self.faults.borrow() };
+        let host = Host {
+            links: &real_links(links),
+            data_path,
+            faults: &self.faults.borrow(),
+            running: &self.running.borrow(),
+        };
         let rules = self.relay.rules(view, &lists, host);
         // The state file lacks the Services and nodes that were added while this node was off.
         if !snapshot.restored {

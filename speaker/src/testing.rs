@@ -95,7 +95,7 @@ pub(crate) fn published(record: crds::speaker::MemberRecord) -> PublishedSpeaker
         node_addresses: Vec::new(),
         established: [("tor".to_owned(), Family::ALL.into())].into(),
         without_password: Vec::new(),
-        lacks_relay: false,
+        without_relay: Vec::new(),
         awaits_turn: false,
     }
 }

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use resolved::paths::{self, Advertisement, PathFinder, Paths, Routers};
-use resolved::{ConfiguredPeer, Family};
+use resolved::{ConfiguredPeer, Family, PeerConfig, Target};
 
 use crate::eligibility::{Holding, Needs, Pools, is_excluded};
 use crate::nodes::NodeState;
@@ -116,4 +116,18 @@ pub(crate) fn connected<'a>(
     address: IpAddr,
 ) -> impl Iterator<Item = &'a ConfiguredPeer> + Clone {
     routers.peers.iter().copied().filter(move |peer| node.sends(&peer.config.name, Family::of(address)))
+}
+
+/// Whether a peer's router is on the link of this interface.
+pub(crate) fn faces(interface: &Interface, peer: &PeerConfig) -> bool {
+    match &peer.target {
+        Target::Address(router) => interface
+            .subnets
+            .iter()
+            .any(|it| it.contains(router) || peer.source_address.is_some_and(|own| it.contains(&own))),
+        Target::LinkLocal { interface: name, .. } | Target::Unnumbered { interface: name } => {
+            interface.name.as_str() == name
+        }
+        Target::DefaultGateway(_) => interface.default_route && peer.vrf.is_none(),
+    }
 }

@@ -149,13 +149,18 @@ impl<'a> Holding<'a> {
         self.local().any(|service| service.endpoints_for(self.address).terminating().contains(node))
     }
 
+    /// Whether the address has usable endpoints, and all are on this node.
+    pub(crate) fn has_all_pods_on(&self, node: &NodeName) -> bool {
+        let mut served = self.served(Needs::UsableEndpoint).peekable();
+        served.peek().is_some() && served.all(|service| service.endpoints_for(self.address).are_all_on(|on| on == node))
+    }
+
     /// Whether the address works through a node that is taken out. It must leave only for a node through which it works.
     pub(crate) fn prospect(&self, node: &NodeName, own_pods: OwnPods) -> Prospect {
         let has_all_pods = |service: &Service| service.endpoints_for(self.address).are_all_on(|it| it == node);
         let served = || self.served(Needs::UsableEndpoint);
-        let has_all = served().next().is_some() && served().all(has_all_pods);
         let needs_no_other_node = || served().all(|it| it.is_local(self.address) || has_all_pods(it));
-        match (own_pods, has_all) {
+        match (own_pods, self.has_all_pods_on(node)) {
             (OwnPods::Answering, true) => Prospect::OnlyPath,
             (OwnPods::Answering, false) if needs_no_other_node() => Prospect::Works,
             (OwnPods::Unknown, true) => Prospect::Works,

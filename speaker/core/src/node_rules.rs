@@ -162,9 +162,11 @@ impl<'a> Input<'a> {
     }
 
     /// The pod of a `Local` Service is on this node, so it can reset a connection itself, or resume one whose entry expired.
+    /// A node that is taken out may not reach that pod.
     fn leaves_to_proxy(&self, holding: &Holding<'_>) -> bool {
         let is_local = holding.services().all(|service| service.is_local(holding.address));
-        !relay::is_relayed(self.view, holding) || (is_local && holding.is_served_on(&self.view.node))
+        let reaches_pod = holding.is_served_on(&self.view.node) && !self.view.taken_out.contains_key(&self.view.node);
+        !relay::is_relayed(self.view, holding) || (is_local && reaches_pod)
     }
 
     fn is_routed_here(&self, address: IpAddr) -> bool {

@@ -4,9 +4,11 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+
+use ipnet::IpNet;
 
 mod availability;
 mod backends;
@@ -60,8 +62,8 @@ pub struct View {
     pub members: BTreeMap<NodeName, Member>,
     /// The nodes that `fastFailover.paths` has taken out.
     pub taken_out: Arc<BTreeMap<NodeName, OwnPods>>,
-    /// The nodes that report that their relay is off.
-    pub without_relay: BTreeSet<NodeName>,
+    /// The nodes that report that their relay is off, each with the subnets where it is.
+    pub without_relay: BTreeMap<NodeName, Vec<IpNet>>,
     /// The BGP sessions of each speaker.
     pub sessions: BTreeMap<NodeName, Sessions>,
     /// Why this node may not forward, by its own checks.

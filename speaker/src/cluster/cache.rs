@@ -358,7 +358,7 @@ fn restored(saved: Saved<Vec<SavedService>>) -> Snapshot {
             node_addresses: speaker.node_addresses,
             established: speaker.established,
             without_password: Vec::new(),
-            lacks_relay: false,
+            without_relay: Vec::new(),
             awaits_turn: false,
         };
         (NodeName::from(name), Arc::new(published))

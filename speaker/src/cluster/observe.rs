@@ -20,7 +20,7 @@ pub(crate) use configuration::configuration;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
     ServiceFacts, endpoints_digest, established, has_warning, is_relay_off, network_grace, node, pods, ready_on,
-    service, slice, speaker, speaker_endpoints,
+    service, slice, speaker, speaker_endpoints, subnets_without_relay,
 };
 pub(crate) use record::{interface, own_record, record};
 
@@ -35,8 +35,8 @@ pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View
         without_relay: snapshot
             .speakers
             .iter()
-            .filter(|(_, it)| it.lacks_relay)
-            .map(|(node, _)| node.clone())
+            .filter(|(_, speaker)| !speaker.without_relay.is_empty())
+            .map(|(node, speaker)| (node.clone(), speaker.without_relay.clone()))
             .collect(),
         sessions: sessions(snapshot),
         node_addresses: node_addresses(snapshot, node, links),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crds::configuration::Turns;
 use crds::speaker::NodeAddress;
 use crds::stack::{DrainOn, Rollout};
+use ipnet::IpNet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use speaker_core::view::{self, Established, MemberRecord, NodeName, OwnPods, Services};
 pub(crate) use speaker_core::view::{Failures, SAME_OUTAGE, SpeakerEndpoint};
@@ -98,8 +99,8 @@ pub(crate) struct PublishedSpeaker {
     pub(crate) written: Option<crds::speaker::MemberRecord>,
     /// The addresses of its node and of that node's gateways.
     pub(crate) node_addresses: Vec<NodeAddress>,
-    /// Whether it has turned its relay off.
-    pub(crate) lacks_relay: bool,
+    /// The subnets in which it has turned its relay off.
+    pub(crate) without_relay: Vec<IpNet>,
     /// Whether one of its sessions will reset in a staged rollout.
     pub(crate) awaits_turn: bool,
     /// Its established BGP sessions.

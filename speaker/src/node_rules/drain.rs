@@ -1,5 +1,6 @@
 //! The connections that still pass through this node while it is drained: counts them, and ends them with the speaker.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +23,11 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// The other speakers drop this one up to 350 ms after it has left. They may be in a pause then, and must still write
 /// their rules.
 const LINGER: Duration = Duration::from_secs(1);
-/// The pause before each tickle. The second one makes up for a lost segment, or for a node that was late.
-const TICKLES: [Duration; 2] = [Duration::ZERO, Duration::from_millis(600)];
+/// The second tickle makes up for a lost segment.
+const TICKLES: usize = 2;
+/// The pause after each tickle, in which this node's rules reset the client's segment. Linux answers at most one tickle
+/// in 500 ms.
+const TICKLE_PAUSE: Duration = Duration::from_millis(600);
 
 /// The channels that show whether this node is drained, and which connections it keeps.
 #[derive(Clone)]
@@ -44,7 +48,7 @@ impl Drain {
         let mut is_failing = false;
         loop {
             // A node without a relay resets the connections, and this node's entries never learn of that.
-            let others_relay = |it: &Arc<Pass>| it.view.without_relay.iter().all(|node| *node == it.view.node);
+            let others_relay = |it: &Arc<Pass>| it.view.without_relay.keys().all(|node| *node == it.view.node);
             let Some(pass) = self.pass().filter(others_relay) else {
                 super::publish(&counts, None);
                 let Ok(()) = self.inputs.passes.changed().await else { return };
@@ -65,8 +69,10 @@ impl Drain {
         }
     }
 
-    /// Keeps the rules of a speaker that has left, until the other nodes have stopped relaying to its node. They reset its
-    /// connections from then on, so a drained node, which is about to go, makes each client send a segment.
+    /// Keeps the rules of a speaker that has left, until the other nodes have taken its node out of their rings.
+    ///
+    /// A drained node is about to go, and a client that only receives would never learn of that. So the node forgets its
+    /// connections, and makes each client send a segment, which then gets a reset.
     pub(crate) async fn finish(mut self, ending: Ending) {
         if ending == Ending::Superseded {
             return;
@@ -74,12 +80,18 @@ impl Drain {
         time::sleep(LINGER).await;
         let Some(lists) = self.pass().map(|_| self.lists.borrow().clone()) else { return };
         let open = conntrack::open_connections(|it| lists.contains(it.service.ip())).unwrap_or_default();
-        if !open.is_empty() {
-            tracing::info!(connections = open.len(), "ending the connections through this drained node");
-            for pause in TICKLES {
-                time::sleep(pause).await;
-                tcp::tickle(open.iter().map(|(connection, _)| connection));
-            }
+        let open = BTreeSet::from_iter(open.into_iter().map(|(connection, _)| connection));
+        if open.is_empty() {
+            return;
+        }
+
+        tracing::info!(connections = open.len(), "ending the connections through this drained node");
+        if let Err(error) = conntrack::delete_connections(&open) {
+            tracing::warn!(%error, "cannot end the connections through this drained node");
+        }
+        for _ in 0..TICKLES {
+            tcp::tickle(&open);
+            time::sleep(TICKLE_PAUSE).await;
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The task that drives [`NodeFailures`]: it connects to the kubelets of the nodes whose speakers are down.
 
+use std::collections::BTreeSet;
+
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use runtime::deadline::sleep_until;
@@ -14,7 +16,11 @@ use crate::host::alarm::now;
 use crate::layer2::announcer::Passes;
 
 /// Runs for as long as the announcer does.
-pub(super) async fn find(mut passes: Passes, failed: watch::Sender<FailedNodes>) {
+pub(super) async fn find(
+    mut passes: Passes,
+    failed: watch::Sender<FailedNodes>,
+    running: watch::Sender<BTreeSet<NodeName>>,
+) {
     let (mut failures, mut checks) = (NodeFailures::default(), FuturesUnordered::new());
     loop {
         if let Some(pass) = passes.borrow_and_update().as_ref() {
@@ -25,6 +31,7 @@ pub(super) async fn find(mut passes: Passes, failed: watch::Sender<FailedNodes>)
                 async move { (connect((check.address, KUBELET_PORT).into(), check.timeout).await.is_ok(), check) },
             );
         }
+        super::publish(&running, failures.running());
         let nodes = failures.nodes();
         if *failed.borrow() != nodes {
             let names = Vec::from_iter(nodes.keys().map(NodeName::as_str)).join(",");

@@ -4,6 +4,7 @@ use std::io;
 
 use crds::announcement::AnnouncementReason;
 use crds::speaker::Warning;
+use speaker_core::bgp::Family;
 use speaker_core::layer2::election::Announcements;
 use speaker_core::node_rules::relay::self_test::{Fault, Faults};
 use speaker_core::node_rules::{self as policy, Rules, UnusedGateway};
@@ -48,14 +49,25 @@ pub(super) fn of_ebpf() -> Warning {
 
 /// An isolated node needs no warning of its own, because membership reports that.
 pub(super) fn of_self_test(faults: &Faults, links: &[policy::Link]) -> Option<Warning> {
-    let blocked = faults.iter().filter(|(_, fault)| **fault == Fault::Blocked).filter_map(|((index, family), _)| {
-        Some(format!("{} on {}", family.as_str(), links.iter().find(|it| it.index == *index)?.interface.name))
-    });
-    let networks = Some(Vec::from_iter(blocked).join(", ")).filter(|it| !it.is_empty())?;
+    let mut networks = Vec::new();
+    let mut subnets = Vec::new();
+    for ((index, family), _) in faults.iter().filter(|(_, fault)| **fault == Fault::Blocked) {
+        let Some(link) = links.iter().find(|link| link.index == *index) else { continue };
+        networks.push(format!("{} on {}", family.as_str(), link.interface.name));
+        let of_family = link.interface.subnets.iter().filter(|subnet| Family::of(subnet.addr()) == *family);
+        subnets.extend(of_family.map(|subnet| subnet.trunc().to_string()));
+    }
+    if networks.is_empty() {
+        return None;
+    }
+
+    let networks = networks.join(", ");
     let message = format!(
         "open TCP connections are not kept, because the test segments that the node passes on do not arrive ({networks})"
     );
-    Some(Warning::new(AnnouncementReason::RelayBlocked, message))
+    let mut warning = Warning::new(AnnouncementReason::RelayBlocked, message);
+    warning.subnets = subnets;
+    Some(warning)
 }
 
 pub(super) fn of_return_paths((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {

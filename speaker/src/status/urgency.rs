@@ -93,7 +93,7 @@ pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerSt
         || stored.node_addresses != wanted.node_addresses
         || established(stored) != established(wanted)
         || differs(AnnouncementReason::AwaitingTurn)
-        || stored.warnings.iter().any(observe::is_relay_off) != wanted.warnings.iter().any(observe::is_relay_off)
+        || observe::subnets_without_relay(&stored.warnings) != observe::subnets_without_relay(&wanted.warnings)
 }
 
 /// The status without the counts that change with other nodes' Services. A reason that describes this node, such as

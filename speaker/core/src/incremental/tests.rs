@@ -212,7 +212,12 @@ impl Speaker {
             data_path: Default::default(),
         });
         self.lists.handle_cluster(view, layer2, now);
-        let host = node_rules::relay::Host { links, data_path: Default::default(), faults: &Default::default() };
+        let host = node_rules::relay::Host {
+            links,
+            data_path: Default::default(),
+            faults: &Default::default(),
+            running: &Default::default(),
+        };
         let input = reachability::Input { view, layer2, reroutes: false, has_cilium: false, pods: &[], interfaces };
         self.prober.handle_plan(planner.plan(&input), now);
         self.prober.handle_timeout(now);

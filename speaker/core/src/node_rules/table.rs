@@ -113,6 +113,8 @@ pub enum Content {
     Aggregates(u8),
     /// The addresses whose replies go to the gateway with this number.
     ViaGateway(usize),
+    /// Like [`Content::RelayedTo`] for segments that have one hop left. It sorts first, because its rules must come first.
+    LastHop(u32, IpAddr),
     /// The addresses whose unknown segments go from the interface with this index to this neighbor.
     RelayedTo(u32, IpAddr),
     /// The held addresses whose unknown segments the service proxy gets.
@@ -134,6 +136,7 @@ impl fmt::Display for Set {
             Content::Silent => write!(f, "silent_{family}"),
             Content::Aggregates(length) => write!(f, "aggregates_{length}_{family}"),
             Content::ViaGateway(number) => write!(f, "via_gateway_{number}_{family}"),
+            Content::LastHop(index, last) => write!(f, "last_{index}_{}", last.to_string().replace(['.', ':'], "_")),
             Content::RelayedTo(index, next) => write!(f, "relay_{index}_{}", next.to_string().replace(['.', ':'], "_")),
             Content::LeftToProxy => write!(f, "left_to_proxy_{family}"),
         }

@@ -3,7 +3,7 @@
 //! Membership knows only about speakers. A closed gossip port or a crashed speaker looks like a death, although the pods
 //! work. A node therefore counts as dead only if its kubelet accepts no connection either.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -107,6 +107,14 @@ impl NodeFailures {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         self.suspects.values().map(|it| it.due).chain(self.returning_until.values().copied()).min()
+    }
+
+    /// The other nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus
+    /// stays in this set without a gap if only its speaker stops.
+    #[must_use]
+    pub fn running(&self) -> BTreeSet<NodeName> {
+        let failed = self.nodes();
+        self.addresses.keys().filter(|node| !failed.contains_key(*node)).cloned().collect()
     }
 
     /// The result. Each node has its most certain failure.

@@ -3,11 +3,9 @@
 use std::net::IpAddr;
 
 use resolved::paths::Paths;
-use resolved::{PeerConfig, Target};
 
-use crate::cluster::{Cluster, connected};
+use crate::cluster::{Cluster, connected, faces};
 use crate::nodes::NodeState;
-use crate::view::Interface;
 
 /// A live node with a path, whatever its endpoints.
 pub(super) struct Candidate<'a> {
@@ -37,18 +35,4 @@ pub(super) fn candidates<'a>(cluster: &Cluster<'a>, paths: &Paths<'a>, address: 
         Some(Candidate { node: *node, interfaces, has_session: !peers.is_empty() })
     };
     cluster.nodes.iter().enumerate().filter_map(candidate).collect()
-}
-
-/// Whether a peer's router is on the link of this interface.
-fn faces(interface: &Interface, peer: &PeerConfig) -> bool {
-    match &peer.target {
-        Target::Address(router) => interface
-            .subnets
-            .iter()
-            .any(|it| it.contains(router) || peer.source_address.is_some_and(|own| it.contains(&own))),
-        Target::LinkLocal { interface: name, .. } | Target::Unnumbered { interface: name } => {
-            interface.name.as_str() == name
-        }
-        Target::DefaultGateway(_) => interface.default_route && peer.vrf.is_none(),
-    }
 }

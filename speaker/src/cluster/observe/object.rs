@@ -12,6 +12,7 @@ use crds::names::{annotation, label};
 use crds::reachability::ReachableReason;
 use crds::speaker::{AddressFamily, BGPStatus, SessionState, SessionStatus};
 use crds::stack::DrainOn;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
 use speaker_core::view::Established;
@@ -244,7 +245,7 @@ pub(crate) fn speaker(object: SpeakerObject) -> PublishedSpeaker {
         written: status.member,
         node_addresses: status.node_addresses,
         awaits_turn: has_warning(&status.warnings, AnnouncementReason::AwaitingTurn),
-        lacks_relay: status.warnings.iter().any(is_relay_off),
+        without_relay: subnets_without_relay(&status.warnings),
         established: established(&status.bgp),
         without_password: status.bgp.sessions.into_iter().filter(lacks_password).map(|session| session.peer).collect(),
     }
@@ -257,6 +258,18 @@ pub(crate) fn has_warning(warnings: &[crds::speaker::Warning], reason: Announcem
 pub(crate) fn is_relay_off(warning: &crds::speaker::Warning) -> bool {
     let reason = AnnouncementReason::parse(&warning.reason);
     matches!(reason, Some(AnnouncementReason::RelayUnsupported | AnnouncementReason::RelayBlocked))
+}
+
+/// A warning that names no subnets, as in 0.7.0, concerns all.
+pub(crate) fn subnets_without_relay(warnings: &[crds::speaker::Warning]) -> Vec<IpNet> {
+    let mut subnets = Vec::new();
+    for warning in warnings.iter().filter(|warning| is_relay_off(warning)) {
+        if warning.subnets.is_empty() {
+            return vec![Ipv4Net::default().into(), Ipv6Net::default().into()];
+        }
+        subnets.extend(warning.subnets.iter().filter_map(|subnet| subnet.parse::<IpNet>().ok()));
+    }
+    subnets
 }
 
 /// Releases up to 0.6.0 stored this only in the text of the error.

@@ -31,6 +31,10 @@ impl List {
         later.chain(self.0.range::<NodeName, _>(..node)).map(|(name, _)| name)
     }
 
+    pub(super) fn contains(&self, node: &NodeName) -> bool {
+        self.0.contains_key(node)
+    }
+
     fn update<'a>(&self, announcing: impl Iterator<Item = &'a NodeName>, view: &View, now: Instant) -> Self {
         let mut nodes = BTreeMap::from_iter(self.0.iter().map(|(node, until)| (node, until.or(Some(now + RETENTION)))));
         announcing.for_each(|node| _ = nodes.insert(node, None));

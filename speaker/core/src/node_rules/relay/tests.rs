@@ -1,5 +1,6 @@
 //! Sends segments through the tables of a whole cluster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,10 +10,11 @@ use resolved::{ConfiguredPeer, PeerAsn, PeerConfig, Target};
 use super::lists::RETENTION;
 use super::*;
 use crate::layer2::election::elect;
+use crate::mac::Mac;
 use crate::testing::epoch;
 use crate::view::{
-    AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Member, MemberRecord,
-    Node, NodeAddress, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
+    AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Liveness, Member,
+    MemberRecord, Node, NodeAddress, NodeRole, OwnPods, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
 };
 
 const ADDRESS: u8 = 200;
@@ -36,6 +38,8 @@ struct World {
     view: View,
     speakers: BTreeMap<u8, (Lists, Table)>,
     faults: Faults,
+    running: BTreeSet<NodeName>,
+    data_path: DataPath,
     now: Instant,
 }
 
@@ -57,7 +61,14 @@ impl World {
             ..View::default()
         };
         let speakers = (1..=nodes).map(|node| (node, Default::default())).collect();
-        let mut world = Self { view, speakers, faults: Faults::new(), now: epoch() };
+        let mut world = Self {
+            view,
+            speakers,
+            faults: Faults::new(),
+            running: BTreeSet::new(),
+            data_path: DataPath::Nat,
+            now: epoch(),
+        };
         world.observe();
         world
     }
@@ -86,7 +97,8 @@ impl World {
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
             lists.handle_cluster(view, &elect(view), self.now);
-            let host = Host { links: &[link(*node)], data_path: DataPath::Nat, faults: &self.faults };
+            let host =
+                Host { links: &[link(*node)], data_path: self.data_path, faults: &self.faults, running: &self.running };
             [*rules, _] = Relay::default().rules(view, lists, host).tables;
         }
         self
@@ -175,12 +187,62 @@ fn node_that_boots_after_a_move_reaches_both_former_owners() {
 }
 
 #[test]
-fn nodes_that_are_dead_or_do_not_forward_are_skipped() {
+fn dead_node_is_skipped_and_one_that_is_taken_out_gets_at_most_the_last_hop() {
     let mut world = World::new(5).with_bgp();
     assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), [3, 4, 5, 1, 2]);
     world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
     Arc::make_mut(&mut world.view.taken_out).insert(name(5), OwnPods::Failing);
+    assert_eq!(world.observe().path(2, 64), [4, 1, 5]);
+    world.data_path = DataPath::Ipvs;
     assert_eq!(world.observe().path(2, 64), [4, 1, 2]);
+}
+
+#[test]
+fn node_whose_speaker_is_down_gets_the_last_hop_while_its_kubelet_answers() {
+    let mut world = World::new(3);
+    world.move_to(&[1, 2, 3]).view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
+    assert_eq!(world.observe().path(2, 64), [1, 2]);
+    world.running.insert(name(3));
+    assert_eq!(world.observe().path(2, 64), [1, 3]);
+}
+
+#[test]
+fn dead_node_gets_the_last_hop_while_it_has_all_pods() {
+    let mut world = World::new(3);
+    world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
+    assert_eq!(world.move_to(&[3]).path(2, 64), [1, 3]);
+    assert_eq!(world.move_to(&[]).path(2, 64), [1, 2]);
+
+    let mut pair = World::new(2);
+    pair.view.members.get_mut(&name(1)).unwrap().liveness = Liveness::Lost;
+    pair.faults.insert((2, Family::V4), self_test::Fault::Isolated);
+    assert_eq!(pair.move_to(&[1]).path(2, 64), [1]);
+}
+
+#[test]
+fn network_without_clients_gets_no_self_test() {
+    let storage = |node: u8| {
+        let subnets = vec![format!("203.0.113.{node}/24").parse().unwrap()];
+        let interface = Interface { name: "eth1".into(), subnets, default_route: false, ..link(node).interface };
+        Link { interface, index: 3, ..link(node) }
+    };
+    for mut world in [World::new(2), World::new(2).with_bgp()] {
+        for node in [1, 2] {
+            let record = world.view.members.get_mut(&name(node)).unwrap().record.as_mut().unwrap();
+            Arc::make_mut(record).interfaces.push(storage(node).interface);
+            let own = NodeAddress { node: name(node), interface: "eth1".into(), role: NodeRole::Own { carrier: true } };
+            world.view.node_addresses.insert([203, 0, 113, node].into(), own);
+        }
+        world.move_to(&[1, 2]);
+        let host = Host {
+            links: &[link(1), storage(1)],
+            data_path: DataPath::Nat,
+            faults: &world.faults,
+            running: &world.running,
+        };
+        let rules = Relay::default().rules(&world.view, &world.speakers[&1].0, host);
+        assert_eq!(Vec::from_iter(rules.self_test.tests.into_keys()), [(2, Family::V4)]);
+    }
 }
 
 #[test]
@@ -189,10 +251,12 @@ fn small_cluster_reaches_a_node_that_it_never_saw_as_the_owner() {
 }
 
 #[test]
-fn node_without_a_relay_gets_a_segment_only_if_no_other_can() {
+fn node_gets_only_the_last_hop_in_the_subnet_where_its_relay_is_off() {
     let mut world = World::new(3);
-    world.move_to(&[2]).view.without_relay.insert(name(3));
-    assert_eq!(world.observe().reached_from(2), [1]);
+    world.move_to(&[2]).view.without_relay.insert(name(3), vec!["203.0.113.0/24".parse().unwrap()]);
+    assert_eq!(world.observe().path(2, 64), [3, 1, 2]);
+    world.view.without_relay.insert(name(3), vec!["192.0.2.0/24".parse().unwrap()]);
+    assert_eq!(world.observe().path(2, 64), [1, 3]);
     world.view.members.get_mut(&name(1)).unwrap().liveness = Liveness::Dead;
     assert_eq!(world.observe().reached_from(2), [3]);
 }
