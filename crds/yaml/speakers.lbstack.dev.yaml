@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "10"
+    lbstack.dev/crd-number: "11"
   name: speakers.lbstack.dev
 spec:
   group: lbstack.dev
@@ -320,6 +320,11 @@ spec:
                       - name
                       type: object
                     type: array
+                  keepsAddresses:
+                    description: >-
+                      Whether the node keeps the addresses that its rules still serve, although its
+                      kube-proxy has stopped answering.
+                    type: boolean
                   kubeProxy:
                     default: Unknown
                     description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey."
@@ -507,6 +512,11 @@ spec:
                     reason:
                       description: The kind of problem, as one CamelCase word.
                       type: string
+                    subnets:
+                      description: "With `RelayBlocked`: the node's subnets in which its relay is off. If the list is empty, it is off in all."
+                      items:
+                        type: string
+                      type: array
                   required:
                   - message
                   - reason
