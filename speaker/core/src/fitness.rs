@@ -233,7 +233,12 @@ impl Fitness {
         if !has_proxy_fault || has_other_fault {
             return None;
         }
-        self.proxy_rules.outdated(services)
+
+        // A proxy that is back programs each change. Many come just then, if the control plane has restarted with it.
+        if !matches!(self.state, State::Syncing { .. }) {
+            self.proxy_rules.freeze(services);
+        }
+        self.proxy_rules.outdated()
     }
 
     /// When the verdict changes without new input.

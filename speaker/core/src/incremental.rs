@@ -43,11 +43,18 @@ pub(crate) struct Tracker<C> {
     services: Services,
     arriving: Arriving,
     departing: Arriving,
+    outdated: AddressSet,
 }
 
 impl<C> Default for Tracker<C> {
     fn default() -> Self {
-        Self { cluster: None, services: Services::default(), arriving: Arriving::new(), departing: Arriving::new() }
+        Self {
+            cluster: None,
+            services: Services::default(),
+            arriving: Arriving::new(),
+            departing: Arriving::new(),
+            outdated: AddressSet::default(),
+        }
     }
 }
 
@@ -63,6 +70,9 @@ impl<C: PartialEq> Tracker<C> {
             let names = seen.keys().chain(latest.keys()).filter(|name| seen.get(name) != latest.get(name));
             addresses.extend(names.filter_map(|name| view.services.get(name)).flat_map(|it| &it.addresses));
             seen.clone_from(latest);
+        }
+        if let Some(outdated) = &view.outdated {
+            addresses.extend(self.outdated.follow(outdated));
         }
         self.services = view.services.clone();
         if is_full {
@@ -96,7 +106,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         && (node, nodes, members, taken_out) == (&seen.node, &seen.nodes, &seen.members, &seen.taken_out)
         && (sessions, own_fault, node_addresses) == (&seen.sessions, &seen.own_fault, &seen.node_addresses)
         && *without_relay == seen.without_relay
-        && *outdated == seen.outdated
+        && outdated.is_some() == seen.outdated.is_some()
 }
 
 /// Sets of addresses by key.

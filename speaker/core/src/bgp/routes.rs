@@ -14,7 +14,7 @@ use resolved::paths::{Obstacle, Paths};
 use super::table::RouteTable;
 use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Needs, Prospect, Withheld};
-use crate::incremental::{SharedMap, Tracker};
+use crate::incremental::{AddressSet, SharedMap, Tracker};
 use crate::view::{Configuration, Few, MedCounter, ServiceName, View, any_matches};
 
 mod drain;
@@ -92,7 +92,8 @@ pub enum Reason {
 /// Keeps the routes of every peer of this node up to date.
 #[derive(Debug, Default)]
 pub struct Selection {
-    tracker: Tracker<(bool, StaleSessions, Phase, MedCounter)>,
+    /// The outdated addresses concern all others, because one of them ends its whole aggregate.
+    tracker: Tracker<(bool, StaleSessions, Phase, MedCounter, Option<AddressSet>)>,
     decisions: Decisions,
     announced: SharedMap<IpAddr, Route>,
     /// The distinct paths so far, so that addresses of different passes share their lists.
@@ -107,7 +108,9 @@ impl Selection {
     pub fn routes<'a>(&mut self, input: &Input<'a>) -> Routes<'a> {
         let Input { view, is_api_server_failing, stale, phase, med_counter } = *input;
         let Configuration { bgp_advertisements: advertisements, peers, settings, .. } = &*view.configuration;
-        let changes = self.tracker.changes(view, (is_api_server_failing, stale.clone(), phase, med_counter));
+        let changes = self
+            .tracker
+            .changes(view, (is_api_server_failing, stale.clone(), phase, med_counter, view.outdated.clone()));
         let is_current = |(configuration, counter): &(_, _)| {
             Arc::ptr_eq(configuration, &view.configuration) && *counter == med_counter
         };
@@ -153,8 +156,8 @@ fn evaluate(
     }
     let paths = &cluster.paths(holding, pool, holding.served(Needs::UsableEndpoint));
     let own = &own_path(paths);
-    let input =
-        &Input { phase: if keeps_route(input.view, paths, address) { Phase::Serving } else { input.phase }, ..*input };
+    let phase_of_node = if keeps_route(input.view, paths, address) { Phase::Serving } else { input.phase };
+    let input = &Input { phase: phase_of_node, ..*input };
     let decision = decide(input, &Others { cluster, holding, paths }, own, !covering.layer2.advertisements.is_empty());
     let own = own.as_ref().ok().filter(|_| decision.peers.is_ok());
     let route = own.map(|own| Route::new(holding, Arc::clone(&own.advertisements), input.phase, phase(input, holding)));

@@ -30,10 +30,10 @@ impl ProxyRules {
         *self = Self::Following { programmed, at_latest_check: services.clone() };
     }
 
-    /// Takes the Services while the proxy is stopped. Returns the outdated addresses, or `None` if no rule is certain.
-    pub(super) fn outdated(&mut self, services: &Services) -> Option<AddressSet> {
+    /// Takes the Services while the proxy is stopped.
+    pub(super) fn freeze(&mut self, services: &Services) {
         let (seen, mut outdated) = match std::mem::take(self) {
-            Self::Unknown => return None,
+            Self::Unknown => return,
             Self::Following { programmed, .. } => (programmed, AddressSet::default()),
             Self::Frozen { seen, outdated } => (seen, outdated),
         };
@@ -48,8 +48,15 @@ impl ProxyRules {
             }
         }
 
-        *self = Self::Frozen { seen: services.clone(), outdated: outdated.clone() };
-        Some(outdated)
+        *self = Self::Frozen { seen: services.clone(), outdated };
+    }
+
+    /// The outdated addresses of frozen rules.
+    pub(super) fn outdated(&self) -> Option<AddressSet> {
+        match self {
+            Self::Frozen { outdated, .. } => Some(outdated.clone()),
+            Self::Unknown | Self::Following { .. } => None,
+        }
     }
 }
 

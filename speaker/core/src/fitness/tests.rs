@@ -289,3 +289,13 @@ fn node_keeps_nothing_after_a_boot_a_503_or_a_take_out() {
         assert_eq!((speaker.after(&[check; 5]), speaker.outdated()), (UNHEALTHY, None));
     }
 }
+
+#[test]
+fn change_after_the_return_of_the_proxy_outdates_nothing() {
+    let mut speaker = Speaker::working();
+    speaker.after(&[Good]);
+    assert_eq!((speaker.after(&[Refused; 15]), speaker.outdated()), (UNHEALTHY, Some(vec![])));
+    speaker.after(&[Good]);
+    speaker.services.edit(|service| service.proxy_input.endpoints = 1);
+    assert_eq!(speaker.outdated(), Some(vec![]));
+}

@@ -5,7 +5,6 @@ use ipnet::IpNet;
 use super::*;
 use crate::bgp::{Attributes, Family, PeerAsn, PeerConfig, Target};
 use crate::eligibility::Arriving;
-use crate::incremental::AddressSet;
 use crate::testing::epoch;
 use crate::view::OwnPods;
 use crate::view::{
