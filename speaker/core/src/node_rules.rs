@@ -162,11 +162,12 @@ impl<'a> Input<'a> {
     }
 
     /// The pod of a `Local` Service is on this node, so it can reset a connection itself, or resume one whose entry expired.
-    /// A node that is taken out may not reach that pod.
+    /// That must not happen to a connection that a drained or taken-out node has ended.
     fn leaves_to_proxy(&self, holding: &Holding<'_>) -> bool {
         let is_local = holding.services().all(|service| service.is_local(holding.address));
-        let reaches_pod = holding.is_served_on(&self.view.node) && !self.view.taken_out.contains_key(&self.view.node);
-        !relay::is_relayed(self.view, holding) || (is_local && reaches_pod)
+        let own = self.view.node_state(&self.view.node);
+        let may_resume = holding.is_served_on(own.name) && !own.is_draining() && !own.is_taken_out();
+        !relay::is_relayed(self.view, holding) || (is_local && may_resume)
     }
 
     fn is_routed_here(&self, address: IpAddr) -> bool {
@@ -205,7 +206,8 @@ fn refuse_wrong_ports(table: &mut Table) {
     table.append(Chain::BeforeRouting, Rule::new(matches, Action::PortUnreachable));
 }
 
-/// The service proxy would pass such a segment to any pod, and a dead pod sends no reset. IPVS leaves it to the node.
+/// Resets a TCP segment whose connection no node knows. kube-proxy would send it to a random pod, and a dead pod sends
+/// no reset. With IPVS, the node's own stack resets it.
 fn reset_unknown_segments(table: &mut Table, input: &Input<'_>) {
     for family in Family::ALL {
         let (held, left) = (table.set(Content::Held, family), table.set(Content::LeftToProxy, family));

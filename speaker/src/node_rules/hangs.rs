@@ -66,7 +66,7 @@ async fn round(hangs: &mut Hangs, suspects: Suspects, lists: Lists) -> io::Resul
         spawn_blocking(move || conntrack::delete_connections(&hung).map(|()| tcp::tickle(&hung))).await??;
     }
 
-    let pods = BTreeSet::from_iter(listed.iter().map(|(connection, _)| connection.pod));
+    let pods = hangs.pods_to_ask(&listed);
     let silent: Vec<_> = stream::iter(pods).map(if_silent).buffer_unordered(PARALLEL).collect().await;
     let silent = BTreeSet::from_iter(silent.into_iter().flatten());
     hangs.handle_round(&listed, &silent);

@@ -4,6 +4,8 @@
 //! But TCP survives a short outage, and a reset helps only a client that has somewhere else to go. So a connection ends
 //! only if its pod is one of the [`Suspects`], and has also ignored this node's SYNs.
 //!
+//! A node that is taken out has lost its addresses, so it ends its own stalled connections without that wait.
+//!
 //! Reading conntrack is expensive. The rounds start when the suspects change, and end once no connection leads to one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,6 +102,14 @@ impl Hangs {
             }
         }
         hung
+    }
+
+    /// The pods that get a SYN in this round.
+    #[must_use]
+    pub fn pods_to_ask(&self, listed: &[(Connection, Progress)]) -> BTreeSet<SocketAddr> {
+        let needs_syn =
+            |connection: &&Connection| self.finder.suspects().suspicion(connection) != Some(Suspicion::NotForwarded);
+        listed.iter().map(|(connection, _)| connection).filter(needs_syn).map(|connection| connection.pod).collect()
     }
 
     /// Takes the connections that a round has listed, and those of their pods that have ignored its SYN.

@@ -125,8 +125,9 @@ impl RelayRules {
         self.self_test.subnets.extend(subnets.map(|subnet| (link.index, *subnet)));
         let Some(partner) = network.partner(&cluster.view.node) else { return };
 
-        // A filter on a network without clients is no fault. The rules below also serve the tests of other nodes.
-        addresses.retain(|address| network.carries(cluster, *address));
+        // A filter on a network without clients is no fault, but only a test takes a lost partner out of the ring.
+        // The rules below also serve the tests of other nodes.
+        addresses.retain(|address| partner.is_lost || network.carries(cluster, *address));
         if !addresses.is_empty() {
             self.self_test.tests.insert(network.id(), (partner, addresses));
         }

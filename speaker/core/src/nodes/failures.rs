@@ -16,7 +16,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// After a boot, the EndpointSlices can list the node's previous pods until shortly after its speaker is back and
 /// reports no fault.
 const RETURN_TIME: Duration = Duration::from_secs(10);
-/// The same from the start of its kubelet, which may first have to start the only API server.
+/// How long the pods of a booted node stay avoided after its kubelet answers, unless its speaker returns. That kubelet
+/// may first have to start the only API server.
 pub(crate) const BOOT_TIME: Duration = Duration::from_secs(120);
 
 /// Why the pods of a node may not answer, from the least to the most certain.

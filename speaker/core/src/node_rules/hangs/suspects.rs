@@ -1,4 +1,4 @@
-//! Picks the pods whose connections may be ended. All three conditions must hold:
+//! Picks the pods whose connections may be ended. Unless this node is taken out, all three conditions must hold:
 //!
 //! 1. The pod was on a node when that node failed. A silent pod on a healthy node is only overloaded.
 //! 2. The failure began at least the [`GRACE_PERIOD`] ago.
@@ -159,11 +159,13 @@ impl SuspectFinder {
         let mut affected = self.affected.remove(&address).unwrap_or_default();
         affected.retain(|_, node| self.outages.contains_key(node));
         for (pod, node) in listed_pods(view, address) {
-            match node {
-                Some(node) if self.is_failing(node) => _ = affected.insert(*pod, node.clone()),
-                // A pod on another node has got the address of a replaced one.
-                _ if affected.get(pod) != node.as_ref() => _ = affected.remove(pod),
-                _ => {}
+            if let Some(node) = node
+                && self.is_failing(node)
+            {
+                affected.insert(*pod, node.clone());
+            } else if affected.get(pod) != node.as_ref() {
+                // A pod on another node may have got the address of a replaced one.
+                affected.remove(pod);
             }
         }
         if affected.is_empty() || view.services.holders(address).is_empty() {
@@ -189,7 +191,7 @@ impl SuspectFinder {
 
     /// Whether a new connection would reach a ready pod of every Service that still counts on this one.
     fn client_gains(&self, view: &View, address: IpAddr, pod: IpAddr, pod_node: &NodeName) -> bool {
-        // A node whose pod network is cut gets the addresses of its own pods.
+        // If only the pod network is cut, the address moves to the pod's node, so a new connection reaches the same pod.
         let is_direct_path = self.outages[pod_node].phase == Phase::TakenOut
             && view.taken_out.get(pod_node) == Some(&OwnPods::Answering);
         if is_direct_path {

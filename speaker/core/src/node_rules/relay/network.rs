@@ -181,16 +181,19 @@ fn role(view: &View, host: Host<'_>, fault: Option<Fault>, node: &NodeName, neig
         Contact::Lost => fault != Some(Fault::Isolated),
         Contact::None => false,
     };
+    // A node ends connections by deleting their conntrack entries, which has no effect on IPVS.
+    let can_end_connections = host.data_path == DataPath::Nat;
+
+    // The kernel goes on forwarding without the speaker. A drained node ends its connections when its speaker stops.
     if !has_speaker {
-        // The kernel goes on forwarding without the speaker.
-        let is_only_speaker_down = view.node_state(node).is_down() && host.running.contains(node);
-        return if is_only_speaker_down { Role::LastHop } else { Role::Away };
+        let state = view.node_state(node);
+        let forwards = state.is_down() && host.running.contains(node);
+        return if forwards && (can_end_connections || !state.is_draining()) { Role::LastHop } else { Role::Away };
     }
 
-    // The fault of a taken-out node may spare a family, an interface or open connections. The node itself ends those
-    // that hang, which it cannot do with IPVS.
+    // The fault of a taken-out node may spare a family, an interface or open connections. It ends those that hang.
     if view.taken_out.get(node).is_some_and(|own_pods| *own_pods != OwnPods::Answering) {
-        return if host.data_path == DataPath::Nat { Role::LastHop } else { Role::Away };
+        return if can_end_connections { Role::LastHop } else { Role::Away };
     }
 
     let mut without_relay = view.without_relay.get(node).into_iter().flatten();
