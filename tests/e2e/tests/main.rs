@@ -17,6 +17,7 @@ mod install;
 mod lab;
 mod large;
 mod layer2;
+mod no_harm;
 mod node_rules;
 mod production;
 mod quiet;
@@ -41,6 +42,7 @@ fn main() {
         lab::SUITE,
         large::SUITE,
         layer2::SUITE,
+        no_harm::SUITE,
         node_rules::SUITE,
         quiet::SUITE,
         reachability::SUITE,

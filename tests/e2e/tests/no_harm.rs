@@ -1,0 +1,282 @@
+//! No protection breaks traffic that would have worked without it. `install::metallb` covers another announcer.
+
+use std::net::{SocketAddr, TcpStream};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use e2e::faults::firewall::Firewall;
+use e2e::faults::{Fault, status};
+use e2e::harness::{Suite, Test};
+use e2e::lab::{Lab, LabOptions};
+use e2e::observers::connections::{Counts, RESET_LIMIT, State, TOLERATED_ABSENCE};
+use e2e::platform::service::{ANNOUNCED, REACHABLE};
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
+use e2e::system::command;
+use e2e::wait::until;
+use nix::sys::signal::Signal;
+use serde_json::{Value, json};
+
+use cluster::{APP, Cluster, NODES, local, single, spread};
+
+mod cluster;
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "no_harm",
+    areas: &[("connections", CONNECTIONS), ("addresses", ADDRESSES)],
+    lab: || LabOptions::default().with_default_timing(),
+};
+
+const CONNECTIONS: &[(&str, Test)] = &[
+    ("long::pulled_cable_resets_only_after_ten_seconds_and_never_the_last_pod @flannel", pulled_cable),
+    ("long::owner_with_the_only_pod_keeps_its_connections_through_an_outage", owner_with_only_pod),
+    ("long::overloaded_pod_keeps_its_connections_while_another_node_is_off", overloaded_pod),
+    ("long::filter_on_a_storage_network_costs_no_connection_in_a_cordon", storage_filter),
+    ("long::speaker_that_crashes_or_is_deleted_costs_no_connection", stopped_speaker),
+    ("long::node_that_is_taken_out_for_ipv6_keeps_its_ipv4_connections", broken_family),
+];
+const ADDRESSES: &[(&str, Test)] = &[
+    ("long::closed_health_port_moves_only_the_addresses_of_changed_services", closed_health_port),
+    ("long::wrong_target_port_keeps_no_restarted_speaker_unfit", wrong_target_port),
+    ("long::local_partner_on_another_node_leaves_the_address_with_its_first_holder", local_partner),
+];
+
+const KUBE_PROXY_HEALTH_PORT: u16 = 10_256;
+
+fn expect(lab: &Lab, what: &str, counts: Counts, state: State) -> Result<()> {
+    lab.log(format_args!("{what}: {counts}"));
+    counts.ensure_all(state).context(what.to_owned())
+}
+
+fn pulled_cable(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let replicated = cluster.expose(&spread("replicated"))?;
+    let only_on_c = cluster.expose(&single("single", "c"))?;
+    cluster.give_to("a", &[replicated, only_on_c])?;
+    let mut idle = cluster.open_with_pod_on("c", replicated)?;
+    let mut busy = cluster.open(&[replicated, only_on_c])?;
+
+    for length in [Duration::from_secs(4), TOLERATED_ABSENCE] {
+        let fault = Fault::Unplugged.inject(&cluster.platform, "c")?;
+        busy.request("/version");
+        sleep(length);
+        fault.end_at_once();
+        expect(lab, &format!("busy, after {length:?}"), busy.wait_responses(DEFAULT_TIMEOUT), State::Working)?;
+        cluster.open_with_pod_on("c", replicated)?;
+        expect(lab, &format!("idle, after {length:?}"), idle.check(), State::Working)?;
+    }
+
+    let mut to_last_pod = cluster.open(&[only_on_c])?;
+    let fault = Fault::Unplugged.inject(&cluster.platform, "c")?;
+    to_last_pod.request("/version");
+    // These clients only read, so those of the other pods time out.
+    let _all = idle.wait_responses(RESET_LIMIT);
+    expect(lab, "idle, with another pod to go to", idle.counts(|open| open.node == "c"), State::Reset)?;
+    ensure!(idle.counts(|open| open.node != "c").reset == 0, "a connection to a healthy pod was reset");
+    fault.end_at_once();
+    expect(lab, "the last pod", to_last_pod.wait_responses(DEFAULT_TIMEOUT), State::Working)
+}
+
+fn owner_with_only_pod(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let addresses = [cluster.expose(&single("cluster", "c"))?, cluster.expose(&local(single("local", "c")))?];
+    cluster.give_to("c", &addresses)?;
+    let mut held = cluster.open(&addresses)?;
+
+    let fault = Fault::Unplugged.inject(&cluster.platform, "c")?;
+    held.request("/version");
+    sleep(Duration::from_secs(6));
+    fault.end_at_once();
+    expect(lab, "after the outage", held.wait_responses(DEFAULT_TIMEOUT), State::Working)?;
+
+    lab.node("c")?.power_off()?;
+    held.request("/version");
+    lab.repair()?;
+    expect(lab, "after a boot", held.wait_responses(DEFAULT_TIMEOUT), State::Reset)
+}
+
+/// The pod on node `b` stops. Its kernel drops SYNs, as with a full listen queue, and its readiness probe fails.
+fn overloaded_pod(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let address = cluster.expose(&spread("replicated"))?;
+    cluster.give_to("a", &[address])?;
+    let mut held = cluster.open_with_pod_on("b", address)?;
+    let pod = cluster.platform.pod_on((APP, APP), "b")?;
+    let pod_address = lab.get_json(&["pod", "-n", APP, &pod])?["status"]["podIP"].take();
+    let pod_address = SocketAddr::new(pod_address.as_str().context("the pod has no address")?.parse()?, 9898);
+
+    let _unknown = status::unknown("a pod is stopped");
+    lab.node("c")?.power_off()?;
+    let node = lab.node("b")?;
+    let server = lab.pod_processes(APP, &pod, "podinfo")?.pop().context("the pod has no process")?;
+    server.signal(Signal::SIGSTOP)?;
+    let is_queue_full = node.netns()?.within(move || {
+        Ok((0..10_000).any(|_| TcpStream::connect_timeout(&pod_address, Duration::from_millis(500)).is_err()))
+    })?;
+    ensure!(is_queue_full, "the stopped pod still accepts connections");
+    held.request("/version");
+    sleep(RESET_LIMIT);
+    server.signal(Signal::SIGCONT)?;
+
+    let _all = held.wait_responses(DEFAULT_TIMEOUT);
+    expect(lab, "the pods of healthy nodes", held.counts(|open| open.node != "c"), State::Working)?;
+    lab.repair()
+}
+
+fn storage_filter(lab: &Lab) -> Result<()> {
+    const FILTER: &str = "table ip storage {
+        chain output { type filter hook output priority 0; oifname eth1 ip daddr != 10.77.0.0/24 drop; }
+    }";
+    command::run_line("ip link add storage up type bridge")?;
+    for (node, host) in NODES.into_iter().zip(1..) {
+        let netns = lab.node(node)?.netns()?;
+        let peer = format!("peer name eth1 netns {}", netns.name());
+        command::run_line(&format!("ip link add storage-{node} master storage up type veth {peer}"))?;
+        netns.run("ip", &["address", "add", &format!("10.77.0.{host}/24"), "dev", "eth1"])?;
+        netns.run("ip", &["link", "set", "eth1", "up"])?;
+    }
+    lab.node("c")?.netns()?.run("nft", &[FILTER])?;
+
+    let cluster = Cluster::start(lab, "Production")?;
+    let address = cluster.expose(&spread("replicated"))?;
+    cluster.give_to("c", &[address])?;
+    let mut held = cluster.open(&[address])?;
+    // One interval of the self-test, and its four attempts.
+    sleep(Duration::from_secs(12));
+
+    lab.kubectl(&["cordon", "c"])?;
+    cluster.platform.wait_other_owner(&address.to_string(), "c")?;
+    expect(lab, "after the cordon", held.check(), State::Working)?;
+    cluster.platform.ensure_not_degraded()
+}
+
+fn stopped_speaker(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let address = cluster.expose(&single("single", "a"))?;
+    for (node, is_crash) in [("b", false), ("c", true)] {
+        cluster.give_to(node, &[address])?;
+        let mut held = cluster.open(&[address])?;
+        if is_crash {
+            kill_speaker(&cluster, node)?;
+        } else {
+            lab.kubectl(&["delete", "pod", "-n", NAMESPACE, &cluster.platform.speaker_pod(node)?, "--wait=false"])?;
+        }
+
+        let stopped = Instant::now();
+        while stopped.elapsed() < Duration::from_secs(10) {
+            held.check().ensure_all(State::Working).with_context(|| format!("the speaker of {node}"))?;
+            sleep(Duration::from_millis(100));
+        }
+        cluster.platform.wait_node_rules(true)?;
+        expect(lab, &format!("with the new speaker of {node}"), held.check(), State::Working)?;
+    }
+    Ok(())
+}
+
+fn kill_speaker(cluster: &Cluster<'_>, node: &str) -> Result<()> {
+    let processes = cluster.lab.pod_processes(NAMESPACE, &cluster.platform.speaker_pod(node)?, "lbstack")?;
+    processes.iter().try_for_each(|process| process.signal(Signal::SIGKILL))
+}
+
+fn broken_family(lab: &Lab) -> Result<()> {
+    const FIREWALL: &str = "table ip6 closed { chain f { type filter hook forward priority 0; policy drop; }; }";
+    let cluster = Cluster::start(lab, "Production")?;
+    let mut ipv6 = single("six", "a");
+    ipv6["spec"]["ipFamilies"] = json!(["IPv6"]);
+    let addresses = [cluster.expose(&single("four", "a"))?, cluster.expose(&ipv6)?];
+    cluster.give_to("c", &addresses)?;
+    let mut held = cluster.open(&addresses)?;
+
+    lab.node("c")?.netns()?.run("nft", &[FIREWALL])?;
+    for address in addresses {
+        cluster.platform.wait_other_owner(&address.to_string(), "c")?;
+    }
+    let _all = held.check();
+    expect(lab, "IPv4", held.counts(|open| open.address.is_ipv4()), State::Working)?;
+    expect(lab, "IPv6", held.counts(|open| open.address.is_ipv6()), State::Reset)
+}
+
+/// `Recommended` has no relay, so any move would reset the connections.
+fn closed_health_port(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Recommended")?;
+    let unchanged = cluster.expose(&single("unchanged", "a"))?;
+    let changed = cluster.expose(&single("changed", "a"))?;
+    cluster.give_to("c", &[unchanged, changed])?;
+    let mut held = cluster.open(&[unchanged])?;
+    // A change within two checks of the stop counts as one that kube-proxy may have missed.
+    sleep(Duration::from_secs(2));
+
+    let closed = Firewall::refuse_connections(&lab.node("c")?.netns()?, KUBE_PROXY_HEALTH_PORT)?;
+    sleep(Duration::from_secs(15));
+    expect(lab, "while the port is closed", held.check(), State::Working)?;
+    cluster.ensure_owner(changed, "c")?;
+
+    lab.apply(&single("changed", "b").to_string())?;
+    cluster.platform.wait_other_owner(&changed.to_string(), "c")?;
+    let new = ["one", "two", "three", "four", "five", "six"];
+    lab.apply(&workload::manifest(&new.map(spread)))?;
+    for name in new {
+        cluster.platform.wait_other_owner(&cluster.platform.wait_address(APP, name, DEFAULT_TIMEOUT)?, "c")?;
+    }
+
+    drop(closed);
+    cluster.platform.wait_not_degraded()?;
+    cluster.ensure_owner(unchanged, "c")?;
+    expect(lab, "after other Services have changed, and the port has opened", held.check(), State::Working)
+}
+
+fn wrong_target_port(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let address = cluster.expose(&single("working", "a"))?;
+    let mut broken = single("broken", "b");
+    broken["spec"]["ports"][0]["targetPort"] = json!(9);
+    lab.apply(&broken.to_string())?;
+    cluster.platform.wait_reason((APP, "broken"), REACHABLE, "Refused")?;
+
+    kill_speaker(&cluster, "b")?;
+    until("the speaker to restart", DEFAULT_TIMEOUT, || {
+        let pod = lab.get_json(&["pod", "-n", NAMESPACE, &cluster.platform.speaker_pod("b")?])?;
+        let container = &pod["status"]["containerStatuses"][0];
+        ensure!(container["restartCount"] == 1 && container["ready"] == true, "{container}");
+        Ok(())
+    })?;
+    // A drained node comes before an unfit one, so only a fit node gets the address.
+    cluster.give_to("b", &[address])
+}
+
+/// Two installs of one chart have equal selectors, but different pods. The one that joins is the older Service, and the
+/// first by name.
+fn local_partner(lab: &Lab) -> Result<()> {
+    const OTHER: &str = "another";
+    let install = |namespace: &str, node: &str, port: u16| -> Result<Value> {
+        let mut pods = workload::deployment(namespace, "chart", 1);
+        pods["spec"]["template"]["spec"]["nodeName"] = json!(node);
+        lab.apply(&workload::manifest(&[workload::namespace(namespace), pods]))?;
+        let mut service = local(workload::service(namespace, "chart"));
+        service["spec"]["ports"][0]["port"] = json!(port);
+        Ok(service)
+    };
+    let cluster = Cluster::start(lab, "Recommended")?;
+    let mut joiner = install(OTHER, "c", 81)?;
+    lab.apply(&joiner.to_string())?;
+    cluster.platform.wait_reason((OTHER, "chart"), ANNOUNCED, "Announced")?;
+    let mut first = install(APP, "b", 80)?;
+    first["metadata"]["annotations"] = json!({"lbstack.dev/allow-shared-ip": "both"});
+    let address = cluster.expose(&first)?;
+    let mut held = cluster.open(&[address])?;
+    // The time of a condition has whole seconds.
+    sleep(Duration::from_secs(1));
+
+    lab.observers().declare(|declared| _ = declared.changes.insert(format!("{OTHER}/chart")));
+    joiner["metadata"]["annotations"] = first["metadata"]["annotations"].clone();
+    joiner["spec"]["loadBalancerIP"] = json!(address);
+    lab.apply(&joiner.to_string())?;
+    let (status, message) = cluster.platform.wait_reason((OTHER, "chart"), ANNOUNCED, "NoCommonNode")?;
+    ensure!(status == "False" && message.contains("run their pods on one node"), "{status}: {message}");
+
+    lab.client().flush_neighbors()?;
+    expect(lab, "the first holder's open connections", held.check(), State::Working)?;
+    expect(lab, "its new connections", cluster.open(&[address])?.check(), State::Working)?;
+    cluster.platform.wait_degraded(&["NoCommonNode", &format!("{OTHER}/chart")])?;
+    cluster.platform.wait_reason((APP, "chart"), ANNOUNCED, "Announced").map(drop)
+}
