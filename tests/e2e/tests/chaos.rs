@@ -5,6 +5,7 @@ mod commits;
 mod faults;
 mod operations;
 mod pods;
+mod promise;
 mod servers;
 mod shape;
 mod step;
@@ -21,6 +22,7 @@ use e2e::lab::Lab;
 use jiff::Timestamp;
 
 use clients::Clients;
+use promise::Events;
 use shape::Shape;
 use step::Step;
 use world::{World, lock};
@@ -93,7 +95,7 @@ fn number(variable: &str) -> Result<Option<u64>> {
 /// Reports the step's findings. An error means that the cluster is not fit for another step.
 fn take(world: &World<'_>, step: Step) -> Result<()> {
     let (mark, clients) = (world.lab.observers().begin()?, Clients::start(world, step)?);
-    let lost = Vec::from_iter(step.stopped_nodes().map(|place| world.node(place)));
+    let stopped_node = step.stopped_node().map(|place| world.node(place));
     let work = || {
         let effects = thread::scope(|scope| {
             let fault = scope.spawn(|| faults::run(world, step));
@@ -106,7 +108,8 @@ fn take(world: &World<'_>, step: Step) -> Result<()> {
     };
     let ((effects, history), seen) = clients.during(|| pods::History::record(world, work))?;
     history.delete_excused_flows(world, &effects)?;
-    seen.report(world, &history.outages(effects), &lost)?;
+    let events = Events { step, stopped_node, failed_node: effects.failed_node.clone() };
+    seen.report(world, &history.outages(effects), &events)?;
     world.report(status::take_failures(step.to_string()));
     world.report(world.lab.verify(mark).err().map(|error| format!("{error:#}")));
     Ok(())

@@ -12,6 +12,7 @@ use e2e::observers::probe::report::{Attempt, Report};
 use jiff::Timestamp;
 
 use super::faults::{Outage, hang_limit};
+use super::promise::{Events, Path, Promise};
 use super::step::Step;
 use super::world::{Target, World, clock};
 
@@ -40,8 +41,8 @@ struct Long {
     /// The index in [`World::targets`].
     target: usize,
     pod: String,
-    /// The pod's node, and the node that translated the connection; `None` if that died while the connection opened.
-    nodes: Option<[String; 2]>,
+    /// `None` if the first node died while the connection opened.
+    path: Option<Path>,
     /// A second node remembers an earlier connection from the same port, and delays a reset until that entry expires.
     has_stale_entry: bool,
     /// Dropping this makes the connection send its last request.
@@ -100,17 +101,20 @@ fn open(world: &World<'_>, step: Step) -> Vec<Long> {
             tables.iter().filter_map(|(node, table)| Some((node, table.lines().rfind(|it| it.contains(&key))?)));
         let entries = Vec::from_iter(entries);
         let entry = entries.iter().copied().find(|(_, it)| it.contains("ESTABLISHED") && it.contains("ASSURED"));
-        let (nodes, (end, ended)) = (entry.map(|(node, _)| [connection.node.clone(), node.clone()]), mpsc::channel());
+        let target = world.targets.iter().position(|it| it.address == address)?;
+        let is_last_pod = world.targets[target].is_single;
+        let path =
+            entry.map(|(node, _)| Path { first_node: node.clone(), pod_node: connection.node.clone(), is_last_pod });
+        let (end, ended) = mpsc::channel();
         let entry = entry.map_or("?", |(node, _)| node);
         let description = format!(
             "the connection of {} from port {port} to {address}, through node {entry} to a pod on {}",
             clock(Timestamp::now()),
             connection.node
         );
-        let target = world.targets.iter().position(|it| it.address == address)?;
         let limit = hang_limit(world, step, &world.targets[target], &connection.node);
         let thread = thread::spawn(move || keep_using(held, pause, limit, &ended));
-        Some(Long { description, target, pod, nodes, has_stale_entry: entries.len() > 1, end, thread })
+        Some(Long { description, target, pod, path, has_stale_entry: entries.len() > 1, end, thread })
     };
     opened.into_iter().filter_map(hold).collect()
 }
@@ -130,17 +134,21 @@ fn keep_using(mut held: Connections, pause: Duration, limit: Duration, ended: &m
 
 impl History {
     /// A request may stall only if it meets an outage within its limit.
-    fn finding(&self, must_survive: bool, outages: &[&Outage]) -> Option<String> {
+    fn finding(&self, promise: Promise, outages: &[&Outage]) -> Option<String> {
         let is_excused = |sent: Timestamp| outages.iter().any(|it| it.from <= sent + RESPONSE_LIMIT && sent <= it.to);
-        let stall = self.stalls.iter().rfind(|(from, _)| self.has_hung || !is_excused(*from));
+        let is_late = |answered: Timestamp| matches!(promise, Promise::AnsweredBy(limit) if answered > limit);
+        let stall = self.stalls.iter().rfind(|(from, to)| self.has_hung || !is_excused(*from) || is_late(*to));
         let stall = stall.map(|(from, to)| format!("hung from {} to {}", clock(*from), clock(*to)));
-        stall.or(self.reset_at.filter(|_| must_survive).map(|at| format!("was reset at {}", clock(at))))
+        match self.reset_at {
+            Some(at) if promise == Promise::Survives => Some(format!("was reset at {}", clock(at))),
+            _ => stall,
+        }
     }
 }
 
 impl Seen {
-    /// Reports what the page does not allow. The nodes in `stopped` may have lost their connections.
-    pub(super) fn report(self, world: &World<'_>, outages: &[Outage], stopped: &[String]) -> Result<()> {
+    /// Reports what the page does not allow.
+    pub(super) fn report(self, world: &World<'_>, outages: &[Outage], events: &Events) -> Result<()> {
         let (mut replicated, mut single) = (Duration::ZERO, Duration::ZERO);
         for (target, report) in world.targets.iter().zip(&self.short) {
             let covers = |it: &Outage, attempt: &Attempt| it.from <= attempt.end() && attempt.at <= it.to;
@@ -161,22 +169,21 @@ impl Seen {
         let pods = world.pods("app")?;
         let ending = Vec::from_iter(self.long.into_iter().map(|long| {
             drop(long.end);
-            let has_nodes = long.nodes.is_some_and(|nodes| !nodes.iter().any(|node| stopped.contains(node)));
-            (
-                has_nodes && pods.contains_key(&long.pod),
-                long.has_stale_entry,
-                long.description,
-                long.target,
-                long.thread,
-            )
+            let pod_remains = pods.contains_key(&long.pod);
+            let promise = long.path.map_or(Promise::DoesNotHang, |path| events.promise(&path, pod_remains));
+            (promise, long.has_stale_entry, long.description, long.target, long.thread)
         }));
-        let promised = ending.iter().filter(|(must_survive, ..)| *must_survive).count();
-        world.lab.log(format_args!("{promised} of {} long connections must have survived", ending.len()));
-        for (must_survive, has_stale_entry, description, target, thread) in ending {
+        let surviving = ending.iter().filter(|(promise, ..)| *promise == Promise::Survives).count();
+        let timed = ending.iter().filter(|(promise, ..)| matches!(promise, Promise::AnsweredBy(_))).count();
+        let all = ending.len();
+        world
+            .lab
+            .log(format_args!("of {all} long connections, {surviving} must have survived, and {timed} had a limit"));
+        for (promise, has_stale_entry, description, target, thread) in ending {
             let history = thread.join().map_err(|_| anyhow!("a client panicked"))?;
             let own = Vec::from_iter(outages.iter().filter(|it| (it.affects)(&world.targets[target])));
-            match history.finding(must_survive, &own) {
-                Some(how) if has_stale_entry && !must_survive => {
+            match history.finding(promise, &own) {
+                Some(how) if has_stale_entry && promise != Promise::Survives => {
                     world.lab.log(format_args!("allowed, because its port was reused: {description}, {how}"));
                 }
                 how => world.report(how.map(|how| format!("{description}, {how}"))),

@@ -13,7 +13,7 @@ use nix::sys::signal::Signal;
 use super::operations::{boot, wait_ready};
 use super::servers;
 use super::shape::Shape;
-use super::step::{Fault, Operation, Step};
+use super::step::{Fault, Length, Operation, Step};
 use super::world::{OPERATORS, Target, World, lock};
 use crate::production::router_configuration;
 
@@ -33,10 +33,6 @@ const PROBING: Duration = Duration::from_secs(20);
 const RECONNECT: Duration = Duration::from_secs(15);
 /// A firewall outlasts its limit by this time, to show that clients are served without its node.
 const BEYOND_LIMIT: Duration = Duration::from_secs(5);
-/// How long a fault lasts. That is more than the operator's Lease, and less than a node's grace period.
-const LENGTH: Duration = Duration::from_secs(15);
-/// How long a long fault lasts. A dead node is NotReady before half of this has passed.
-const LONG_LENGTH: Duration = Duration::from_secs(120);
 
 /// A time in which new connections to some targets may fail.
 pub(super) struct Outage {
@@ -58,13 +54,13 @@ pub(super) struct Effects {
 pub(super) fn run(world: &World<'_>, step: Step) -> Result<Effects> {
     let Some((fault, delay)) = step.fault else { return Ok(Effects::default()) };
     sleep(delay);
-    let length = if step.is_long { LONG_LENGTH } else { LENGTH };
+    let length = step.length;
     let effects = match fault {
         Fault::PowerCut(place) => death(world, &world.node(place), |node| power_cut(world, node, length)),
         Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, length)),
         Fault::Firewall(place) => firewall(world, &world.node(place), length),
         Fault::SlowApi => pause_api_servers(world, Duration::from_millis(900)).map(|()| Effects::default()),
-        Fault::FrozenApi => pause_api_servers(world, LENGTH)
+        Fault::FrozenApi => pause_api_servers(world, Length::Usual.duration())
             .map(|()| Effects { api_outage: last_api_outage(world), ..Effects::default() }),
         Fault::RouterRestart => restart_router(world, step).map(|outages| Effects { outages, ..Effects::default() }),
     };
@@ -76,7 +72,7 @@ pub(super) fn run(world: &World<'_>, step: Step) -> Result<Effects> {
 pub(super) fn hang_limit(world: &World<'_>, step: Step, target: &Target, pod_node: &str) -> Duration {
     let has_lost_only_pod = target.is_single && step.victim().is_some_and(|place| world.node(place) == pod_node);
     let outage = match step.fault {
-        _ if step.is_long && has_lost_only_pod => LONG_LENGTH,
+        _ if step.length == Length::Long && has_lost_only_pod => Length::Long.duration(),
         Some((Fault::Firewall(_), _)) => take_out_limit(world.shape),
         _ => TAKE_OUT,
     };
@@ -123,14 +119,14 @@ fn hold_time_without_bfd(world: &World<'_>, node: &str) -> Result<Option<Duratio
     Ok(timer("bgpTimerUpMsec").filter(|age| *age <= FAILOVER + BFD_START).and(timer("bgpTimerHoldTimeMsecs")))
 }
 
-fn power_cut(world: &World<'_>, node: &str, length: Duration) -> Result<()> {
+fn power_cut(world: &World<'_>, node: &str, length: Length) -> Result<()> {
     world.note(format_args!("node {node} loses power"));
     world.lab.node(node)?.power_off()?;
     stay_dead(node, length);
     boot(world, node)
 }
 
-fn unplug(world: &World<'_>, node: &str, length: Duration) -> Result<()> {
+fn unplug(world: &World<'_>, node: &str, length: Length) -> Result<()> {
     world.note(format_args!("node {node} is unplugged"));
     let fault = faults::Fault::Unplugged.inject(&world.platform, node)?;
     servers::disconnect_etcd(world, node)?;
@@ -140,15 +136,18 @@ fn unplug(world: &World<'_>, node: &str, length: Duration) -> Result<()> {
 }
 
 /// Has the status compared again once Kubernetes has noticed the death.
-fn stay_dead(node: &str, length: Duration) {
-    sleep(length / 2);
-    if length == LONG_LENGTH {
-        status::injected(format!("the grace period of {node}"));
+fn stay_dead(node: &str, length: Length) {
+    sleep(length.duration() / 2);
+    match length {
+        // After a fault, the repair would wait for the comparison.
+        Length::Short(_) => status::changed(format!("the short outage of {node}")),
+        Length::Usual => {}
+        Length::Long => status::injected(format!("the grace period of {node}")),
     }
-    sleep(length / 2);
+    sleep(length.duration() / 2);
 }
 
-fn firewall(world: &World<'_>, node: &str, length: Duration) -> Result<Effects> {
+fn firewall(world: &World<'_>, node: &str, length: Length) -> Result<Effects> {
     if !world.lab.node(node)?.has_api_server() && world.pods(OPERATORS)?.values().all(|it| it == node) {
         eprintln!("chaos: no firewall on node {node}: the guarantee needs an operator on another node");
         return Ok(Effects::default());
@@ -157,14 +156,19 @@ fn firewall(world: &World<'_>, node: &str, length: Duration) -> Result<Effects> 
     let (from, limit) = (Timestamp::now(), take_out_limit(world.shape));
     world.note(format_args!("node {node} drops forwarded packets"));
     ForwardingFault::Firewall.inject(world.lab, node)?;
-    sleep(PROBING);
-    drop(unknown);
-    status::injected(format!("a firewall on {node}"));
-    sleep(length.max(limit + BEYOND_LIMIT).saturating_sub(PROBING));
+    if let Length::Short(duration) = length {
+        sleep(duration);
+    } else {
+        sleep(PROBING);
+        drop(unknown);
+        status::injected(format!("a firewall on {node}"));
+        sleep(length.duration().max(limit + BEYOND_LIMIT).saturating_sub(PROBING));
+    }
     ForwardingFault::Firewall.repair(world.lab, node)?;
+    let to = Timestamp::now();
     Ok(Effects {
-        outages: vec![Outage { from, to: from + limit, affects: |_| true, is_partial: false }],
-        failed_node: Some((node.to_owned(), Span { from, to: Timestamp::now() })),
+        outages: vec![Outage { from, to: to.min(from + limit), affects: |_| true, is_partial: false }],
+        failed_node: Some((node.to_owned(), Span { from, to })),
         api_outage: None,
     })
 }
@@ -175,7 +179,7 @@ fn pause_api_servers(world: &World<'_>, pause: Duration) -> Result<()> {
     let (own, nodes, began) = (world.lab.control_plane().api_server(), world.lab.api_server_nodes(), Instant::now());
     let signal = |signal: Signal| nodes.iter().try_for_each(|node| node.signal_api_server(signal));
     world.note(format_args!("every API server pauses for {pause:?} at a time"));
-    while began.elapsed() < LENGTH {
+    while began.elapsed() < Length::Usual.duration() {
         let paused = own.pause().and(signal(Signal::SIGSTOP));
         sleep(pause);
         paused.and(signal(Signal::SIGCONT)).and(own.resume())?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use e2e::network::MAX_NODES;
+use e2e::observers::connections::TOLERATED_ABSENCE;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt as _, SeedableRng as _};
 use serde::de::DeserializeOwned;
@@ -16,8 +17,6 @@ use super::shape::Shape;
 
 /// The number of steps between a cordon and its end.
 const CORDONED_STEPS: u8 = 3;
-/// Precedes a fault that lasts two minutes.
-const LONG: &str = "long-";
 /// The latest start of a fault. Every operation is still running then, or has just ended.
 const MAX_DELAY_MS: u64 = 12_000;
 
@@ -56,24 +55,63 @@ pub(super) enum Fault {
     RouterRestart,
 }
 
+/// How long the fault of a node lasts. It is written before the fault, as in `4s-unplug:0` or `long-unplug:0`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Length {
+    /// At most [`TOLERATED_ABSENCE`].
+    Short(Duration),
+    /// More than the operator's Lease, and less than a node's grace period.
+    Usual,
+    /// A dead node is NotReady before half of this has passed.
+    Long,
+}
+
+impl Length {
+    pub(super) const fn duration(self) -> Duration {
+        match self {
+            Self::Short(duration) => duration,
+            Self::Usual => Duration::from_secs(15),
+            Self::Long => Duration::from_secs(120),
+        }
+    }
+
+    /// Returns the length of a written fault, and the rest of the text.
+    fn split_off(fault: &str) -> (Self, &str) {
+        let Some((prefix, rest)) = fault.split_once('-') else { return (Self::Usual, fault) };
+        match prefix.strip_suffix('s').and_then(|seconds| seconds.parse().ok()) {
+            Some(seconds) => (Self::Short(Duration::from_secs(seconds)), rest),
+            None if prefix == "long" => (Self::Long, rest),
+            None => (Self::Usual, fault),
+        }
+    }
+}
+
+impl fmt::Display for Length {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Short(duration) => write!(f, "{}s-", duration.as_secs()),
+            Self::Usual => Ok(()),
+            Self::Long => f.write_str("long-"),
+        }
+    }
+}
+
 /// Written as `OPERATION`, `+FAULT@MILLISECONDS` or both, such as `drain:2+power-cut:0@1500`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) operation: Option<Operation>,
     /// The fault, and its delay from the start of the step.
     pub(super) fault: Option<(Fault, Duration)>,
-    /// Whether the fault of a node outlasts its grace period.
-    pub(super) is_long: bool,
+    pub(super) length: Length,
 }
 
 impl Step {
-    /// The nodes that cannot keep their connections.
-    pub(super) fn stopped_nodes(self) -> impl Iterator<Item = Place> {
-        let planned = match self.operation {
+    /// The node that the operation turns off.
+    pub(super) fn stopped_node(self) -> Option<Place> {
+        match self.operation {
             Some(Operation::Reboot(place) | Operation::NewNode(place)) => Some(place),
             _ => None,
-        };
-        planned.into_iter().chain(self.victim())
+        }
     }
 
     pub(super) fn victim(self) -> Option<Place> {
@@ -113,7 +151,7 @@ impl Step {
             // No API server is left to be paused, or to take a node out.
             (Some(Reboot(node)), Some(SlowApi | FrozenApi | Firewall(_)), _) => !shape.is_only_server(node),
             // The isolated controller manager would mark the pods of all healthy nodes as not ready.
-            (_, Some(Unplug(victim)), _) if self.is_long => !shape.is_only_server(victim),
+            (_, Some(Unplug(victim)), _) if self.length == Length::Long => !shape.is_only_server(victim),
             _ => true,
         }
     }
@@ -142,8 +180,8 @@ pub(super) fn random(seed: u64, shape: Shape) -> impl Iterator<Item = Step> {
     })
 }
 
-/// Of ten steps, seven have a fault during an operation, two only an operation, and one only a fault. One in five
-/// faults of a node is long.
+/// Of ten steps, seven have a fault during an operation, two only an operation, and one only a fault. Of five faults
+/// of a node, two are short and one is long.
 fn draw(random: &mut Xoshiro256PlusPlus, shape: Shape) -> Step {
     use {Fault::*, Operation::*};
     let (node, victim) = (random.random_range(0..shape.nodes()), random.random_range(0..shape.nodes()));
@@ -164,16 +202,25 @@ fn draw(random: &mut Xoshiro256PlusPlus, shape: Shape) -> Step {
     let step = Step {
         operation: (kind != 0).then_some(operations[random.random_range(0..operations.len())]),
         fault: (kind < 8).then_some((faults[random.random_range(0..faults.len())], delay)),
-        is_long: false,
+        length: Length::Usual,
     };
-    Step { is_long: step.victim().is_some() && random.random_range(0..5_u8) == 0, ..step }
+    if step.victim().is_none() {
+        return step;
+    }
+
+    let length = match random.random_range(0..5_u8) {
+        0 => Length::Long,
+        1 | 2 => Length::Short(Duration::from_secs(random.random_range(1..=TOLERATED_ABSENCE.as_secs()))),
+        _ => Length::Usual,
+    };
+    Step { length, ..step }
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.operation.iter().try_for_each(|operation| f.write_str(&word(operation)))?;
-        let long = if self.is_long { LONG } else { "" };
-        self.fault.iter().try_for_each(|(fault, delay)| write!(f, "+{long}{}@{}", word(fault), delay.as_millis()))
+        let length = self.length;
+        self.fault.iter().try_for_each(|(fault, delay)| write!(f, "+{length}{}@{}", word(fault), delay.as_millis()))
     }
 }
 
@@ -183,11 +230,14 @@ impl FromStr for Step {
     fn from_str(text: &str) -> Result<Self> {
         let (operation, fault) = text.split_once('+').unwrap_or((text, ""));
         let (fault, delay) = fault.split_once('@').unwrap_or((fault, "0"));
-        let (fault, is_long) = fault.strip_prefix(LONG).map_or((fault, false), |rest| (rest, true));
+        let (length, fault) = Length::split_off(fault);
         let read = || {
             let delay = Duration::from_millis(delay.parse()?);
-            let step = Self { operation: parse(operation)?, fault: parse(fault)?.map(|fault| (fault, delay)), is_long };
-            ensure!(!is_long || step.victim().is_some(), "only the fault of a node can be long");
+            let step = Self { operation: parse(operation)?, fault: parse(fault)?.map(|fault| (fault, delay)), length };
+            ensure!(length == Length::Usual || step.victim().is_some(), "only the fault of a node has a length");
+            if let Length::Short(duration) = length {
+                ensure!(duration <= TOLERATED_ABSENCE, "a short fault lasts at most {TOLERATED_ABSENCE:?}");
+            }
             anyhow::Ok(step)
         };
         read().with_context(|| format!("step {text}: write it like drain:2+power-cut:0@1500"))

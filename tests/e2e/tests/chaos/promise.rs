@@ -1,0 +1,57 @@
+//! What docs/concepts/guarantees.md promises for an open connection in one step.
+
+use e2e::observers::checker::Span;
+use e2e::observers::connections::RESET_LIMIT;
+use jiff::Timestamp;
+
+use super::step::{Fault, Length, Step};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Promise {
+    /// It gets no reset.
+    Survives,
+    /// Its pod's node has died and its Service has another pod, so no request waits beyond this time.
+    AnsweredBy(Timestamp),
+    /// It may get a reset, but must not hang.
+    DoesNotHang,
+}
+
+/// The nodes that a connection needs.
+pub(super) struct Path {
+    /// The node that translated the connection.
+    pub(super) first_node: String,
+    pub(super) pod_node: String,
+    pub(super) is_last_pod: bool,
+}
+
+/// What happened to the nodes in a step.
+pub(super) struct Events {
+    pub(super) step: Step,
+    pub(super) stopped_node: Option<String>,
+    pub(super) failed_node: Option<(String, Span)>,
+}
+
+impl Events {
+    pub(super) fn promise(&self, path: &Path, pod_remains: bool) -> Promise {
+        let needs = |node: &String| *node == path.first_node || *node == path.pod_node;
+        if !pod_remains || self.stopped_node.as_ref().is_some_and(needs) {
+            return Promise::DoesNotHang;
+        }
+        let (Some((fault, _)), Some((victim, span))) = (self.step.fault, &self.failed_node) else {
+            return Promise::Survives;
+        };
+        if *victim != path.pod_node {
+            return if needs(victim) { Promise::DoesNotHang } else { Promise::Survives };
+        }
+
+        let first_node_works = *victim != path.first_node;
+        let is_short = matches!(self.step.length, Length::Short(_));
+        match fault {
+            Fault::Unplug(_) if path.is_last_pod && self.step.length != Length::Long => Promise::Survives,
+            Fault::Unplug(_) if first_node_works && is_short => Promise::Survives,
+            Fault::Firewall(_) if first_node_works && (is_short || path.is_last_pod) => Promise::Survives,
+            Fault::Unplug(_) | Fault::PowerCut(_) if !path.is_last_pod => Promise::AnsweredBy(span.from + RESET_LIMIT),
+            _ => Promise::DoesNotHang,
+        }
+    }
+}
