@@ -26,6 +26,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::second_lab_runs_beside_the_first", sandbox::second_lab_runs_beside_the_first),
     ("long::nothing_is_left_when_any_process_of_a_lab_is_killed", sandbox::nothing_is_left_when_any_process_is_killed),
     ("long::next_lab_removes_a_lab_whose_guard_was_killed_too", sandbox::next_lab_removes_orphan),
+    ("long::kubelet_cannot_reach_the_sysctls_of_the_host", sandbox::host_sysctls_are_hidden),
     ("long::interrupt_removes_the_lab", sandbox::interrupt_removes_the_lab),
 ];
 

@@ -18,6 +18,7 @@ use nix::unistd::{Pid, sethostname};
 
 use crate::cluster::control_plane::on_nodes::ELECTED;
 use crate::system::sandbox::mount_fresh;
+use crate::system::site::write;
 
 /// The file that lets kubelet and kube-proxy start.
 pub(super) const GO: &str = "go";
@@ -25,6 +26,16 @@ pub(super) const GO: &str = "go";
 pub(super) const DELAY_KUBE_PROXY: &str = "delay-kube-proxy";
 /// The programs that [`DELAY_KUBE_PROXY`] applies to.
 const SERVICE_PROXIES: [&str; 2] = ["kube-proxy", "cilium-agent"];
+
+/// The sysctls that a kubelet sets unless they have these values. No namespace confines them.
+const KUBELET_SYSCTLS: [(&str, &str); 6] = [
+    ("vm/overcommit_memory", "1"),
+    ("vm/panic_on_oom", "0"),
+    ("kernel/panic", "10"),
+    ("kernel/panic_on_oops", "1"),
+    ("kernel/keys/root_maxkeys", "1000000"),
+    ("kernel/keys/root_maxbytes", "25000000"),
+];
 
 /// The delay before a component is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
@@ -69,6 +80,7 @@ pub(crate) fn run(specification: &Specification) -> i32 {
 fn boot(node: &Specification) -> Result<std::convert::Infallible> {
     sethostname(&node.name).context("set the host name")?;
     mount_private()?;
+    hide_host_sysctls()?;
     let mut programs = HashMap::new();
     start(node, "containerd", &mut programs)?;
     ["etcd", "kine"].iter().try_for_each(|name| start_if_configured(node, name, &mut programs))?;
@@ -93,6 +105,17 @@ fn mount_private() -> Result<()> {
         mount_fresh("tmpfs", Path::new(empty))?;
     }
     std::fs::create_dir("/run/lock").context("make /run/lock")
+}
+
+/// Mounts a file over each of the kubelet's sysctls. The host would otherwise reboot on a kernel oops from now on.
+fn hide_host_sysctls() -> Result<()> {
+    for (name, value) in KUBELET_SYSCTLS {
+        let file = Path::new("/run").join(name.replace('/', "."));
+        write(&file, format!("{value}\n"))?;
+        mount(Some(&file), &Path::new("/proc/sys").join(name), None::<&str>, MsFlags::MS_BIND, None::<&str>)
+            .with_context(|| format!("mount a file over the sysctl {name}"))?;
+    }
+    Ok(())
 }
 
 fn start_if_configured(node: &Specification, name: &str, programs: &mut HashMap<Pid, String>) -> Result<()> {

@@ -91,6 +91,8 @@ fn kubelet(site: &Site, host: &Host, directory: &Path) -> Result<Value> {
         "cgroupsPerQOS": true,
         "enforceNodeAllocatable": [],
         "failCgroupV1": false,
+        // The kubelet then writes no sysctl of the host, and fails if it needs one that the node does not imitate.
+        "protectKernelDefaults": true,
         "failSwapOn": false,
         "containerRuntimeEndpoint": format!("unix://{}/containerd.sock", directory.display()),
         "imageGCHighThresholdPercent": 100,

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 use e2e::lab::Lab;
+use e2e::system::command;
 use e2e::system::sandbox::PREFIX;
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use nix::sys::signal::{Signal, kill};
@@ -46,6 +47,19 @@ pub(crate) fn interrupt_removes_the_lab(lab: &Lab) -> Result<()> {
     let status = second.child.wait()?;
     ensure!(status.code() == Some(130), "it ended with {status}");
     second.wait_until_gone()
+}
+
+/// A comparison of values would pass on a host that already has the kubelet's, and a test must not set others.
+pub(crate) fn host_sysctls_are_hidden(lab: &Lab) -> Result<()> {
+    for node in lab.all_nodes() {
+        for name in ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"] {
+            let mut stat = node.command("stat")?;
+            let file_system =
+                command::output(stat.args(["--file-system", "--format=%T", &format!("/proc/sys/{name}")]))?;
+            ensure!(file_system.trim() == "tmpfs", "node {} has {name} on {file_system}", node.name());
+        }
+    }
+    Ok(())
 }
 
 /// The guard removes only the lab's own cgroups, so a process in any other would be left behind.
