@@ -1,15 +1,16 @@
 //! The main function of the lab tests.
 //!
 //! Each test runs in a process and a lab of its own, so no test depends on another or has to clean up. Several labs run
-//! side by side, in a random order. Listing and filtering work as in cargo's harness and start no lab, but a
+//! side by side, the longest tests first. Listing and filtering work as in cargo's harness and start no lab, but a
 //! filter that matches no test is an error. Without a filter, a variant of the lab runs the tests that have its tag.
 
 mod single;
 mod tags;
+mod times;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::process::{self, Command, Stdio};
 use std::time::Instant;
@@ -70,7 +71,7 @@ fn run(suites: &[Suite]) -> Result<bool> {
     if let [_, flag, name, directory] = &Vec::from_iter(env::args())[..]
         && let Some(case) = cases.iter().find(|case| flag == SINGLE && case.name == *name)
     {
-        single::run(case.test, &case.lab, directory.as_ref());
+        single::run(case, directory.as_ref());
     }
     let (mut arguments, filters) = parse(env::args());
     check_filters(&arguments, &filters, &Vec::from_iter(cases.iter().map(|case| case.name.as_str())))?;
@@ -78,9 +79,10 @@ fn run(suites: &[Suite]) -> Result<bool> {
     cases.retain(|case| selected(&arguments, &filters, &case.name) && case.tags.declare(&variants));
     ensure!(!cases.is_empty(), "no selected test has the tags of {variants:?}; name the tests to run");
     if !arguments.list {
-        let order = number("LBSTACK_ORDER").unwrap_or_else(process::id);
-        eprintln!("LBSTACK_ORDER={order} repeats this order. Each test writes its log to target/lab/.");
-        cases.sort_by_key(|case| BuildHasherDefault::<DefaultHasher>::default().hash_one((order, &case.name)));
+        eprintln!("Each test writes its log to target/lab/, and its times to target/lab/times.tsv.");
+        // A long test that started last would leave the other processors idle. One without a time may be long.
+        let totals = times::totals();
+        cases.sort_by_key(|case| Reverse(totals.get(&case.name).copied().unwrap_or(u64::MAX)));
         // A build beside running labs would starve them.
         let sets = BTreeSet::from_iter(cases.iter().flat_map(|case| case.lab.tool_sets).copied());
         Tools::prepare(&Vec::from_iter(sets))?;

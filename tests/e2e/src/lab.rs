@@ -63,6 +63,7 @@ pub struct Lab {
     catalogue: objects::Catalogue,
     observers: Observers,
     gitops: OnceLock<GitOps>,
+    install_time: OnceLock<Duration>,
 }
 
 impl Lab {
@@ -270,6 +271,22 @@ impl Lab {
     #[must_use]
     pub fn observers(&self) -> &Observers {
         &self.observers
+    }
+
+    /// Runs the install of lbstack, and notes its time for the table of the tests' times.
+    ///
+    /// # Errors
+    /// The install fails.
+    pub fn timing_install<T>(&self, install: impl FnOnce() -> Result<T>) -> Result<T> {
+        let began = Instant::now();
+        let installed = install()?;
+        self.install_time.get_or_init(|| began.elapsed());
+        self.log("lbstack is installed");
+        Ok(installed)
+    }
+
+    pub(crate) fn install_time(&self) -> Duration {
+        self.install_time.get().copied().unwrap_or_default()
     }
 
     /// Runs the checker on everything recorded since a mark. Partitions and API server outages are declared

@@ -3,12 +3,14 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::process;
+use std::time::Instant;
 
 use anyhow::{Result, anyhow};
 
-use super::Test;
+use super::Case;
+use super::times::{self, Times};
 use crate::faults::status;
-use crate::lab::{Lab, LabOptions};
+use crate::lab::Lab;
 use crate::platform::accounts;
 use crate::system::sandbox;
 
@@ -16,15 +18,18 @@ use crate::system::sandbox;
 pub(super) const FAILED: &str = "lab: FAILED: ";
 
 /// Exits with the test's result. A failed test leaves a dump in `directory`.
-pub(super) fn run(test: Test, options: &LabOptions, directory: &Path) -> ! {
+pub(super) fn run(case: &Case, directory: &Path) -> ! {
     std::panic::set_hook(Box::new(|panic| eprintln!("{FAILED}{panic}")));
-    let outcome = in_new_lab(test, options, directory).inspect_err(|error| eprintln!("{FAILED}{error:#}"));
+    let outcome = in_new_lab(case, directory).inspect_err(|error| eprintln!("{FAILED}{error:#}"));
     process::exit(outcome.is_err().into());
 }
 
-fn in_new_lab(test: Test, options: &LabOptions, directory: &Path) -> Result<()> {
+fn in_new_lab(Case { name, test, lab: options, .. }: &Case, directory: &Path) -> Result<()> {
+    let began = Instant::now();
     // The lab is never dropped. The sandbox kills its processes when this process exits.
     let lab: &Lab = Box::leak(Box::new(Lab::start(sandbox::enter(options.tool_sets)?, options)?));
+    let start = began.elapsed();
+
     status::start(lab);
     let mark = lab.observers().begin()?;
     let outcome = catch_unwind(AssertUnwindSafe(|| test(lab))).unwrap_or_else(|_| Err(anyhow!("the test panicked")));
@@ -33,5 +38,9 @@ fn in_new_lab(test: Test, options: &LabOptions, directory: &Path) -> Result<()> 
     outcome.and_then(|()| accounts::verify(lab)).map_err(|error| match lab.dump(directory, mark) {
         Ok(()) => anyhow!("{error:#}\ndump: {}", directory.display()),
         Err(cause) => anyhow!("{error:#}\nno dump: {cause:#}"),
-    })
+    })?;
+
+    let install = lab.install_time();
+    let body = began.elapsed().saturating_sub(start + install);
+    times::record(name, &Times { start, install, body, cpu: times::cpu_of_lab() })
 }

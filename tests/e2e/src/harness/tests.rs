@@ -57,3 +57,13 @@ fn skips_may_cancel_some_filters_but_not_all() {
     }
     assert!(check("bgp:: --skip one").unwrap_err().to_string().contains("leaves no test"));
 }
+
+#[test]
+fn table_of_times_has_the_latest_row_of_each_test_and_the_longest_first() {
+    let mut table = String::new();
+    for (test, body) in [("one", 100), ("two", 90), ("one", 5)] {
+        let [start, install, body, cpu] = [7, 8, body, 30].map(std::time::Duration::from_secs);
+        table = times::with_row(&table, test, &times::Times { start, install, body, cpu });
+    }
+    assert_eq!(table, "total\tstart\tinstall\tbody\tcpu\ttest\n105\t7\t8\t90\t30\ttwo\n20\t7\t8\t5\t30\tone\n");
+}

@@ -69,6 +69,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         catalogue: Catalogue::default(),
         observers,
         gitops: OnceLock::new(),
+        install_time: OnceLock::new(),
     };
     lab.settle()?;
     lab.log(format_args!("{} nodes Ready", options.nodes.len()));

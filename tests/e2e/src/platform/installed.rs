@@ -10,12 +10,13 @@ use crate::lab::Lab;
 /// # Errors
 /// It does not become Ready.
 pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
-    let platform = Platform::new(lab)?;
-    if platform.stack().is_err() {
-        let speakers = if spec::preempts() { "" } else { "  speakers: {preempt: false}\n" };
-        platform.install(&format!("{STACK}{speakers}"))?;
-    }
-    lab.settle()?;
-    lab.log("lbstack is installed");
-    Ok(platform)
+    lab.timing_install(|| {
+        let platform = Platform::new(lab)?;
+        if platform.stack().is_err() {
+            let speakers = if spec::preempts() { "" } else { "  speakers: {preempt: false}\n" };
+            platform.install(&format!("{STACK}{speakers}"))?;
+        }
+        lab.settle()?;
+        Ok(platform)
+    })
 }
