@@ -18,7 +18,7 @@ use std::fmt::Display;
 use std::future::Future;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -63,6 +63,8 @@ pub struct Lab {
     catalogue: objects::Catalogue,
     observers: Observers,
     gitops: OnceLock<GitOps>,
+    /// Whether a stack has real pods. Some suites run the operator and the speakers as plain processes.
+    has_lbstack_pods: AtomicBool,
     install_time: OnceLock<Duration>,
 }
 
@@ -274,15 +276,21 @@ impl Lab {
     }
 
     /// Runs the install of lbstack, and notes its time for the table of the tests' times.
-    ///
-    /// # Errors
-    /// The install fails.
-    pub fn timing_install<T>(&self, install: impl FnOnce() -> Result<T>) -> Result<T> {
+    pub(crate) fn timing_install<T>(&self, install: impl FnOnce() -> Result<T>) -> Result<T> {
         let began = Instant::now();
         let installed = install()?;
         self.install_time.get_or_init(|| began.elapsed());
         self.log("lbstack is installed");
         Ok(installed)
+    }
+
+    pub(crate) fn running_gitops(&self) -> Option<&GitOps> {
+        self.gitops.get()
+    }
+
+    /// Makes [`Lab::settle`] wait for lbstack whenever there is a stack.
+    pub(crate) fn expect_lbstack_pods(&self) {
+        self.has_lbstack_pods.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn install_time(&self) -> Duration {

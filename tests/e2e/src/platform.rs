@@ -75,12 +75,10 @@ spec:
       addresses: [192.168.33.200-192.168.33.239]
 ";
 
-/// The lab with a git repository and Flux, through which tests install and configure lbstack.
+/// The lab, as tests use it to install and configure lbstack.
 pub struct Platform<'lab> {
     /// The lab.
     pub lab: &'lab Lab,
-    /// Repository and Flux.
-    pub gitops: &'lab GitOps,
 }
 
 impl<'lab> Platform<'lab> {
@@ -89,12 +87,25 @@ impl<'lab> Platform<'lab> {
     /// # Errors
     /// The image is missing, or a component does not start.
     pub fn new(lab: &'lab Lab) -> Result<Self> {
-        ensure!(image::lbstack()?.is_some(), "lbstack's image is missing: run `make debug-image` first");
-        let platform = Self { lab, gitops: lab.gitops()? };
-        if !platform.gitops.git().clone_directory().join("mirrors/lbstack").exists() {
+        let platform = Self::without_flux(lab)?;
+        if !lab.gitops()?.git().clone_directory().join("mirrors/lbstack").exists() {
             platform.mirror()?;
         }
         Ok(platform)
+    }
+
+    fn without_flux(lab: &'lab Lab) -> Result<Self> {
+        ensure!(image::lbstack()?.is_some(), "lbstack's image is missing: run `make debug-image` first");
+        lab.expect_lbstack_pods();
+        Ok(Self { lab })
+    }
+
+    /// The repository and Flux.
+    ///
+    /// # Errors
+    /// lbstack was installed without Flux, so no commit would reach it.
+    pub fn gitops(&self) -> Result<&'lab GitOps> {
+        self.lab.running_gitops().context("this lab runs no Flux: start the test with `installed_by_flux`")
     }
 
     /// Commits this checkout's `kustomize/` as `mirrors/lbstack/`, in place of a remote resource.
@@ -111,7 +122,7 @@ impl<'lab> Platform<'lab> {
         read_tree(root, Path::new(""), &mut files)?;
         let named: Vec<_> = files.iter().map(|(file, text)| (format!("{path}/{file}"), text)).collect();
         let files: Vec<_> = named.iter().map(|(path, text)| (path.as_str(), Some(text.as_str()))).collect();
-        self.gitops.git().commit(message, &files)
+        self.gitops()?.git().commit(message, &files)
     }
 
     /// Installs lbstack with one commit of two files and one Kustomization, and waits until Flux reports it Ready.
@@ -122,7 +133,7 @@ impl<'lab> Platform<'lab> {
         let (kustomization, file) = (format!("{DIRECTORY}/kustomization.yaml"), format!("{DIRECTORY}/stack.yaml"));
         let files = [(kustomization.as_str(), Some(KUSTOMIZATION_FILE)), (file.as_str(), Some(stack))];
         let path = format!("./{DIRECTORY}");
-        self.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), DEFAULT_TIMEOUT)
+        self.gitops()?.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), DEFAULT_TIMEOUT)
     }
 
     /// Commits a new stack and returns the commit once Flux has fetched it.
@@ -130,8 +141,8 @@ impl<'lab> Platform<'lab> {
     /// # Errors
     /// The push is refused, or Flux does not fetch it.
     pub fn commit_stack(&self, message: &str, stack: &str) -> Result<String> {
-        let commit = self.gitops.git().commit(message, &[(&format!("{DIRECTORY}/stack.yaml"), Some(stack))])?;
-        self.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
+        let commit = self.gitops()?.git().commit(message, &[(&format!("{DIRECTORY}/stack.yaml"), Some(stack))])?;
+        self.gitops()?.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
         Ok(commit)
     }
 

@@ -2,14 +2,17 @@
 
 use anyhow::Result;
 use e2e::gitops::flux::Delivery;
+use e2e::lab::Lab;
 use e2e::network::router::example;
-use e2e::platform::{DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform};
+use e2e::platform::{DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, workload};
 use e2e::wait::DEFAULT_TIMEOUT;
 use serde_json::{Value, json};
 
 use crate::node_rules::cluster::FRR;
 
 const PASSWORD: &str = "production";
+/// The two privileges of the profile.
+const COMPONENTS: [&str; 2] = ["node-rules", "fast-failover"];
 
 pub(crate) fn router_configuration() -> String {
     format!("{FRR}neighbor nodes password {PASSWORD}\nneighbor nodes bfd\n")
@@ -35,16 +38,23 @@ pub(crate) fn stack() -> Result<Value> {
     Ok(stack)
 }
 
-pub(crate) fn install(platform: &Platform<'_>, stack: &Value) -> Result<()> {
-    let secret = json!({
+fn secret() -> Value {
+    json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "router", "namespace": NAMESPACE},
         "type": "kubernetes.io/basic-auth", "stringData": {"password": PASSWORD},
-    });
-    let components = json!(["node-rules", "fast-failover"].map(|it| format!("../../mirrors/lbstack/components/{it}")));
+    })
+}
+
+pub(crate) fn installed(lab: &Lab, stack: Value) -> Result<Platform<'_>> {
+    crate::installed_with(lab, &COMPONENTS, &workload::manifest(&[secret(), stack]))
+}
+
+pub(crate) fn install_by_flux(platform: &Platform<'_>, stack: &Value) -> Result<()> {
+    let components = json!(COMPONENTS.map(|name| format!("../../mirrors/lbstack/components/{name}")));
     let kustomization = format!("{KUSTOMIZATION_FILE}  - secret.yaml\ncomponents: {components}\n");
-    let files = [("kustomization", kustomization), ("stack", stack.to_string()), ("secret", secret.to_string())];
+    let files = [("kustomization", kustomization), ("stack", stack.to_string()), ("secret", secret().to_string())];
     let files = files.map(|(name, text)| (format!("{DIRECTORY}/{name}.yaml"), text));
     let (files, path) = (files.each_ref().map(|(name, text)| (&**name, Some(&**text))), format!("./{DIRECTORY}"));
     let delivery = Delivery::new(KUSTOMIZATION, &path);
-    platform.gitops.deliver("Add a load balancer", &files, &delivery, 2 * DEFAULT_TIMEOUT).map(drop)
+    platform.gitops()?.deliver("Add a load balancer", &files, &delivery, 2 * DEFAULT_TIMEOUT).map(drop)
 }

@@ -21,10 +21,9 @@ pub(crate) const SUITE: Suite =
     Suite { name: "single_node", areas: &[("node_address", TESTS)], lab: || LabOptions::with_nodes(1) };
 
 fn only_node(lab: &Lab) -> Result<()> {
-    let platform = Platform::new(lab)?;
     let example = std::fs::read_to_string(repository().join("examples/single-node.yaml"))?;
     let stack = example.split("\n---\n").next().unwrap_or_default().replace("203.0.113.10", OWN);
-    platform.install(&stack)?;
+    let platform = crate::installed_with(lab, &[], &stack)?;
     lab.apply(&workload::manifest(&[
         workload::deployment(NAMESPACE, "web", 1),
         service("web", 80),

@@ -1,4 +1,4 @@
-//! The stack and its operator, delivered by commits to a real cluster. `allocation.rs` covers allocation, and
+//! The stack and its operator in a real cluster. `allocation.rs` covers allocation, and
 //! `layer2.rs` covers layer 2.
 
 use e2e::harness::Suite;

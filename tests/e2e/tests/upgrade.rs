@@ -181,7 +181,7 @@ fn roll_out(platform: &Platform<'_>, message: &str, kustomization: &str, tag: &s
     }
 
     let commit = lab.commit(message, &[(&format!("{DIRECTORY}/kustomization.yaml"), Some(kustomization))])?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     until(&format!("every pod to run {tag}"), DEFAULT_TIMEOUT, || {
         let images =
             lab.kubectl(&["get", "pods", "-n", NAMESPACE, "-o", "jsonpath={.items[*].spec.containers[0].image}"])?;
@@ -213,7 +213,7 @@ fn install(platform: &Platform<'_>, release: Release, spec: &Value) -> Result<()
     let with_old = stack(&with_old)?;
     let [list, file] = ["kustomization.yaml", "stack.yaml"].map(|name| format!("{DIRECTORY}/{name}"));
     let files = [(list.as_str(), Some(kustomization.as_str())), (&file, Some(&with_old))];
-    platform.gitops.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), DEFAULT_TIMEOUT)?;
+    platform.gitops()?.deliver("Install", &files, &Delivery::new(KUSTOMIZATION, DIRECTORY), DEFAULT_TIMEOUT)?;
 
     create_services(platform)?;
     platform.change_stack("Remove the old pool", &stack(spec)?)?;

@@ -86,7 +86,7 @@ fn install_sample(lab: &Lab) -> Result<()> {
         workload::service("shop", "web"),
     ]);
     let delivery = Delivery { wait: false, ..Delivery::new("shop", "./apps/shop") };
-    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&shop))], &delivery, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&shop))], &delivery, DEFAULT_TIMEOUT)?;
     platform.install(STACK)?;
     let address = platform.wait_address("shop", "web", DEFAULT_TIMEOUT)?;
     lab.log(format_args!("lbstack Ready; Service shop/web has {address}"));

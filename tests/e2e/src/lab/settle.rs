@@ -1,5 +1,7 @@
 //! Waits until every part of the lab has caught up, so that a test never observes one part and relies on another.
 
+use std::sync::atomic::Ordering;
+
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
@@ -9,7 +11,7 @@ use crate::platform::{NAMESPACE, Platform, condition};
 use crate::wait::{DEFAULT_TIMEOUT, until};
 
 impl Lab {
-    /// Waits for the nodes, their API servers and kube-proxies. If Flux has installed lbstack, it also waits for both
+    /// Waits for the nodes, their API servers and kube-proxies. If lbstack is installed, it also waits for both
     /// operators and a leader, for the end of all hold-downs, and until every speaker runs the active configuration.
     ///
     /// A new lab, [`installed`](crate::platform::installed::installed) and [`Lab::repair`] end with this.
@@ -33,8 +35,10 @@ impl Lab {
                 node.netns()?.run("curl", &connect)
             })?;
         }
-        let platform = self.gitops.get().map(|gitops| Platform { lab: self, gitops });
-        let Some(platform) = platform.filter(|platform| platform.stack().is_ok()) else { return Ok(()) };
+        let platform = Platform { lab: self };
+        if !self.has_lbstack_pods.load(Ordering::Relaxed) || platform.stack().is_err() {
+            return Ok(());
+        }
         platform.wait_operators()?;
         platform.wait_leader()?;
         platform.wait_speakers()?;

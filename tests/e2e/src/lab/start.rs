@@ -3,7 +3,7 @@
 //! The API server takes longest to start, so the nodes boot and load their images in parallel with it. Only their
 //! kubelets wait for it.
 
-use std::sync::atomic::AtomicU8;
+use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Instant;
@@ -69,6 +69,7 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         catalogue: Catalogue::default(),
         observers,
         gitops: OnceLock::new(),
+        has_lbstack_pods: AtomicBool::new(false),
         install_time: OnceLock::new(),
     };
     lab.settle()?;

@@ -21,7 +21,7 @@ impl Platform<'_> {
     /// # Errors
     /// The mirror does not build.
     pub fn one_file_stack_first(&self) -> Result<String> {
-        let mirror = self.gitops.git().clone_directory().join("mirrors/lbstack/base");
+        let mirror = self.gitops()?.git().clone_directory().join("mirrors/lbstack/base");
         let base = self.lab.kubectl(&["kustomize", mirror.to_str().context("the clone's path")?])?;
         let mut documents: Vec<_> = base.split("\n---\n").collect();
         documents.sort_by_key(|document| document.contains("kind: CustomResourceDefinition"));
@@ -38,9 +38,9 @@ impl Platform<'_> {
             ["all.yaml", "kustomization.yaml", "stack.yaml"].map(|name| format!("{DIRECTORY}/{name}"));
         let path = format!("./{DIRECTORY}");
         let (file, delivery) = (self.one_file_stack_first()?, Delivery::new(KUSTOMIZATION, &path));
-        let push = self.gitops.deliver("All in one file", &[(&one, Some(&file))], &delivery, DEFAULT_TIMEOUT)?;
+        let push = self.gitops()?.deliver("All in one file", &[(&one, Some(&file))], &delivery, DEFAULT_TIMEOUT)?;
         let usual = [(one.as_str(), None), (&list, Some(KUSTOMIZATION_FILE)), (&stack, Some(STACK))];
-        self.gitops.git().commit("Two files", &usual)?;
+        self.gitops()?.git().commit("Two files", &usual)?;
         Ok(push)
     }
 
@@ -49,7 +49,7 @@ impl Platform<'_> {
     /// # Errors
     /// It took more reconciles, or there is a Warning.
     pub fn ensure_clean_install(&self, push: &Push) -> Result<()> {
-        let flux = self.gitops.flux();
+        let flux = self.gitops()?.flux();
         let kustomization = serde_json::to_value(flux.get("Kustomization", KUSTOMIZATION)?)?;
         let history = &kustomization["status"]["history"];
         ensure!(history[0]["totalReconciliations"] == 1, "it took more than one reconcile: {history}");

@@ -1,7 +1,7 @@
 //! Edits the stack's spec directly and reads the active configuration. This is faster than a commit, for tests that are
 //! not about Flux.
 //!
-//! [`Platform::restore`] returns to the spec of [`super::STACK`], which is the one that Flux applied.
+//! [`Platform::restore`] returns to the spec of [`super::STACK`].
 
 use std::time::{Duration, Instant};
 

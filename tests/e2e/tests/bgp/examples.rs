@@ -25,6 +25,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 const FIVE: &[&str] = &["a", "b", "c", "d", "e"];
 
 fn two_firewalls(lab: &Lab) -> Result<()> {
+    crate::installed_by_flux(lab)?;
     let platform = Cluster::prepare(lab)?.platform;
     let added = FIVE[3..].iter().try_for_each(|name| lab.add_node(&NodeOptions::worker(name)).map(drop));
     let outcome = added.and_then(|()| route_over_five_nodes(&platform));
@@ -63,7 +64,7 @@ fn route_over_five_nodes(platform: &Platform<'_>) -> Result<()> {
         let client = router.add_client()?;
         until("a page behind the firewall", TIMEOUT, || client.pod_behind(&format!("http://{address}/")))?;
     }
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let shown = lab.kubectl(&["get", "lbs,speakers", "-n", NAMESPACE])?;
     ensure!(shown.contains("10/10") && shown.matches(" 2/2 ").count() == FIVE.len(), "kubectl shows {shown}");
     until("the Service to name all nodes", TIMEOUT, || {
@@ -81,7 +82,7 @@ fn commit_podinfo(platform: &Platform<'_>, type_: &str) -> Result<String> {
     let (message, manifest) = (format!("Give podinfo a Service of type {type_}"), workload::manifest(&objects));
     let delivery = Delivery { wait: false, ..Delivery::new("podinfo", "./apps/podinfo") };
     Ok(platform
-        .gitops
+        .gitops()?
         .deliver(&message, &[("apps/podinfo/all.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?
         .commit)
 }

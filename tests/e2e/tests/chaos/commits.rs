@@ -86,7 +86,7 @@ fn push(world: &World<'_>, message: &str, stack: &Value) -> Result<()> {
     // The comment makes each commit a change.
     let text = format!("# {}\n{}", Timestamp::now(), serde_yaml::to_string(stack)?);
     let commit = world.lab.commit(message, &[(&format!("{DIRECTORY}/stack.yaml"), Some(&text))])?;
-    eventually("Flux to fetch", || world.platform.gitops.flux().reconcile_source(&commit, UNNOTICED).map(drop))
+    eventually("Flux to fetch", || world.platform.gitops()?.flux().reconcile_source(&commit, UNNOTICED).map(drop))
 }
 
 fn apply(world: &World<'_>, message: &str, stack: &Value) -> Result<()> {

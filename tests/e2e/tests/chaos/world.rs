@@ -26,7 +26,7 @@ use super::servers::{self, Servers};
 use super::shape::Shape;
 use super::step::{Place, Step};
 use crate::bgp::cluster::items;
-use crate::production::{install, router_configuration, stack};
+use crate::production::{install_by_flux, router_configuration, stack};
 
 /// The name of the application, and of its namespace.
 pub(super) const APP: &str = "web";
@@ -89,7 +89,7 @@ impl<'lab> World<'lab> {
         let (platform, stack) = (Platform::new(lab)?, stack()?);
         let mut router = Router::<Frr>::start(lab, 2, &router_configuration())?;
         let behind_router = router.add_client()?;
-        install(&platform, &stack)?;
+        install_by_flux(&platform, &stack)?;
         let (replicated, single) = (application(APP, shape.replicas()), application(SINGLE, 1));
         lab.apply(&workload::manifest(&[workload::namespace(APP), replicated, single]))?;
         let mut targets = Vec::new();

@@ -51,9 +51,9 @@ pub(super) struct Cluster<'lab> {
 
 impl<'lab> Cluster<'lab> {
     pub(super) fn start(lab: &'lab Lab, victim: &str) -> Result<Self> {
-        let (platform, mut router) = (Platform::new(lab)?, Router::start(lab, 2, &production::router_configuration())?);
+        let mut router = Router::start(lab, 2, &production::router_configuration())?;
         lab.apply(&workload::manifest(&[workload::namespace(APP), workload::daemon_set(APP, APP)]))?;
-        production::install(&platform, &stack(victim)?)?;
+        let platform = production::installed(lab, stack(victim)?)?;
         lab.kubectl(&["rollout", "status", "-n", APP, "daemonset/web", "--timeout=120s"])?;
         start_echo_servers(lab)?;
         platform.wait_node_rules(true)?;

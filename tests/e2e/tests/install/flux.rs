@@ -30,13 +30,13 @@ pub(crate) fn sync(file: &str) -> Result<Value> {
 
 /// Replaces the directory `infra/lb` with these files and lets Flux fetch the commit, which it returns.
 pub(crate) fn commit(platform: &Platform<'_>, files: &[(&str, String)]) -> Result<String> {
-    let git = platform.gitops.git();
+    let git = platform.gitops()?.git();
     let paths: Vec<_> = files.iter().map(|(name, text)| (format!("{DIRECTORY}/{name}"), text.as_str())).collect();
     let old = git.clone_directory().join(DIRECTORY).exists().then_some((DIRECTORY, None));
     let changes: Vec<_> =
         old.into_iter().chain(paths.iter().map(|(path, text)| (path.as_str(), Some(*text)))).collect();
     let commit = git.commit("Set up the load balancer", &changes)?;
-    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     Ok(commit)
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn install_manifests(platform: &Platform<'_>) -> Result<()> {
 
 /// Stops all announcements without a commit. The Kustomization must fail and name the stack, and recover with it.
 pub(crate) fn follows_the_stack(platform: &Platform<'_>) -> Result<()> {
-    let (lab, flux) = (platform.lab, platform.gitops.flux());
+    let (lab, flux) = (platform.lab, platform.gitops()?.flux());
     let label =
         |change: &str| lab.kubectl(&["label", "nodes", "--all", &format!("{EXCLUDE_FROM_LOAD_BALANCERS}{change}")]);
     label("=")?;
@@ -102,7 +102,7 @@ pub(crate) fn follows_the_stack(platform: &Platform<'_>) -> Result<()> {
     });
     label("-")?;
     failed?;
-    flux.wait_ready(KUSTOMIZATION, &platform.gitops.git().head()?, DEFAULT_TIMEOUT).map(drop)
+    flux.wait_ready(KUSTOMIZATION, &platform.gitops()?.git().head()?, DEFAULT_TIMEOUT).map(drop)
 }
 
 /// Changes these fields of the Kustomization `lb`.
@@ -112,7 +112,7 @@ pub(crate) fn patch(lab: &Lab, spec: &Value) -> Result<()> {
 }
 
 fn serves_from_the_released_image(platform: &Platform<'_>, commit: &str) -> Result<()> {
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, commit, DEFAULT_TIMEOUT)?;
     let ready = platform.condition("Ready")?;
     ensure!(ready.0 == "True", "the Kustomization is Ready, and the stack is {ready:?}");
     let speakers = platform.lab.get_json(&["daemonset", "-n", NAMESPACE, "lbstack-speaker"])?;

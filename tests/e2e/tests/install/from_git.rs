@@ -36,7 +36,7 @@ fn install_and_uninstall(lab: &Lab) -> Result<()> {
     lab.all_nodes().iter().try_for_each(|node| node.images(&["remove", &release::image()]))?;
     bootstrap(&platform)?;
     let before = applications(lab)?;
-    let shell = Shell::new(lab, platform.gitops.git().clone_directory())
+    let shell = Shell::new(lab, platform.gitops()?.git().clone_directory())
         .with("LBSTACK", &repository().display().to_string())
         .with("CLUSTER", CLUSTER)
         .with("REGISTRY", REGISTRY)
@@ -59,7 +59,7 @@ fn install_and_uninstall(lab: &Lab) -> Result<()> {
 
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{APPS}/web")));
     flux::delete(lab, "flux-system")?;
-    platform.gitops.flux().wait_gone("apps", DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_gone("apps", DEFAULT_TIMEOUT)?;
     lab.commit("Remove the cluster", &[("clusters", None), ("home", None)]).map(drop)
 }
 
@@ -78,8 +78,8 @@ fn bootstrap(platform: &Platform<'_>) -> Result<()> {
     let (path, apps, web) = (format!("{CLUSTER}/apps.yaml"), apps.to_string(), workload::manifest(&web));
     let files = [(path.as_str(), Some(apps.as_str())), ("home/apps/web.yaml", Some(&web))];
     let root = Delivery { wait: false, ..Delivery::new("flux-system", CLUSTER) };
-    let push = platform.gitops.deliver("Add the applications", &files, &root, DEFAULT_TIMEOUT)?;
-    platform.gitops.flux().wait_ready("apps", &push.commit, DEFAULT_TIMEOUT).map(drop)
+    let push = platform.gitops()?.deliver("Add the applications", &files, &root, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready("apps", &push.commit, DEFAULT_TIMEOUT).map(drop)
 }
 
 /// The Kustomization `apps` and the identity of its Service.
@@ -95,7 +95,7 @@ fn install(platform: &Platform<'_>, shell: &Shell<'_>) -> Result<()> {
     // `blocks` trims the indentation of a block's first line.
     let values = format!("{stack}\n  {peers}\n");
     shell.run_block(&copy)?;
-    let directory = platform.gitops.git().clone_directory().join("infra/lb");
+    let directory = platform.gitops()?.git().clone_directory().join("infra/lb");
     site::write(&directory.join("values.yaml"), values.replace("192.0.2.", "192.168.33."))?;
     let release = directory.join("release.yaml");
     site::write(&release, release::without_tls(&std::fs::read_to_string(&release)?))?;

@@ -53,7 +53,7 @@ fn home_lab(lab: &Lab) -> Result<()> {
     nothing_is_ready(lab)?;
     let configuration = router::example_with_bfd("routers/frr.conf")?;
     let second = Router::<Frr>::start(lab, 4, &configuration.replace("64500", "4200000001"))?;
-    platform.gitops.flux().wait_ready("apps", &platform.gitops.git().head()?, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready("apps", &platform.gitops()?.git().head()?, DEFAULT_TIMEOUT)?;
     ensure!(platform.addresses(APPS, "podinfo")?.is_empty(), "a ClusterIP Service has an address");
 
     push(&platform, "apps/values.yaml", &podinfo_values("LoadBalancer"))?;
@@ -92,7 +92,7 @@ fn install(platform: &Platform<'_>) -> Result<()> {
         .commit("Add podinfo", &[("apps/release.yaml", Some(&release)), ("apps/values.yaml", Some(&values))])?;
     commit(platform, VALUES)?;
     platform.lab.apply(&shipped(SYNC_HELM)?)?;
-    platform.gitops.flux().deliver(&Delivery { depends_on: &[KUSTOMIZATION], ..Delivery::new("apps", "./apps") })?;
+    platform.gitops()?.flux().deliver(&Delivery { depends_on: &[KUSTOMIZATION], ..Delivery::new("apps", "./apps") })?;
     release::create_login_secret(platform.lab, NAMESPACE)
 }
 
@@ -115,7 +115,7 @@ fn nothing_is_ready(lab: &Lab) -> Result<()> {
 
 fn grow_the_pool(platform: &Platform<'_>) -> Result<()> {
     let commit = push_values(platform, &format!("{VALUES}        - 192.168.34.0/24\n"))?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     // No wait here: a Kustomization that is Ready at a commit promises that the commit is active.
     let stack = platform.stack()?;
     ensure!(stack["status"]["pools"][0]["totalIPv4"] == 512, "{}", stack["status"]["pools"]);
@@ -155,7 +155,7 @@ fn commit_bad_pool(platform: &Platform<'_>, addresses: &str, message: &str) -> R
 
 fn revert(platform: &Platform<'_>, commit: &str) -> Result<()> {
     // Flux may still see the stalled stack, and then checks again after its `retryInterval` of a minute.
-    platform.gitops.wait_for(&platform.gitops.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT * 2)?;
+    platform.gitops()?.wait_for(&platform.gitops()?.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT * 2)?;
     ensure!(platform.condition("Ready")?.0 == "True", "the revert did not heal the stack");
     Ok(())
 }
@@ -189,7 +189,7 @@ pub(crate) fn push_values(platform: &Platform<'_>, values: &str) -> Result<Strin
 
 fn push(platform: &Platform<'_>, path: &str, text: &str) -> Result<String> {
     let commit = platform.lab.commit(&format!("Edit {path}"), &[(path, Some(text))])?;
-    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     Ok(commit)
 }
 

@@ -37,13 +37,13 @@ fn adopt(lab: &Lab) -> Result<()> {
     release::create_login_secret(lab, NAMESPACE)?;
     flux::patch(lab, &json!({"prune": false}))?;
     let commit = helm_release::commit(&platform, &values)?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     release_fields(lab)?;
     // Flux reads sync-helm.yaml from git, which also drops `wait`. Here a patch does both.
     let mut spec = flux::sync(SYNC_HELM)?["spec"].take();
     spec["wait"] = Value::Null;
     flux::patch(lab, &spec)?;
-    platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
 
     only_values_define_the_stack(&platform, &values)?;
     ensure!(uids(lab)? == before, "one of {KEPT:?} was deleted");
@@ -73,7 +73,7 @@ fn release_fields(lab: &Lab) -> Result<()> {
 /// Renames the pool. If kustomize-controller still owned the old entry, the stack would have both.
 fn only_values_define_the_stack(platform: &Platform<'_>, values: &str) -> Result<()> {
     let commit = helm_release::commit(platform, &values.replace("production", "renamed"))?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let pools = platform.stack()?["spec"]["pools"].take();
     ensure!(pools == json!([{"name": "renamed", "addresses": ["192.168.33.240/28"]}]), "the pools are {pools}");
     Ok(())

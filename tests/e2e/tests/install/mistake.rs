@@ -40,7 +40,7 @@ fn helm_release(lab: &Lab) -> Result<()> {
     let commit = helm_release::commit(&platform, &values)?;
     lab.apply(&shipped(SYNC_HELM)?)?;
     release::create_login_secret(lab, NAMESPACE)?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let release = shipped("flux/helm/release.yaml")?.replace("timeout: 5m", &format!("timeout: {TIMEOUT}"));
     lab.commit("Shorten the timeout", &[(&format!("{DIRECTORY}/release.yaml"), Some(&release))])?;
     fails_and_heals(&platform, &router, ("values.yaml", &values), &["helmrelease", "-n", NAMESPACE, "lbstack"])
@@ -53,14 +53,14 @@ fn fails_and_heals(
     (file, text): (&str, &str),
     applier: &[&str],
 ) -> Result<()> {
-    let (lab, flux) = (platform.lab, platform.gitops.flux());
+    let (lab, flux) = (platform.lab, platform.gitops()?.flux());
     let web = workload::manifest(&[
         workload::namespace(APPS),
         workload::deployment(APPS, "web", 1),
         workload::service(APPS, "web"),
     ]);
     let apps = Delivery { depends_on: &[KUSTOMIZATION], ..Delivery::new("apps", "./apps") };
-    platform.gitops.deliver("Add an application", &[("apps/web.yaml", Some(&web))], &apps, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.deliver("Add an application", &[("apps/web.yaml", Some(&web))], &apps, DEFAULT_TIMEOUT)?;
     let address = platform.wait_address(APPS, "web", DEFAULT_TIMEOUT)?;
     router.wait_route(&address, &["a", "b", "c"])?;
     let set_timeout = |timeout: &str| {
@@ -90,13 +90,13 @@ fn fails_and_heals(
         );
     }
 
-    let revert = platform.gitops.git().revert(&wrong)?;
+    let revert = platform.gitops()?.git().revert(&wrong)?;
     // The short timeout is only for the mistake. A correct Helm upgrade takes almost as long on a busy machine.
     flux.reconcile_source(&revert, DEFAULT_TIMEOUT)?;
     set_timeout("6m")?;
     [KUSTOMIZATION, "apps"]
         .iter()
-        .try_for_each(|name| platform.gitops.wait_for(&revert, name, DEFAULT_TIMEOUT).map(drop))?;
+        .try_for_each(|name| platform.gitops()?.wait_for(&revert, name, DEFAULT_TIMEOUT).map(drop))?;
     router.wait_route(&address, &["a", "b", "c"])?;
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.iter().all(|(_, nodes)| nodes.len() >= 2), "the route changed to {changes:?}");

@@ -29,7 +29,7 @@ fn production(lab: &Lab) -> Result<()> {
     let commit = helm_release::commit(&platform, VALUES)?;
     lab.apply(&shipped(SYNC_HELM)?)?;
     release::create_login_secret(lab, NAMESPACE)?;
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let web = [workload::namespace(APPS), workload::daemon_set(APPS, "web"), workload::service(APPS, "web")];
     lab.apply(&workload::manifest(&web))?;
     ensure_protections(&platform)?;

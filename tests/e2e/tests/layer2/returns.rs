@@ -36,9 +36,7 @@ struct Shop<'lab> {
 
 impl<'lab> Shop<'lab> {
     fn start(lab: &'lab Lab) -> Result<Self> {
-        let platform = Platform::new(lab)?;
-        platform.install(&command::output(lab.command("lbstack").arg("init"))?)?;
-        lab.settle()?;
+        let platform = crate::installed_with(lab, &[], &command::output(lab.command("lbstack").arg("init"))?)?;
         let mut pods = workload::deployment(SHOP, "web", 1);
         pods["spec"]["template"]["spec"]["nodeName"] = json!("a");
         let names: Vec<_> = (0..SERVICES).map(|number| format!("web-{number}")).collect();

@@ -122,7 +122,7 @@ fn ensure_families(metrics: &str, families: &[&str]) -> Result<()> {
 }
 
 fn one_trace_each(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let collector = Collector::start(SocketAddr::new(network::api_address().into(), OTLP))?;
     deliver(&platform, "Trace", &format!("{KUSTOMIZATION_FILE}{}", patch(collector.endpoint())))?;
     wait_for_environment(&platform, true)?;
@@ -200,8 +200,8 @@ fn patch(endpoint: &str) -> String {
 
 fn deliver(platform: &Platform<'_>, message: &str, kustomization: &str) -> Result<()> {
     let path = format!("{DIRECTORY}/kustomization.yaml");
-    let commit = platform.gitops.git().commit(message, &[(&path, Some(kustomization))])?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    let commit = platform.gitops()?.git().commit(message, &[(&path, Some(kustomization))])?;
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     let deployment = ["rollout", "status", "-n", NAMESPACE, "deployment/lbstack-operator", "--timeout=60s"];
     platform.lab.kubectl(&deployment).map(drop)
 }

@@ -42,12 +42,11 @@ pub(super) fn local(mut service: Value) -> Value {
 
 impl<'lab> Cluster<'lab> {
     pub(super) fn start(lab: &'lab Lab, profile: &str) -> Result<Self> {
-        let platform = Platform::new(lab)?;
         let mut stack: Value = serde_yaml::from_str(STACK)?;
         stack["spec"]["profile"] = json!(profile);
         stack["spec"]["pools"][0]["addresses"] = json!(["192.168.33.200-192.168.33.239", "fd00:33::200/124"]);
         lab.apply(&workload::manifest(&[workload::namespace(APP), workload::daemon_set(APP, APP)]))?;
-        crate::production::install(&platform, &stack)?;
+        let platform = crate::production::installed(lab, stack)?;
         platform.wait_node_rules(profile == "Production")?;
 
         lab.kubectl(&["rollout", "status", "-n", APP, &format!("daemonset/{APP}"), "--timeout=60s"])?;

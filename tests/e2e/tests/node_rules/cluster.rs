@@ -3,11 +3,10 @@
 use std::net::IpAddr;
 
 use anyhow::{Result, ensure};
-use e2e::gitops::flux::Delivery;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
 use e2e::platform::served::NAMESPACE as SERVED;
-use e2e::platform::{DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, Platform, STACK, spec, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, STACK, spec, workload};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -29,17 +28,10 @@ pub(crate) fn with_rules() -> Value {
     json!({"pools": [spec::usual_pool()], "nodeRules": true})
 }
 
-/// Returns the lab with rules on every node. Flux installs lbstack with the component.
+/// Returns the lab with rules on every node.
 pub(crate) fn prepare(lab: &Lab) -> Result<Platform<'_>> {
-    let platform = Platform::new(lab)?;
-    let kustomization = format!("{KUSTOMIZATION_FILE}components: [../../mirrors/lbstack/components/node-rules]\n");
-    let stack = format!("{STACK}  nodeRules: true\n");
-    let paths = ["kustomization.yaml", "stack.yaml"].map(|file| format!("{DIRECTORY}/{file}"));
-    let files = [(paths[0].as_str(), Some(kustomization.as_str())), (paths[1].as_str(), Some(stack.as_str()))];
-    let path = format!("./{DIRECTORY}");
-    platform.gitops.deliver("Add a load balancer", &files, &Delivery::new(KUSTOMIZATION, &path), DEFAULT_TIMEOUT)?;
+    let platform = crate::installed_with(lab, &["node-rules"], &format!("{STACK}  nodeRules: true\n"))?;
     platform.wait_node_rules(true)?;
-    lab.settle()?;
     Ok(platform)
 }
 

@@ -138,14 +138,14 @@ fn invalid_specs_stall(lab: &Lab) -> Result<()> {
 
 /// Delivers the error through git and Flux, then restarts the operator.
 fn bad_commit(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let canary = Canary::start(&platform, "bad-commit")?;
     let before = platform.active_configuration()?;
     let overlapping = format!("{STACK}    - name: overlapping\n      addresses: [192.168.33.239]\n");
     let commit = platform.commit_stack("Overlap two pools", &overlapping)?;
     let began = Instant::now();
     let failed = until("Flux to mark the Kustomization as failed", DEFAULT_TIMEOUT, || {
-        let object = serde_json::to_value(platform.gitops.flux().get("Kustomization", KUSTOMIZATION)?)?;
+        let object = serde_json::to_value(platform.gitops()?.flux().get("Kustomization", KUSTOMIZATION)?)?;
         let (status, reason, message) = condition(&object, "Ready");
         ensure!(object["status"]["lastAttemptedRevision"] == format!("main@sha1:{commit}"), "{}", object["status"]);
         ensure!(status == "False" && reason == "HealthCheckFailed", "{status} {reason}: {message}");

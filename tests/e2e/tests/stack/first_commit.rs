@@ -17,13 +17,13 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 /// Control experiment with the layout familiar from MetalLB, in which the CRD arrives later than its object.
 fn without_the_crd_nothing_becomes_ready(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    let git = platform.gitops.git();
+    let git = platform.gitops()?.git();
     let files = [
         ("control/namespace.yaml", Some("apiVersion: v1\nkind: Namespace\nmetadata: {name: lbstack-system}\n")),
         ("control/stack.yaml", Some(STACK)),
     ];
     let commit = git.commit("A stack without its CRD", &files)?;
-    let flux = platform.gitops.flux();
+    let flux = platform.gitops()?.flux();
     flux.deliver(&Delivery::new("control", "./control"))?;
     flux.reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     flux.wait_message("control", "no matches for kind", DEFAULT_TIMEOUT).map(drop)

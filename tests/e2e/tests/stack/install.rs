@@ -27,7 +27,7 @@ fn deliver(platform: &Platform<'_>, lines: &str) -> Result<()> {
     let files = [(kustomization.as_str(), Some(text.as_str())), (stack.as_str(), Some(STACK))];
     let path = format!("./infra/{NAME}");
     let delivery = Delivery { wait: false, ..Delivery::new(NAME, &path) };
-    platform.gitops.deliver("Add a load balancer", &files, &delivery, DEFAULT_TIMEOUT).map(drop)
+    platform.gitops()?.deliver("Add a load balancer", &files, &delivery, DEFAULT_TIMEOUT).map(drop)
 }
 
 fn remove(lab: &Lab) -> Result<()> {
@@ -79,7 +79,7 @@ fn upgrade(lab: &Lab) -> Result<()> {
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let before = lab.get_json(&["namespace", NAMESPACE])?;
     deliver(&platform, "")?;
-    platform.gitops.flux().reconcile(NAME, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile(NAME, DEFAULT_TIMEOUT)?;
     let after = lab.get_json(&["namespace", NAMESPACE])?;
     ensure!(after == before, "{before} became {after}");
     platform.wait_settled(DEFAULT_TIMEOUT)?;

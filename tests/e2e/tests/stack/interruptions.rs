@@ -64,7 +64,7 @@ fn is_install_write(request: &ProxiedRequest) -> bool {
 }
 
 fn interrupted_installation(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let served = Served::shared(&platform)?;
     let digest = platform.active_configuration()?.digest;
     let mut proxied = Proxied::start(&platform)?;
@@ -84,7 +84,7 @@ fn interrupted_installation(lab: &Lab) -> Result<()> {
     served.ensure_addresses_unchanged()?;
     served.answers()?;
     // Hand the stack back to Flux.
-    platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     platform.wait_settled(DEFAULT_TIMEOUT).map(drop)
 }
 

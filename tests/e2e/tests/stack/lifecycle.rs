@@ -31,8 +31,8 @@ const REVERT_DELAY: Duration = Duration::from_secs(5);
 const QUIET_PERIOD: Duration = Duration::from_secs(12);
 
 fn forced_reconciles_change_nothing(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    let flux = platform.gitops.flux();
+    let platform = crate::installed_by_flux(lab)?;
+    let flux = platform.gitops()?.flux();
     flux.reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let before = settled_versions(&platform)?;
@@ -53,7 +53,7 @@ const WITH_PODS: [&str; 3] = ["DaemonSet", "Deployment", "PodDisruptionBudget"];
 /// Returns the generation and `resourceVersion` of every object in Flux's and the stack's inventories. For
 /// [`WITH_PODS`], the metadata replaces the version.
 fn versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>> {
-    let kustomization = serde_json::to_value(platform.gitops.flux().get("Kustomization", KUSTOMIZATION)?)?;
+    let kustomization = serde_json::to_value(platform.gitops()?.flux().get("Kustomization", KUSTOMIZATION)?)?;
     let applied = kustomization["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
     let children = platform.stack()?["status"]["inventory"]["entries"].as_array().cloned().unwrap_or_default();
     let mut versions = BTreeMap::new();
@@ -92,7 +92,7 @@ fn settled_versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>>
 }
 
 fn reconcile_requests(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let slim = |mut stack: Value| {
         stack["metadata"]["resourceVersion"] = Value::Null;
         stack["metadata"]["annotations"]["reconcile.fluxcd.io/requestedAt"] = Value::Null;
@@ -121,8 +121,8 @@ fn reconcile_requests(lab: &Lab) -> Result<()> {
 }
 
 fn stack_moved(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    let (git, flux) = (platform.gitops.git(), platform.gitops.flux());
+    let platform = crate::installed_by_flux(lab)?;
+    let (git, flux) = (platform.gitops()?.git(), platform.gitops()?.flux());
     let canary = Canary::start(&platform, "moving")?;
     let before = platform.active_configuration()?;
 
@@ -136,7 +136,7 @@ fn stack_moved(lab: &Lab) -> Result<()> {
     let renamed = STACK.replace("name: lbstack\n", "name: edge\n");
     ensure!(renamed != STACK, "STACK no longer contains the name that this test replaces");
     let commit = git.commit("Rename the stack", &[(&file, Some(&renamed))])?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).context("renamed")?;
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).context("renamed")?;
     wait_only(&platform, "edge")?;
 
     // Move the stack to another Kustomization, under its original name.
@@ -162,7 +162,7 @@ fn stack_moved(lab: &Lab) -> Result<()> {
     let back: Vec<_> = back.iter().map(|(path, text)| (path.as_str(), *text)).collect();
     let commit = git.commit("Move the stack back", &back)?;
     lab.kubectl(&["delete", "kustomization", "-n", "flux-system", "edge", "--wait=true", "--timeout=60s"])?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).context("moved back")?;
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).context("moved back")?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let after = platform.active_configuration()?;
     ensure!((after.number, &after.digest) == (before.number, &before.digest), "{before:?} became {after:?}");
@@ -182,7 +182,7 @@ fn wait_only(platform: &Platform<'_>, name: &str) -> Result<()> {
 
 /// Removes and restores all of lbstack twice, the second time with its objects in a different order.
 fn directory_deleted_and_restored(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     lab.apply(&workload::manifest(&[workload::namespace("restored"), workload::deployment("restored", "c", 2)]))?;
     for name in ["a", "b", "c"] {
         lab.apply(&workload::service("restored", name).to_string())?;
@@ -248,8 +248,8 @@ fn leave_as_installed(platform: &Platform<'_>) -> Result<()> {
         (format!("{DIRECTORY}/kustomization.yaml"), Some(list)),
     ];
     let files: Vec<_> = files.iter().map(|(path, text)| (path.as_str(), *text)).collect();
-    let commit = platform.gitops.git().commit("Two files again", &files)?;
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).map(drop)
+    let commit = platform.gitops()?.git().commit("Two files again", &files)?;
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).map(drop)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -272,12 +272,12 @@ fn children(platform: &Platform<'_>) -> Result<(String, Vec<String>)> {
 /// Deletes the directory, waits until nothing of lbstack is left, and returns the commit.
 fn remove_everything(platform: &Platform<'_>) -> Result<String> {
     let lab = platform.lab;
-    let git = platform.gitops.git();
+    let git = platform.gitops()?.git();
     // Flux treats a missing directory as an error and prunes nothing.
     let keep = format!("{DIRECTORY}/.keep");
     let deletion = git.commit("Remove the load balancer", &[(DIRECTORY, None), (&keep, Some(""))])?;
     let began = Instant::now();
-    platform.gitops.flux().reconcile_source(&deletion, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile_source(&deletion, DEFAULT_TIMEOUT)?;
     definitions::wait_ours_gone(lab)?;
     until("the namespace to be gone", DEFAULT_TIMEOUT, || {
         let namespace = lab.kubectl(&["get", "namespace", NAMESPACE, "--ignore-not-found", "-o", "name"])?;
@@ -289,12 +289,12 @@ fn remove_everything(platform: &Platform<'_>) -> Result<String> {
     let left = lab.kubectl(&cluster)?;
     let left: Vec<_> = left.lines().filter(|name| name.contains("lbstack")).collect();
     ensure!(left.is_empty(), "left behind: {left:?}");
-    platform.gitops.flux().wait_ready(KUSTOMIZATION, &deletion, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &deletion, DEFAULT_TIMEOUT)?;
     Ok(deletion)
 }
 
 fn bring_back(platform: &Platform<'_>, deletion: &str, order: Order) -> Result<()> {
-    let git = platform.gitops.git();
+    let git = platform.gitops()?.git();
     let commit = match order {
         Order::AsCommitted => git.revert(deletion)?,
         Order::OneFileStackFirst => {
@@ -302,5 +302,5 @@ fn bring_back(platform: &Platform<'_>, deletion: &str, order: Order) -> Result<(
             git.commit("All in one file", &[(&format!("{DIRECTORY}/all.yaml"), Some(&file))])?
         }
     };
-    platform.gitops.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).map(drop)
+    platform.gitops()?.wait_for(&commit, KUSTOMIZATION, DEFAULT_TIMEOUT).map(drop)
 }

@@ -83,7 +83,7 @@ fn restore(lab: &Lab) -> Result<()> {
 
 /// Installs lbstack with `fastFailover.pods`, and creates the Services `kept` and `local`.
 fn install(lab: &Lab) -> Result<Platform<'_>> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     platform.permit_marking(true)?;
     platform.change_stack("Mark dead pods", &format!("{STACK}  fastFailover: {{pods: true}}\n"))?;
     let [mut kept, mut local] = ["kept", "local"].map(|name| workload::service(SHOP, name));

@@ -51,7 +51,7 @@ spec:
 ";
 
 fn tutorial(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     platform.change_stack("Use the tutorial's pool", TUTORIAL_STACK)?;
     let namespace = workload::namespace("tutorial").to_string();
     let files =
@@ -120,7 +120,7 @@ spec:
 ";
 
 fn terraform(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     // Terraform applies this directly, without Flux.
     lab.apply(&terraform_config_map())?;
     platform.change_stack("Take the range that Terraform wrote", TERRAFORM_STACK)?;
@@ -190,7 +190,7 @@ spec:
 }
 
 fn managed(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     platform.change_stack("Give the cluster its pool", MANAGED_STACK)?;
     let namespace = workload::namespace("managed").to_string();
     let deployment = web("managed", "web", "web", 8443).to_string();
@@ -284,7 +284,7 @@ spec:
 }
 
 fn recipe(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let namespace = workload::namespace("podinfo").to_string();
     let deployment = workload::deployment("podinfo", "podinfo", 2).to_string();
     let inside = podinfo("ClusterIP");
@@ -347,17 +347,17 @@ fn deliver(platform: &Platform<'_>, message: &str, name: &str, files: &[(&str, &
     let files: Vec<_> = files.iter().map(|(path, text)| (*path, Some(*text))).collect();
     // Flux checks readiness only every 5 s, so the tests poll for it themselves.
     let delivery = Delivery { wait: false, ..Delivery::new(name, &path) };
-    platform.gitops.deliver(message, &files, &delivery, DEFAULT_TIMEOUT).map(drop)
+    platform.gitops()?.deliver(message, &files, &delivery, DEFAULT_TIMEOUT).map(drop)
 }
 
 /// Commits a change to an application and waits until Flux has applied it.
 fn change(platform: &Platform<'_>, message: &str, name: &str, files: &[(&str, Option<&str>)]) -> Result<()> {
-    let commit = platform.gitops.git().commit(message, files)?;
-    platform.gitops.wait_for(&commit, name, DEFAULT_TIMEOUT).map(drop)
+    let commit = platform.gitops()?.git().commit(message, files)?;
+    platform.gitops()?.wait_for(&commit, name, DEFAULT_TIMEOUT).map(drop)
 }
 
 /// Removes an application: first its Kustomization, which prunes the objects, then its files.
 fn remove(platform: &Platform<'_>, name: &str) -> Result<()> {
     platform.lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=60s"])?;
-    platform.gitops.git().commit(&format!("Remove {name}"), &[(&format!("apps/{name}"), None)]).map(drop)
+    platform.gitops()?.git().commit(&format!("Remove {name}"), &[(&format!("apps/{name}"), None)]).map(drop)
 }

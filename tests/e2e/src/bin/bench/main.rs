@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use e2e::cluster::image;
 use e2e::lab::Lab;
 use e2e::platform::STACK;
-use e2e::platform::installed::installed;
+use e2e::platform::installed::installed_by_flux;
 use e2e::platform::spec::usual_pool;
 use e2e::system::tools::repository;
 use e2e::system::{command, sandbox};
@@ -71,7 +71,7 @@ fn run() -> Result<()> {
 
 fn run_in_lab(Options { area, parts, rounds }: &Options) -> Result<()> {
     let lab = Lab::start(sandbox::enter(area.tools)?, &(area.lab)())?;
-    let (platform, versions) = (installed(&lab)?, versions(&lab)?);
+    let (platform, versions) = (installed_by_flux(&lab)?, versions(&lab)?);
     let stack = format!("{STACK}    - name: {POOL}\n      addresses: [{RANGE}]\n      autoAssign: false\n");
     platform.change_stack("Add a pool for the bench", &stack)?;
     parts.iter().try_for_each(|part| {

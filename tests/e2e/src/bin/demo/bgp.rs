@@ -71,7 +71,7 @@ fn mistake(
     narrator.run(&format!("kubectl patch kustomization {SHOP} -n flux-system --type=merge -p '{patch}'"))?;
 
     narrator.title("A commit has the wrong AS number: only one node tries it, and the shop waits");
-    let (gitops, since) = (platform.gitops, Timestamp::now());
+    let (gitops, since) = (platform.gitops()?, Timestamp::now());
     let wrong = crate::stack() + &ADDITION.replace("64501", "64511");
     let commit = platform.commit_stack("Mistype the routers' AS number", &wrong)?;
     narrator.run("git show --unified=0 --format='%h %s' HEAD")?;

@@ -91,7 +91,12 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
         workload::service(SHOP, "web"),
     ]);
     let delivery = Delivery { wait: false, ..Delivery::new(SHOP, "./apps/shop") };
-    platform.gitops.deliver("Open the shop", &[("apps/shop/web.yaml", Some(&manifest))], &delivery, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.deliver(
+        "Open the shop",
+        &[("apps/shop/web.yaml", Some(&manifest))],
+        &delivery,
+        DEFAULT_TIMEOUT,
+    )?;
     narrator.run("kubectl get nodes")?;
     platform.lab.kubectl(&["rollout", "status", "-n", SHOP, "deployment/web", "--timeout=60s"])?;
     narrator.expect(&format!("kubectl get svc -n {SHOP}"), &["<pending>"])
@@ -100,7 +105,7 @@ fn waiting_service(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Resu
 /// Commits two files, and waits until Flux has applied them and the stack is Ready.
 fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()> {
     narrator.title("One commit with two files installs the load balancer");
-    let git = platform.gitops.git();
+    let git = platform.gitops()?.git();
     let components =
         ["fast-failover", "node-rules"].map(|name| format!("  - ../../mirrors/lbstack/components/{name}\n"));
     let kustomization = format!("{KUSTOMIZATION_FILE}components:\n{}", components.concat());
@@ -110,8 +115,8 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
     let began = Instant::now();
     let commit = git.commit("Add a load balancer", &named)?;
     let pushed = Instant::now();
-    platform.gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
-    platform.gitops.flux().deliver(&Delivery::new(KUSTOMIZATION, &format!("./{DIRECTORY}")))?;
+    platform.gitops()?.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().deliver(&Delivery::new(KUSTOMIZATION, &format!("./{DIRECTORY}")))?;
     narrator.run("git show --stat --format='%h %s' HEAD")?;
     for (path, _) in &files {
         narrator.run(&format!("cat {path}"))?;
@@ -123,7 +128,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
             platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
             Ok::<_, anyhow::Error>(Instant::now())
         });
-        platform.gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
+        platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
         narrator.figure("push_to_ready_ms", pushed.elapsed());
         waiting.join().map_err(|_| anyhow!("the wait for an address panicked"))?
     })?;
@@ -136,7 +141,7 @@ fn one_commit(platform: &Platform<'_>, narrator: &mut Narrator<'_>) -> Result<()
     ));
     narrator.run("kubectl get kustomization -n flux-system")?;
     narrator.expect(&format!("kubectl get lbs -n {NAMESPACE}"), &["True"])?;
-    let warnings = platform.gitops.flux().warnings()?;
+    let warnings = platform.gitops()?.flux().warnings()?;
     ensure!(warnings.is_empty(), "expected no warning from Flux, but it emitted {warnings:?}");
     Ok(())
 }

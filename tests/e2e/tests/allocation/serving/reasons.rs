@@ -145,7 +145,7 @@ pub(super) fn another_writer_wins(lab: &Lab) -> Result<()> {
 /// After the stack is deleted and its 30 s grace period ends, holders keep their addresses and new Services wait until
 /// it returns.
 pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     lab.apply(&workload::namespace("stackless").to_string())?;
     let named = |name: &str| {
         let mut service = plain(json!({}), &[]);
@@ -171,7 +171,7 @@ pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     ensure!(status == "False" && message.contains("LoadBalancerStack"), "{status}: {message}");
     platform.wait_warning("stackless", "after", reason)?;
     ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
-    platform.gitops.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
+    platform.gitops()?.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     platform.wait_address("stackless", "after", DEFAULT_TIMEOUT)?;
     ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
     Ok(())

@@ -42,7 +42,7 @@ struct Move {
 }
 
 pub(super) fn both_addresses_answer(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_by_flux(lab)?;
     let Move { old, drain_for, .. } = MOVES[0];
     platform.change_stack("Add a pool of one address", &stack(old, drain_for))?;
     lab.apply(&workload::manifest(&[
