@@ -2,7 +2,7 @@
 //!
 //! The tests identify the owner from captured frames and from the client's neighbor table, while a host requests an
 //! IPv4 and an IPv6 address 50 times a second. The checker verifies that two nodes never answer for more than a second,
-//! including after a fault ends. `LBSTACK_ROUNDS` multiplies the number of flaps.
+//! including after a fault ends.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -51,10 +51,6 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("outbound gossip blocked", outbound_gossip_blocked),
 ];
 
-pub(crate) fn rounds() -> u32 {
-    std::env::var("LBSTACK_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(1)
-}
-
 fn speaker_and_link_faults(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
     let served = Served::dual_stack(&platform)?;
@@ -81,7 +77,7 @@ fn flapping_node(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
         sleep(there - CONVERGENCE);
         served.ensure_only_claimant(&successor, since)
     };
-    for _ in 1..FLAPS * rounds() {
+    for _ in 1..FLAPS {
         stays(FLAP.1)?;
         let partition = Fault::Partitioned.inject(platform, &owner)?;
         sleep(FLAP.0);

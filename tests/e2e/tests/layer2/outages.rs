@@ -1,6 +1,4 @@
 //! An API server outage, combined with packet loss between the nodes.
-//!
-//! `LBSTACK_ROUNDS` lengthens the outage.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -17,7 +15,7 @@ use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
-use crate::layer2::membership::{rounds, wait_takeover};
+use crate::layer2::membership::wait_takeover;
 use crate::layer2::speakers::ensure_no_reply_gap;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
@@ -44,7 +42,6 @@ fn without_api(lab: &Lab) -> Result<()> {
     let (probe, _solicitor) = (served.probe()?, served.solicit()?);
     let unknown = status::unknown("the API server is down");
     lab.control_plane().api_server().stop()?;
-    sleep(LOSSY * (rounds() - 1));
     let killed = served.mark()?;
     speaker.iter().try_for_each(|process| process.signal(Signal::SIGKILL))?;
     let successor = wait_takeover(&platform, &served, &[&owner], killed)?;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::{env, fs, thread};
+use std::{fs, thread};
 
 use serde_json::{Value, json};
 
@@ -23,7 +23,7 @@ mod generated;
 mod model;
 mod network;
 
-/// The number of random pairs for each stack. `LBSTACK_MISTAKE_PAIRS` sets another.
+/// The number of random pairs for each stack.
 const PAIRS: usize = 60;
 
 /// A harmful change that goes through.
@@ -160,8 +160,7 @@ fn try_changes(file: &Path, schema: &Value) -> Vec<Trial> {
     };
     let mut trials = Vec::from_iter(changes::singles(schema, cluster.spec()).into_iter().map(run));
     let valid = Vec::from_iter(trials.iter().filter(|it| it.outcome != Outcome::Refused).map(|it| it.change.clone()));
-    let count = env::var("LBSTACK_MISTAKE_PAIRS").map_or(PAIRS, |count| count.parse().unwrap());
-    let pairs = [changes::renames(&valid), changes::last_peers(&valid), changes::pairs(&valid, 1, count)];
+    let pairs = [changes::renames(&valid), changes::last_peers(&valid), changes::pairs(&valid, 1, PAIRS)];
     trials.extend(pairs.into_iter().flatten().map(run));
     trials
 }
