@@ -45,7 +45,7 @@ RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 NETWORKS ?= flannel cilium
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
-STEPS := setup fmt shellcheck workflows javascript cores-pure deny clippy test crds-fresh tools kustomize manifests installers demo
+STEPS := setup fmt shellcheck workflows javascript cores-pure deny build-cache clippy test crds-fresh tools kustomize manifests installers demo
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
@@ -153,6 +153,9 @@ deny: ## Check licences, bans and sources of all dependencies
 
 cores-pure: ## Check the dependency rules: the cores have no async runtime and no client
 	@.ci/cores-pure
+
+build-cache: ## Check that CI's cache spares unchanged code a build, and never serves changed code
+	@.ci/build-cache
 
 crates-alone: ## Check that each package compiles without the features that other packages enable
 	@for package in $(PACKAGES); do echo "$$package"; $(CARGO) check $(LOCKED) --quiet -p $$package; done
