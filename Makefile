@@ -41,7 +41,7 @@ BUILD = $(CARGO) build $(LOCKED) --example cases
 FILTERED_TESTS = .ci/filtered $(CARGO) test $(LOCKED)
 LAB_TESTS = $(CARGO) test $(LOCKED) --test suites --
 RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
-# The pod networks besides the lab's default. Each runs the tests that have its tag; see docs/development/lab.md.
+# The pod networks besides the lab's default. Each runs the tests that have its tag; see docs/development/lab-reference.md.
 NETWORKS ?= flannel cilium
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.

@@ -27,7 +27,7 @@ use tags::{Phase, Tags, Variant};
 /// A test, which gets a new lab that has settled.
 pub type Test = fn(&Lab) -> Result<()>;
 
-/// A named group of tests, each with its name and function. Tags may follow either name; `docs/development/lab.md` lists them.
+/// A named group of tests, each with its name and function. Tags may follow either name; `docs/development/lab-reference.md` lists them.
 pub type Area = (&'static str, &'static [(&'static str, Test)]);
 
 /// The tests that need the same kind of lab. A test's full name is `SUITE::AREA::NAME`.

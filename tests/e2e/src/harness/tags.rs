@@ -60,7 +60,9 @@ impl Tags {
                 "@no-preemption" => variants.push(Variant::NoPreemption),
                 "@first" => phase = Phase::First,
                 "@alone" => phase = Phase::Alone,
-                _ => bail!("test {name} has the unknown tag {tag}; use one of those in docs/development/lab.md"),
+                _ => bail!(
+                    "test {name} has the unknown tag {tag}; use one of those in docs/development/lab-reference.md"
+                ),
             }
         }
         Ok((name, Self { variants, phase }))
