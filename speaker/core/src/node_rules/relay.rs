@@ -187,7 +187,13 @@ fn relay_on(table: &mut Table, network: &Network<'_>) {
                 (vec![Match::HopLimitIn(family, SPENT)], Action::Drop),
                 (vec![Match::HopLimitIn(family, UNDER_WAY)], Action::PassTo(next)),
             ],
-            _ => continue,
+            Content::LastHop(..)
+            | Content::RelayedTo(..)
+            | Content::Held
+            | Content::Silent
+            | Content::Aggregates(_)
+            | Content::ViaGateway(_)
+            | Content::LeftToProxy => continue,
         };
         for (conditions, action) in rules {
             let matches =

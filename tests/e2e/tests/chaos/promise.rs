@@ -51,7 +51,8 @@ impl Events {
             Fault::Unplug(_) if first_node_works && is_short => Promise::Survives,
             Fault::Firewall(_) if first_node_works && (is_short || path.is_last_pod) => Promise::Survives,
             Fault::Unplug(_) | Fault::PowerCut(_) if !path.is_last_pod => Promise::AnsweredBy(span.from + RESET_LIMIT),
-            _ => Promise::DoesNotHang,
+            Fault::PowerCut(_) | Fault::Unplug(_) | Fault::Firewall(_) => Promise::DoesNotHang,
+            Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => Promise::Survives,
         }
     }
 }
