@@ -46,7 +46,7 @@ NETWORKS ?= flannel cilium
 
 # The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
 STEPS := setup fmt shellcheck workflows javascript cores-pure deny build-cache clippy test crds-fresh tools kustomize manifests installers demo
-LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-no-preemption e2e-current-routers e2e-networks conformance-short
+LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
@@ -201,9 +201,6 @@ e2e-hosts: image debug-image ## Run speakers in QEMU guests with Debian's kernel
 e2e-all: image debug-image ## Run all lab tests on the release image, except Kubernetes' own
 	@tests/e2e/tools/setup chromium:chromium
 	@$(RELEASE_IMAGE) $(LAB_TESTS) --skip conformance::
-
-e2e-no-preemption: image debug-image ## Run the tests of layer-2 ownership with `speakers.preempt: false`
-	@$(RELEASE_IMAGE) LBSTACK_PREEMPT=false $(LAB_TESTS)
 
 e2e-current-routers: image debug-image ## Run the main BGP tests against FRR 10.3 and BIRD 3.1
 	@$(RELEASE_IMAGE) LBSTACK_ROUTERS=current $(LAB_TESTS)

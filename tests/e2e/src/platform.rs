@@ -63,17 +63,24 @@ resources:
   - stack.yaml
 ";
 
-/// The smallest working stack: one pool on the segment.
+/// The usual stack: a profile, as `lbstack init` proposes, and one pool on the segment.
 pub const STACK: &str = "apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:
   name: lbstack
   namespace: lbstack-system
 spec:
+  profile: Recommended
   pools:
     - name: production
       addresses: [192.168.33.200-192.168.33.239]
 ";
+
+/// [`STACK`] with the defaults of every field.
+#[must_use]
+pub fn stack_without_profile() -> String {
+    STACK.replace("  profile: Recommended\n", "")
+}
 
 /// The lab, as tests use it to install and configure lbstack.
 pub struct Platform<'lab> {

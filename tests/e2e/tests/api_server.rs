@@ -8,8 +8,6 @@ mod layer2;
 mod node_rules;
 mod servers;
 
-pub(crate) use layer2::without_operator;
-
 pub(crate) const SUITE: Suite = Suite {
     name: "api_server",
     areas: &[

@@ -207,7 +207,10 @@ fn operator_policy(lab: &Lab) -> Result<()> {
 fn no_relaying(lab: &Lab) -> Result<()> {
     /// A speaker that counts connections does so twice in this time.
     const TWO_COUNTS: Duration = Duration::from_secs(5);
-    let platform = crate::node_rules::cluster::prepare(lab)?;
+    let platform =
+        crate::installed_with(lab, &["node-rules"], &format!("{}  nodeRules: true\n", e2e::platform::STACK))?;
+    platform.wait_node_rules(true)?;
+    platform.turn_on_preemption()?;
     let served = Served::dual_stack(&platform)?;
     until("`status` to say that the rule is off", DEFAULT_TIMEOUT, || {
         platform.shows(&["status"], &["open connections are not kept"])

@@ -7,14 +7,12 @@ use std::env;
 use anyhow::{Result, bail};
 
 use crate::network::PodNetwork;
-use crate::platform::spec;
 
 /// One way in which a lab differs from the default lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Variant {
     Network(PodNetwork),
     CurrentRouters,
-    NoPreemption,
 }
 
 impl Variant {
@@ -24,7 +22,6 @@ impl Variant {
         let variants = [
             (network != PodNetwork::Ptp).then_some(Self::Network(network)),
             env::var("LBSTACK_ROUTERS").is_ok_and(|value| value == "current").then_some(Self::CurrentRouters),
-            (!spec::preempts()).then_some(Self::NoPreemption),
         ];
         Ok(variants.into_iter().flatten().collect())
     }
@@ -57,7 +54,6 @@ impl Tags {
                 "@cilium" => variants.push(Variant::Network(PodNetwork::Cilium)),
                 "@cilium-dsr" => variants.push(Variant::Network(PodNetwork::CiliumDsr)),
                 "@current-routers" => variants.push(Variant::CurrentRouters),
-                "@no-preemption" => variants.push(Variant::NoPreemption),
                 "@first" => phase = Phase::First,
                 "@alone" => phase = Phase::Alone,
                 _ => bail!(

@@ -1,8 +1,9 @@
 //! The state that most tests start from: lbstack is installed, and the usual stack is Ready.
 
 use anyhow::Result;
+use serde_json::json;
 
-use super::{DEFAULT_TIMEOUT, Platform, STACK, spec};
+use super::{DEFAULT_TIMEOUT, Platform, STACK};
 use crate::lab::Lab;
 use crate::system::site::write;
 use crate::system::tools::repository;
@@ -19,7 +20,17 @@ pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
     if platform.stack().is_ok() {
         return lab.settle().map(|()| platform);
     }
-    installed_with(lab, &[], &usual_stack())
+    installed_with(lab, &[], STACK)
+}
+
+/// Like [`installed`], for a test of the defaults. A node that returns then takes its addresses back.
+///
+/// # Errors
+/// The stack does not become Ready.
+pub fn installed_without_profile(lab: &Lab) -> Result<Platform<'_>> {
+    let platform = installed(lab)?;
+    platform.patch_spec_and_wait(&json!({"profile": null}))?;
+    Ok(platform)
 }
 
 /// Applies `kustomize/base` with these components, and then the `manifests`, which must have a stack. Waits until the
@@ -53,12 +64,7 @@ pub fn installed_with<'lab>(lab: &'lab Lab, components: &[&str], manifests: &str
 pub fn installed_by_flux(lab: &Lab) -> Result<Platform<'_>> {
     lab.timing_install(|| {
         let platform = Platform::new(lab)?;
-        platform.install(&usual_stack())?;
+        platform.install(STACK)?;
         lab.settle().map(|()| platform)
     })
-}
-
-fn usual_stack() -> String {
-    let speakers = if spec::preempts() { "" } else { "  speakers: {preempt: false}\n" };
-    format!("{STACK}{speakers}")
 }

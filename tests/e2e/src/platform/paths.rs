@@ -205,6 +205,7 @@ fn spec(is_on: bool) -> Value {
             "name": "router", "myASN": 64500, "peerASN": 64501, "peerAddress": "192.168.33.2",
             "dualStackAddressFamily": true,
         }],
+        "speakers": {"preempt": true},
         "fastFailover": {"paths": is_on},
         "reachabilityProbes": is_on,
     })

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::{Value, json};
 
-use super::{DEFAULT_TIMEOUT, Platform, spec, workload};
+use super::{DEFAULT_TIMEOUT, Platform, workload};
 use crate::wait::until;
 use probes::{Probes, url};
 
@@ -35,6 +35,8 @@ pub struct Served<'p> {
     /// The addresses in the order of the Service's status.
     addresses: Vec<IpAddr>,
     first: String,
+    /// Read at the start, because a test may stop the API server.
+    preempts: bool,
 }
 
 impl<'p> Served<'p> {
@@ -81,7 +83,7 @@ impl<'p> Served<'p> {
         })?;
         let first = addresses.first().cloned().context("no address")?;
         let addresses = addresses.iter().map(|address| address.parse().context("an address")).collect::<Result<_>>()?;
-        let served = Self { platform, addresses, first };
+        let served = Self { platform, addresses, first, preempts: platform.preempts()? };
         until("the served pods to be Ready", DEFAULT_TIMEOUT, || {
             let status = lab.get_json(&["deployment", "-n", NAMESPACE, "web"])?;
             let (status, wanted) = (&status["status"], &status["spec"]["replicas"]);
@@ -166,12 +168,12 @@ impl<'p> Served<'p> {
         })
     }
 
-    /// Waits for the return of `node`, and returns the owner: that node, or its successor without [`spec::preempts`].
+    /// Waits for the return of `node`, and returns the owner: that node, or its successor without preemption.
     ///
     /// # Errors
     /// The node does not return, or the wrong node answers.
     pub fn wait_return<'n>(&self, node: &'n str, successor: &'n str) -> Result<&'n str> {
-        if spec::preempts() {
+        if self.preempts {
             return self.wait_owner_is(node, DEFAULT_TIMEOUT).map(|()| node);
         }
         self.platform.wait_standby(node, self.addresses.len())?;
@@ -190,13 +192,13 @@ impl<'p> Served<'p> {
         })
     }
 
-    /// Waits for the owner after the speaker pod of `node` was replaced. Without [`spec::preempts`] that may be any node,
+    /// Waits for the owner after the speaker pod of `node` was replaced. Without preemption that may be any node,
     /// because the new pod races with the old one's leave.
     ///
     /// # Errors
     /// [`DEFAULT_TIMEOUT`] expires.
     pub fn wait_owner_after_replacing(&self, node: &str) -> Result<String> {
-        if spec::preempts() {
+        if self.preempts {
             self.wait_owner_is(node, DEFAULT_TIMEOUT).map(|()| node.to_owned())
         } else {
             self.wait_owner()

@@ -25,7 +25,7 @@ pub struct ActiveConfiguration {
     pub version: String,
 }
 
-/// The spec of [`super::STACK`].
+/// The spec of [`super::STACK`], without its profile.
 #[must_use]
 pub fn usual() -> Value {
     json!({"pools": [usual_pool()]})
@@ -35,12 +35,6 @@ pub fn usual() -> Value {
 #[must_use]
 pub fn usual_pool() -> Value {
     json!({"name": "production", "addresses": ["192.168.33.200-192.168.33.239"]})
-}
-
-/// Whether a stack that does not set `speakers.preempt` preempts. `LBSTACK_PREEMPT=false` turns that off.
-#[must_use]
-pub fn preempts() -> bool {
-    !std::env::var("LBSTACK_PREEMPT").is_ok_and(|value| value == "false")
 }
 
 impl Platform<'_> {
@@ -54,14 +48,15 @@ impl Platform<'_> {
         Ok(())
     }
 
-    /// Replaces the stack's whole spec, like a manual edit.
+    /// Replaces the stack's whole spec, like a manual edit. The stack keeps its profile unless `spec` names another.
     ///
     /// # Errors
     /// The API server refuses it.
     pub fn replace_spec(&self, spec: &Value) -> Result<()> {
         let mut spec = spec.clone();
-        if !preempts() && spec["speakers"]["preempt"].is_null() {
-            spec["speakers"]["preempt"] = json!(false);
+        let profile = self.stack()?["spec"]["profile"].take();
+        if spec["profile"].is_null() && !profile.is_null() {
+            spec["profile"] = profile;
         }
         let patch = json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string();
         self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=json", "--patch", &patch]).map(drop)
@@ -74,6 +69,33 @@ impl Platform<'_> {
     pub fn replace_spec_and_wait(&self, spec: &Value) -> Result<Value> {
         self.replace_spec(spec)?;
         self.wait_settled(DEFAULT_TIMEOUT)
+    }
+
+    /// Merges fields into the spec, and waits until the new generation is Ready. A null removes a field.
+    ///
+    /// # Errors
+    /// The API server refuses the result, or it does not become Ready.
+    pub fn patch_spec_and_wait(&self, fields: &Value) -> Result<()> {
+        let patch = json!({"spec": fields}).to_string();
+        self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &patch])?;
+        self.wait_settled(DEFAULT_TIMEOUT).map(drop)
+    }
+
+    /// Makes addresses return to the node that the election prefers, for a test that breaks one owner repeatedly.
+    ///
+    /// # Errors
+    /// The stack does not become Ready.
+    pub fn turn_on_preemption(&self) -> Result<()> {
+        self.patch_spec_and_wait(&json!({"speakers": {"preempt": true}}))
+    }
+
+    /// Whether a node that returns should take its addresses back.
+    ///
+    /// # Errors
+    /// The stack cannot be read.
+    pub fn preempts(&self) -> Result<bool> {
+        let spec = self.stack()?["spec"].take();
+        Ok(spec["speakers"]["preempt"].as_bool().unwrap_or(spec["profile"].is_null()))
     }
 
     /// Restores the usual spec and waits until it is active.
@@ -129,6 +151,27 @@ impl Platform<'_> {
             digest: configuration["digest"].as_str().context("its digest")?.to_owned(),
             version: map["metadata"]["resourceVersion"].as_str().context("its version")?.to_owned(),
         })
+    }
+
+    /// Runs `work` while the operator is scaled to zero.
+    ///
+    /// # Errors
+    /// The operator does not stop, or `work` fails.
+    pub fn without_operator(&self, work: impl FnOnce() -> Result<()>) -> Result<()> {
+        let lab = self.lab;
+        let replicas = lab.get_json(&["deployment", "-n", NAMESPACE, "lbstack-operator"])?["spec"]["replicas"].take();
+        let scale = |replicas: &Value| {
+            lab.kubectl(&["scale", "-n", NAMESPACE, "deployment/lbstack-operator", &format!("--replicas={replicas}")])
+        };
+        scale(&json!(0))?;
+        let stopped = until("the operator's pods to be gone", DEFAULT_TIMEOUT, || {
+            let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
+            ensure!(pods["items"][0].is_null(), "{} still exists", pods["items"][0]["metadata"]["name"]);
+            Ok(())
+        });
+        let outcome = stopped.and_then(|()| work());
+        scale(&replicas)?;
+        outcome
     }
 
     /// Deletes the operator's pods and waits until their replacements are Ready.

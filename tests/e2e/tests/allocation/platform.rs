@@ -9,7 +9,8 @@ use e2e::system::command;
 use e2e::system::tools::repository;
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("long::status_why_init_and_convert_report_the_platform", commands)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::status_why_init_and_convert_report_the_platform", commands)];
 
 const POOLS: &str = "ciliumloadbalancerippools";
 const DEVICES: &str = "Cilium forwards only on its devices \"eth9\", but traffic arrives on eth0";

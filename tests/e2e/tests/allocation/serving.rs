@@ -15,7 +15,10 @@ use e2e::platform::workload;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("every_waiting_reason_appears_in_the_condition_and_an_event", reasons::every_reason_is_reported),
-    ("long::operator_yields_after_another_controller_overwrites_the_status_three_times", reasons::another_writer_wins),
+    (
+        "long::operator_yields_after_another_controller_overwrites_the_status_three_times",
+        reasons::another_writer_wins,
+    ),
     ("long::each_new_service_answers_a_client", new_services_answer),
     ("removed_range_drains_until_on_removal_is_release", removal::drains_and_is_released),
     (

@@ -13,7 +13,7 @@ use e2e::platform::Platform;
 use e2e::platform::installed::installed;
 use serde_json::{Value, json};
 
-use crate::api_server::layer2::{NOTICED, without_operator};
+use crate::api_server::layer2::NOTICED;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::kubectl_works_after_a_power_cut", power_cut),
@@ -78,7 +78,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
 
 fn killed_server(lab: &Lab) -> Result<()> {
     let routed = Routed::start(lab)?;
-    without_operator(&routed.platform, || {
+    routed.platform.without_operator(|| {
         lab.node("c")?.kill_api_server()?;
         routed.works_over(&["a", "b"])?;
         lab.restore_api_servers()?;

@@ -67,7 +67,7 @@ fn tainted_servers(lab: &Lab) -> Result<()> {
 fn killed_server(lab: &Lab) -> Result<()> {
     let platform = installed(lab)?;
     let owner = serve(&platform, &layer2_spec(ADDRESS))?;
-    without_operator(&platform, || {
+    platform.without_operator(|| {
         lab.node(&owner)?.kill_api_server()?;
         platform.wait_other_owner(&ADDRESS.to_string(), &owner)?;
         platform.kubectl_through(&lab.client(), ADDRESS)?;
@@ -83,24 +83,6 @@ fn killed_server(lab: &Lab) -> Result<()> {
     })?;
     lab.repair()?;
     platform.kubectl_through(&lab.client(), ADDRESS)
-}
-
-/// Runs `work` while no operator updates the Service's endpoints, so that only the speakers' checks move the address.
-pub(crate) fn without_operator(platform: &Platform<'_>, work: impl FnOnce() -> Result<()>) -> Result<()> {
-    let lab = platform.lab;
-    let replicas = lab.get_json(&["deployment", "-n", NAMESPACE, "lbstack-operator"])?["spec"]["replicas"].take();
-    let scale = |replicas: &Value| {
-        lab.kubectl(&["scale", "-n", NAMESPACE, "deployment/lbstack-operator", &format!("--replicas={replicas}")])
-    };
-    scale(&json!(0))?;
-    let stopped = until("the operator's pods to be gone", DEFAULT_TIMEOUT, || {
-        let pods = lab.get_json(&["pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator"])?;
-        ensure!(pods["items"][0].is_null(), "{} still exists", pods["items"][0]["metadata"]["name"]);
-        Ok(())
-    });
-    let outcome = stopped.and_then(|()| work());
-    scale(&replicas)?;
-    outcome
 }
 
 fn all_servers_down(lab: &Lab) -> Result<()> {

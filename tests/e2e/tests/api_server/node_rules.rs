@@ -18,7 +18,7 @@ use e2e::wait::until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::api_server::layer2::{NOTICED, without_operator};
+use crate::api_server::layer2::NOTICED;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::cluster_returns_from_a_power_failure @cilium", layer2),
@@ -132,7 +132,7 @@ fn dead_server(lab: &Lab) -> Result<()> {
     switch_on(&platform, layer2_spec(LAYER2_ADDRESS))?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     let owner = platform.wait_owner(&LAYER2_ADDRESS.to_string(), DEFAULT_TIMEOUT)?;
-    without_operator(&platform, || {
+    platform.without_operator(|| {
         lab.node(&owner)?.kill_api_server()?;
         platform.wait_other_owner(&LAYER2_ADDRESS.to_string(), &owner)?;
         sleep(NOTICED);

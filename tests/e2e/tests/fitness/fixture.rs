@@ -53,6 +53,7 @@ impl<'a> Fixture<'a> {
             "bgpPeers": [peer("router", 2, json!({}))],
             "bgpAdvertisements": [{"name": "routed", "ipAddressPools": ["routed"]}],
         }))?;
+        cluster.platform.turn_on_preemption()?;
         let served = Served::dual_stack(&cluster.platform)?;
         let routed = cluster.expose("routed")?;
         for name in NODES {

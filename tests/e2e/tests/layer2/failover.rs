@@ -20,8 +20,11 @@ use crate::layer2::membership::{SOON, wait_takeover};
 use crate::layer2::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::successive_node_failures_fail_over_only_while_a_speaker_runs @cilium @no-preemption", one_by_one),
-    ("last_of_three_nodes_takes_over_without_the_api_server @no-preemption", two_deaths_without_api),
+    ("long::successive_node_failures_fail_over_only_while_a_speaker_runs @cilium", one_by_one),
+    ("long::failed_nodes_take_their_addresses_back_without_a_profile", |lab| {
+        crate::installed_without_profile(lab).and_then(|_| one_by_one(lab))
+    }),
+    ("last_of_three_nodes_takes_over_without_the_api_server", two_deaths_without_api),
 ];
 
 /// How long the address must stay unanswered while no speaker runs: many times the failover time.
@@ -116,7 +119,7 @@ fn no_failover_without_speaker(
 /// The returning nodes hold down. With preemption, the first one then takes its addresses back within a second.
 fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
     delete_pods_on(platform.lab, dead[1])?;
-    if !spec::preempts() {
+    if !platform.preempts()? {
         // The survivor's speaker dates from the rollout, and no third node could confirm the second death.
         sleep(spec::COLD_START);
     }

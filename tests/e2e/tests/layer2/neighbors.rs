@@ -15,7 +15,10 @@ use serde_json::{Value, json};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::gateways_are_published_and_an_address_bound_to_a_node_is_not_announced", node_addresses),
     ("long::services_of_cilium_and_annotated_ones_are_announced_without_pods", services_without_pods),
-    ("long::calico_restart_moves_nothing_and_the_last_candidate_stays @no-preemption", network_unavailable),
+    ("long::calico_restart_moves_nothing_and_the_last_candidate_stays", network_unavailable),
+    ("long::election_decides_among_unavailable_nodes_without_a_profile", |lab| {
+        crate::installed_without_profile(lab).and_then(|_| network_unavailable(lab))
+    }),
     ("long::address_allocated_before_the_speakers_start_is_probed", probed_at_start),
     ("long::missing_interface_and_interface_without_ipv4_are_named", interface_problems),
     ("long::every_condition_names_its_node_above_200_addresses", many_addresses),
@@ -137,7 +140,7 @@ fn ride_out(platform: &Platform<'_>, owner: &str) -> Result<()> {
         set_network_unavailable(lab, &node, "True", 600)?;
     }
     // With all nodes alike, the election gives its first result again, unless preemption is off.
-    let last = if spec::preempts() { owner } else { &successor };
+    let last = if platform.preempts()? { owner } else { &successor };
     until(&format!("{last} to answer"), DEFAULT_TIMEOUT, || {
         ensure!(platform.owner(ADDRESS)? == last, "another node answers");
         Ok(())

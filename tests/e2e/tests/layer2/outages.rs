@@ -18,10 +18,8 @@ use nix::sys::signal::Signal;
 use crate::layer2::membership::wait_takeover;
 use crate::layer2::speakers::ensure_no_reply_gap;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards @no-preemption",
-    without_api,
-)];
+pub(crate) const TESTS: &[(&str, Test)] =
+    &[("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api)];
 
 /// Duration of each period of packet loss. Shorter than a speaker's hold-down.
 const LOSSY: Duration = Duration::from_secs(7);

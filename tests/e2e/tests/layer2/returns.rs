@@ -112,8 +112,7 @@ fn drain_and_join(lab: &Lab) -> Result<()> {
     shop.stays_connected("c", || lab.kubectl(&["annotate", "node", "c", &format!("{DRAIN}-")]).map(drop))?;
     shop.stays_connected("d", || lab.add_node(&NodeOptions::worker("d")).map(drop))?;
     // The control: both nodes win the election for some address.
-    let patch = r#"{"spec":{"speakers":{"preempt":true}}}"#;
-    lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", patch])?;
+    shop.platform.turn_on_preemption()?;
     until("preemption to move addresses to both nodes", DEFAULT_TIMEOUT, || {
         let owners = shop.owners()?;
         ensure!(["c", "d"].iter().all(|node| owners.iter().any(|owner| owner == node)), "they are on {owners:?}");

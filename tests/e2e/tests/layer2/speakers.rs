@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use crate::layer2::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @no-preemption", pod_deleted),
-    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection @no-preemption", sigterm),
-    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @no-preemption", drain_on),
+    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr", pod_deleted),
+    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
+    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
     ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
         "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints",
@@ -68,26 +68,28 @@ pub(crate) fn ensure_no_reply_gap(lab: &Lab, served: &Served<'_>, since: Timesta
 }
 
 fn sigterm(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    if !spec::preempts() {
-        platform.outlast_cold_start()?;
-    }
-    let served = Served::dual_stack(&platform)?;
+    let platform = crate::installed_without_profile(lab)?;
+    terminate_owner(&platform, &Served::dual_stack(&platform)?)
+}
+
+/// Sends SIGTERM to the owner's speaker, and checks the handover and the speaker's return.
+fn terminate_owner(platform: &Platform<'_>, served: &Served<'_>) -> Result<()> {
+    let lab = platform.lab;
+    let preempts = platform.preempts()?;
     let owner = served.wait_owner()?;
     let (probe, _solicitor, since) = (served.probe()?, served.solicit()?, Timestamp::now());
-    let pod = signal_speaker(&platform, &owner, Signal::SIGTERM)?;
+    let pod = signal_speaker(platform, &owner, Signal::SIGTERM)?;
     let claimants = until("the address to move to a successor, and back with preemption", DEFAULT_TIMEOUT, || {
         let claimants = served.claimants(since)?;
-        let returned = |nodes: &Vec<String>| {
-            nodes.iter().any(|node| *node != owner) && (nodes.last() == Some(&owner)) == spec::preempts()
-        };
+        let returned =
+            |nodes: &Vec<String>| nodes.iter().any(|node| *node != owner) && (nodes.last() == Some(&owner)) == preempts;
         ensure!(claimants.iter().all(returned), "claimed by {claimants:?}");
         Ok(claimants)
     })?;
     served.wait_return(&owner, claimants[0].last().context("no claim")?)?;
     let report = probe.stop()?;
     lab.log(format_args!("SIGTERM of the speaker on {owner}, claimed by {claimants:?}: {report}"));
-    ensure_no_reply_gap(lab, &served, since)?;
+    ensure_no_reply_gap(lab, served, since)?;
     served.ensure_only_open_connections_failed(&report)?;
     // The new speaker can be back before the kubelet has noticed the restart, which `--previous` needs.
     until("the kubelet to report the terminated container", DEFAULT_TIMEOUT, || {
@@ -122,7 +124,7 @@ fn no_preemption(lab: &Lab) -> Result<()> {
     let elected = served.wait_owner()?;
     platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool()], "speakers": {"preempt": false}}))?;
     platform.outlast_cold_start()?;
-    signal_speaker(&platform, &elected, Signal::SIGTERM)?;
+    terminate_owner(&platform, &served)?;
     let successor = served.wait_other_owner(&elected)?;
     platform.wait_speakers()?;
     let (_solicitor, since) = (served.solicit()?, Timestamp::now());

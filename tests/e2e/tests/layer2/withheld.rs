@@ -15,7 +15,7 @@ mod watched;
 use watched::Watched;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::node_reasons_are_reported_and_cleared_with_their_cause @no-preemption", node_reasons),
+    ("long::node_reasons_are_reported_and_cleared_with_their_cause", node_reasons),
     ("long::address_reasons_are_reported_per_address", address_reasons),
     ("long::speaker_reports_its_deleted_node_and_resumes_when_it_returns", deleted_node),
 ];

@@ -109,6 +109,7 @@ enum Announced<'p> {
 impl<'p> Traffic<'p> {
     /// Node `c` owns the addresses, and runs none of the pods.
     pub(super) fn on_layer2(platform: &'p Platform<'p>) -> Result<Self> {
+        platform.turn_on_preemption()?;
         let served = Served::dual_stack(platform)?;
         let (client, addresses) = (platform.lab.client().netns().clone(), served.addresses().to_vec());
         Ok(Self { platform, client, addresses, announced: Announced::Layer2(served) })

@@ -1,4 +1,6 @@
 //! Faults of a node. No check in the product looks for most of them.
+//!
+//! The stack has no profile, so the probes only report. `fitness/paths.rs` tests the take-out.
 
 use std::time::Instant;
 
@@ -69,7 +71,7 @@ fn wait_healthy(platform: &Platform<'_>) -> Result<()> {
 }
 
 fn unforeseen(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_without_profile(lab)?;
     platform
         .replace_spec_and_wait(&json!({"pools": [{"name": "many", "addresses": ["192.168.33.151-192.168.33.250"]}]}))?;
     let served = Served::dual_stack(&platform)?;
@@ -92,7 +94,7 @@ fn known_causes(lab: &Lab) -> Result<()> {
         for address in $addresses; do ip address add $address dev lan; done
         echo \"$routes\" | while read -r route; do ip $route; done
         sysctl -q net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0";
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_without_profile(lab)?;
     let served = Served::dual_stack(&platform)?;
     let why = |words: &str| {
         until("`why` to name the cause", DEFAULT_TIMEOUT, || platform.shows(&["why", "served/web"], &[words]))
@@ -118,7 +120,7 @@ fn known_causes(lab: &Lab) -> Result<()> {
 }
 
 fn standby(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_without_profile(lab)?;
     Served::dual_stack(&platform)?;
     wait_healthy(&platform)?;
     shell(lab, "a", "sysctl -q net.ipv6.conf.all.forwarding=0")?;

@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
-use e2e::platform::spec::{usual, usual_pool};
+use e2e::platform::spec::usual_pool;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform};
 use e2e::wait::until;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ impl Version {
     fn guarded(last: u8) -> Self {
         let spare = json!({"name": "spare", "addresses": [format!("10.8.9.1-10.8.9.{last}")], "autoAssign": false});
         let values = json!({"requireApproval": true, "pools": [usual_pool(), spare]}).to_string();
-        Self { spec: json!({"valuesFrom": [{"name": VALUES}]}), values }
+        Self { spec: json!({"profile": "Recommended", "valuesFrom": [{"name": VALUES}]}), values }
     }
 
     fn approving(mut self, id: &str) -> Self {
@@ -88,7 +88,7 @@ pub(super) fn held_until_approved(lab: &Lab) -> Result<()> {
     platform.shows(&["status"], &["Stack:     none; the stack was deleted while it had requireApproval", "restore"])?;
     lab.apply(e2e::platform::STACK)?;
 
-    let unguarded = Version { spec: usual(), values: approved.values.clone() };
+    let unguarded = Version { spec: platform.stack()?["spec"].take(), values: approved.values.clone() };
     let id = unguarded.planned_id(lab, &approved)?;
     platform.replace_spec_and_wait(&unguarded.approving(&id).spec)?;
     lab.kubectl(&["delete", "configmap", "-n", NAMESPACE, VALUES])?;

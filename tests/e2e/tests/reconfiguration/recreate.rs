@@ -56,7 +56,7 @@ pub(super) fn restore(lab: &Lab) -> Result<()> {
     let [back_up, restore, _list, _restart] = manual::blocks("docs/operate/backup.md", "", "sh")?;
     let shell = Shell::new(lab, &lab.site().directory);
     shell.run_block(&back_up)?;
-    crate::api_server::without_operator(&platform, || {
+    platform.without_operator(|| {
         SERVICES.iter().try_for_each(|(name, _)| platform.delete_service(NAMESPACE, name))?;
         lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
         shell.run_block(&restore).map(drop)

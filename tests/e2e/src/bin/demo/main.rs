@@ -16,7 +16,7 @@ use e2e::observers::transfer::{self, Direction, Transfer};
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::service::FirstAnswer;
 use e2e::platform::{
-    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, stack_without_profile, workload,
 };
 use e2e::system::sandbox;
 use e2e::system::tools::repository;
@@ -33,9 +33,9 @@ use steps::Steps;
 /// The namespace and the Kustomization of the demonstration's workload.
 const SHOP: &str = "shop";
 
-/// The lab's usual stack, guarded, with node rules and with both switches of `fastFailover` on.
+/// A stack with the lab's usual pool, guarded, with node rules and with both switches of `fastFailover` on.
 fn stack() -> String {
-    STACK.replace(
+    stack_without_profile().replace(
         "spec:\n",
         "spec:\n  rollout: Guarded\n  nodeRules: true\n  fastFailover: {pods: true, routes: true}\n",
     )

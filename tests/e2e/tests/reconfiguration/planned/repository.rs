@@ -96,7 +96,7 @@ impl<'lab> Repository<'lab> {
         let mut usual = usual_pool();
         usual["autoAssign"] = json!(false);
         let mut manifests = Manifests {
-            spec: json!({"pools": [usual, {"name": "main"}]}),
+            spec: json!({"profile": "Recommended", "pools": [usual, {"name": "main"}]}),
             values: String::new(),
             services: Vec::new(),
         };
