@@ -8,7 +8,6 @@ mod bfd;
 mod busy;
 mod changes;
 pub(crate) mod cluster;
-mod dead_pods;
 mod examples;
 mod failures;
 mod last_route;
@@ -37,7 +36,6 @@ pub(crate) const SUITE: Suite = Suite {
         ("shutdown_and_boot", shutdown_and_boot::TESTS),
         ("shell", shell::TESTS),
         ("outbid", outbid::TESTS),
-        ("dead_pods", dead_pods::TESTS),
         ("ui", ui::TESTS),
         ("busy", busy::TESTS),
     ],

@@ -9,7 +9,7 @@ use e2e::faults::{Fault, status};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example, example_with_bfd};
-use e2e::platform::DEFAULT_TIMEOUT;
+use e2e::platform::{DEFAULT_TIMEOUT, dead_pods, served};
 use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -18,7 +18,10 @@ use serde_json::json;
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::bfd_removes_the_path_of_a_node_without_power @cilium-dsr @current-routers", power_cut),
+    (
+        "long::bfd_removes_the_path_of_a_node_without_power_and_its_pod_is_marked @cilium-dsr @current-routers",
+        power_cut,
+    ),
     ("long::graceful_restart_keeps_the_route_of_a_speaker_that_crashes @current-routers", crash),
     ("long::routes_return_after_a_silent_peer_and_after_a_cold_start", silent_peer_and_cold_start),
     ("long::layer2_membership_never_withdraws_a_route", beside_layer2),
@@ -32,14 +35,21 @@ fn power_cut(lab: &Lab) -> Result<()> {
     let bird = Router::<Bird>::start(lab, 3, &example("routers/bird.conf")?)?;
     let settings = json!({"bfdProfile": "bfd", "enableGracefulRestart": true, "holdTime": "180s"});
     let peers = [peer("frr", 2, settings.clone()), peer("bird", 3, settings)];
-    cluster.configure(json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()]}))?;
+    cluster.platform.permit_marking(true)?;
+    cluster.configure(json!({"bgpPeers": peers, "bfdProfiles": [bfd_profile()], "fastFailover": {"pods": true}}))?;
     let address = cluster.expose("web")?;
     let routed_over = |nodes| frr.wait_route(&address, nodes).and_then(|()| bird.wait_route(&address, nodes));
     routed_over(NODES)?;
     ["frr", "bird"].iter().try_for_each(|peer| cluster.wait_bfd(NODES, peer))?;
+    lab.kubectl(&["rollout", "status", "-n", served::NAMESPACE, "deployment/web", "--timeout=60s"])?;
+    cluster.platform.wait_marking_possible()?;
+    let pod = cluster.platform.pod_on((served::NAMESPACE, "web"), "c")?;
 
     let node = lab.node("c")?;
     node.power_off()?;
+    // `fastFailover.pods` needs no layer 2.
+    let reason = cluster.platform.wait_pod_ready(served::NAMESPACE, &pod, false)?;
+    ensure!(reason == dead_pods::REASON, "{pod} is not ready for the reason {reason:?}");
     routed_over(&["a", "b"])?;
     expect(&frr.daemon.neighbor(NODE_ADDRESSES[2])?, &[("/lastNotificationReason", json!("Cease/BFD Down"))])?;
     let at_bird = bird.daemon.run("show protocols all node3")?;
@@ -52,7 +62,8 @@ fn power_cut(lab: &Lab) -> Result<()> {
 
     node.power_on()?;
     routed_over(NODES)?;
-    lab.wait_node("c", true, DEFAULT_TIMEOUT)
+    lab.wait_node("c", true, DEFAULT_TIMEOUT)?;
+    cluster.platform.wait_marking_possible()
 }
 
 fn crash(lab: &Lab) -> Result<()> {
@@ -120,6 +131,8 @@ fn both_protocols(lab: &Lab) -> Result<(Cluster<'_>, Router<'_, Frr>, String)> {
         "bgpPeers": [peer("router", 2, json!({"bfdProfile": "bfd"}))],
         "bfdProfiles": [bfd_profile()],
         "l2Advertisements": [{"name": "all"}],
+        // Only the hold-down then keeps an address from a node that returns.
+        "speakers": {"preempt": true},
     }))?;
     let address = cluster.expose("web")?;
     router.wait_route(&address, NODES)?;

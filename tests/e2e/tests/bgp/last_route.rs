@@ -11,21 +11,21 @@ use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{Bird, Frr, Router, TIMEOUT, example};
 use e2e::platform::served::NAMESPACE as SERVED;
-use e2e::platform::served::probes::{Probes, url};
-use e2e::platform::{rolling, workload};
+use e2e::platform::served::probes::url;
+use e2e::platform::workload;
 use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::bgp::cluster::{
-    Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, only_rehashed_failed, peer, web,
-};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer, web};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::drained_node_keeps_its_route_until_another_node_has_a_session", drain_without_session),
     ("long::drained_node_restores_its_routes_when_the_other_node_dies_with_the_api_server", death_during_drain),
-    ("long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile", rolling_update),
-    ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
+    (
+        "long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile",
+        rolling_update,
+    ),
     ("long::session_affinity_holds_with_a_hash_by_addresses_and_why_says_so", affinity),
     ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence @current-routers", hold_time_zero),
 ];
@@ -130,20 +130,6 @@ fn rolling_update(lab: &Lab) -> Result<()> {
     ensure!(first.duration_since(since) >= PROGRAMMING_TIME, "the endpoint came at {since}: {changes:?}");
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the route was gone: {changes:?}");
     Ok(())
-}
-
-fn paused_proxy(lab: &Lab) -> Result<()> {
-    let cluster = Cluster::prepare(lab)?;
-    let mut router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
-    let client = router.add_client()?;
-    cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({}))]}))?;
-    let address = cluster.platform.serve_locally(rolling::pod_on("a"))?;
-    until("the first page", TIMEOUT, || client.pod_behind(&url(address.parse()?)))?;
-    let (probe, since) = (Probes::start(&client, &[address.parse()?])?, Timestamp::now());
-    cluster.platform.roll_to_paused_proxy("b")?;
-    let (reports, changes) = (probe.stop()?, router.route_changes(&address, since)?);
-    lab.log(&reports);
-    reports.iter().try_for_each(|(_, report)| only_rehashed_failed(report, &changes))
 }
 
 fn affinity(lab: &Lab) -> Result<()> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::network::router::{Frr, Router};
 use e2e::observers::probe::report::{Attempt, Failure};
 use e2e::platform::rolling::{NAMESPACE, pod_on, with_pre_stop};
 use e2e::platform::served::probes::{Probes, flush_conntrack, url};
@@ -15,9 +16,14 @@ use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use crate::bgp::cluster::{NODE_ADDRESSES, frr, only_rehashed_failed, peer};
+
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::rollout_of_a_local_service_across_nodes_fails_no_new_connection @flannel @cilium", no_new_connection_fails),
-    ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection", paused_proxy),
+    (
+        "long::rollout_of_a_local_service_across_nodes_fails_no_new_connection @flannel @cilium",
+        no_new_connection_fails,
+    ),
+    ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection_on_either_protocol", paused_proxy),
     ("long::rollout_of_a_daemon_set_moves_the_address_twice", daemon_set),
 ];
 
@@ -83,17 +89,29 @@ fn no_new_connection_fails(lab: &Lab) -> Result<()> {
     only_open_connections_failed(lab, probe, address, moves)
 }
 
+/// Both protocols announce the address. The router prefers the host route, so its client depends on BGP.
 fn paused_proxy(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;
+    let mut router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
+    let behind_router = router.add_client()?;
+    platform.patch_spec_and_wait(&json!({"bgpPeers": [peer("router", 2, json!({}))]}))?;
     let address = serve(&platform, pod_on("a"))?;
-    let probe = Probes::start(&lab.client(), &[address])?;
+    router.wait_route(&address.to_string(), &["a"])?;
+
+    let since = Timestamp::now();
+    let layer2 = Probes::start(&lab.client(), &[address])?;
+    let bgp = Probes::start(&behind_router, &[address])?;
     platform.roll_to_paused_proxy("b")?;
-    only_open_connections_failed(lab, probe, address, 1)
+    only_open_connections_failed(lab, layer2, address, 1)?;
+
+    let changes = router.route_changes(&address.to_string(), since)?;
+    ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the router lost its route: {changes:?}");
+    bgp.stop()?.iter().try_for_each(|(_, report)| only_rehashed_failed(report, &changes))
 }
 
 /// The controller picks the order of the nodes at random, and only some orders tempt an address to a third node.
 fn daemon_set(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
+    let platform = crate::installed_without_profile(lab)?;
     let address = serve(&platform, with_pre_stop(workload::daemon_set(NAMESPACE, "web"), 2))?;
     let owner = platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
     let takeovers = || -> Result<f64> {
