@@ -15,8 +15,12 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(if cfg!(debug_assertio
 /// The polling interval.
 pub const POLL: Duration = Duration::from_millis(50);
 
-/// Calls `check` every [`POLL`] until it succeeds, and returns its value. An error from `check` explains why the
-/// condition does not hold yet.
+/// The longest pause of [`until`]. A benchmark may time a wait, so its pause never grows.
+const MAX_PAUSE: Duration = if cfg!(debug_assertions) { Duration::from_millis(300) } else { POLL };
+
+/// Calls `check` until it succeeds, and returns its value. An error from `check` explains why the
+/// condition does not hold yet. The pause is a tenth of the wait so far, and at least [`POLL`], because many checks
+/// start a process.
 ///
 /// # Errors
 /// `bound` expires. The error includes `what`, the timeout and the last error from `check`.
@@ -29,7 +33,7 @@ pub fn until<T>(what: &str, bound: Duration, mut check: impl FnMut() -> Result<T
                 return Err(error)
                     .with_context(|| format!("timed out after {} s waiting for {what}", bound.as_secs_f64()));
             }
-            Err(_) => std::thread::sleep(POLL),
+            Err(_) => std::thread::sleep((started.elapsed() / 10).clamp(POLL, MAX_PAUSE)),
         }
     }
 }
