@@ -1,30 +1,32 @@
 //! The main function of the lab tests.
 //!
-//! Each test runs in a process and a lab of its own, so no test depends on another or has to clean up. Several labs run
-//! side by side, the longest tests first. Listing and filtering work as in cargo's harness and start no lab, but a
-//! filter that matches no test is an error. Without a filter, a variant of the lab runs the tests that have its tag.
+//! Each lab runs in a worker process. A test gets a new lab, unless it has the tag `@shared`: those tests take turns
+//! in labs that return to their [`baseline`] after each. Several labs run side by side, the longest tests first.
 
-mod single;
+pub mod baseline;
+mod labs;
+mod selection;
 mod tags;
 mod times;
+mod worker;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::fs::{self, File};
 use std::path::PathBuf;
-use std::process::{self, Command, Stdio};
-use std::time::Instant;
-use std::{env, thread};
+use std::sync::Arc;
+use std::{env, fs, process};
 
-use anyhow::{Result, bail, ensure};
-use libtest_mimic::{Arguments, Trial};
+use anyhow::{Result, ensure};
+use libtest_mimic::Trial;
 
 use crate::lab::{Lab, LabOptions};
 use crate::system::sandbox;
 use crate::system::tools::{Tools, repository};
+use labs::Labs;
+use selection::Selection;
 use tags::{Phase, Tags, Variant};
 
-/// A test, which gets a new lab that has settled.
+/// A test, which gets a lab that has settled.
 pub type Test = fn(&Lab) -> Result<()>;
 
 /// A named group of tests, each with its name and function. Tags may follow either name; `docs/development/lab-reference.md` lists them.
@@ -48,11 +50,6 @@ struct Case {
     test: Test,
 }
 
-/// The most labs that run side by side. Each needs a processor, or its pods stall for seconds while another lab starts.
-const MAX_LABS: usize = 3;
-/// The first argument of the process that runs one test. The test's name and its directory follow.
-const SINGLE: &str = "--single";
-
 /// Runs the selected tests and exits.
 pub fn main(suites: &[Suite]) -> ! {
     sandbox::run_as_node_if_requested();
@@ -67,36 +64,64 @@ pub fn main(suites: &[Suite]) -> ! {
 
 /// Returns whether all selected tests have passed.
 fn run(suites: &[Suite]) -> Result<bool> {
-    let mut cases = suites.iter().flat_map(Suite::cases).collect::<Result<Vec<_>>>()?;
-    if let [_, flag, name, directory] = &Vec::from_iter(env::args())[..]
-        && let Some(case) = cases.iter().find(|case| flag == SINGLE && case.name == *name)
-    {
-        single::run(case, directory.as_ref());
+    let cases = suites.iter().flat_map(Suite::cases).collect::<Result<Vec<_>>>()?;
+    if env::args().nth(1).is_some_and(|flag| flag == worker::FLAG) {
+        worker::run(&cases);
     }
-    let (mut arguments, filters) = parse(env::args());
-    check_filters(&arguments, &filters, &Vec::from_iter(cases.iter().map(|case| case.name.as_str())))?;
-    let variants = if filters.is_empty() { Variant::selected()? } else { Vec::new() };
-    cases.retain(|case| selected(&arguments, &filters, &case.name) && case.tags.declare(&variants));
-    ensure!(!cases.is_empty(), "no selected test has the tags of {variants:?}; name the tests to run");
+
+    let selection = Selection::parse(env::args())?;
+    let cases = select(cases, &selection)?;
+    let mut arguments = selection.arguments;
     if !arguments.list {
         eprintln!("Each test writes its log to target/lab/, and its times to target/lab/times.tsv.");
-        // A long test that started last would leave the other processors idle. One without a time may be long.
-        let totals = times::totals();
-        cases.sort_by_key(|case| Reverse(totals.get(&case.name).copied().unwrap_or(u64::MAX)));
         // A build beside running labs would starve them.
         let sets = BTreeSet::from_iter(cases.iter().flat_map(|case| case.lab.tool_sets).copied());
         Tools::prepare(&Vec::from_iter(sets))?;
     }
-    let labs = arguments.test_threads.unwrap_or(thread::available_parallelism().map_or(1, usize::from).min(MAX_LABS));
+
+    let side_by_side = arguments.test_threads.unwrap_or_else(labs::capacity);
     let mut has_passed = true;
     for phase in BTreeSet::from_iter(cases.iter().map(Case::phase)) {
-        let due = Vec::from_iter(cases.iter().filter(|case| case.phase() == phase));
-        let rounds = 1..=number("LBSTACK_REPEAT").unwrap_or(1);
-        let trials = rounds.flat_map(|round| due.iter().map(move |case| trial(case.name.clone(), round)));
-        arguments.test_threads = Some(if phase == Phase::SideBySide { labs } else { 1 });
-        has_passed &= !libtest_mimic::run(&arguments, trials.collect()).has_failed();
+        let due = schedule(&cases, phase);
+        let labs = Arc::new(Labs::default());
+        let mut trials = Vec::new();
+        for round in 1..=number("LBSTACK_REPEAT").unwrap_or(1) {
+            trials.extend(due.iter().map(|case| trial(case, round, Arc::clone(&labs))));
+        }
+        arguments.test_threads = Some(if phase == Phase::SideBySide { side_by_side } else { 1 });
+        has_passed &= !libtest_mimic::run(&arguments, trials).has_failed();
     }
     Ok(has_passed)
+}
+
+/// Without a filter, a variant of the lab runs the tests that have its tag.
+fn select(mut cases: Vec<Case>, selection: &Selection) -> Result<Vec<Case>> {
+    selection.check(&Vec::from_iter(cases.iter().map(|case| case.name.as_str())))?;
+    let variants = if selection.filters.is_empty() { Variant::selected()? } else { Vec::new() };
+    cases.retain(|case| selection.contains(&case.name) && case.tags.declare(&variants));
+    ensure!(!cases.is_empty(), "no selected test has the tags of {variants:?}; name the tests to run");
+
+    if selection.wants_own_labs {
+        for case in &mut cases {
+            case.tags.is_shared = false;
+        }
+    }
+    Ok(selection.shard.of(cases))
+}
+
+/// Orders the tests of a phase: first those with their own labs, and then one group after another, so that no shared lab
+/// waits. Within each, the longest test comes first, because it would leave processors idle at the end.
+fn schedule(cases: &[Case], phase: Phase) -> Vec<&Case> {
+    let totals = times::totals();
+    let mut due = Vec::from_iter(cases.iter().filter(|case| case.phase() == phase));
+    due.sort_by_cached_key(|case| {
+        let group = case.group();
+        let members = cases.iter().filter(|other| other.group() == group).count();
+        let first_member = cases.iter().position(|other| other.group() == group);
+        let seconds = totals.get(&case.name).copied().unwrap_or(u64::MAX);
+        (group.is_some(), members, first_member, Reverse(seconds))
+    });
+    due
 }
 
 impl Suite {
@@ -110,6 +135,11 @@ impl Suite {
 }
 
 impl Case {
+    /// The kind of lab that this test shares with others. All labs take their programs from one directory.
+    fn group(&self) -> Option<LabOptions> {
+        self.tags.is_shared.then(|| LabOptions { tool_sets: &[], ..self.lab.clone() })
+    }
+
     fn phase(&self) -> Phase {
         // Several control planes need two cores, and would starve another lab.
         let servers = self.lab.nodes.iter().filter(|node| node.runs_api_server).count();
@@ -122,71 +152,20 @@ fn number(variable: &str) -> Option<u32> {
 }
 
 /// A test that passes leaves a file in the directory `LBSTACK_PASSED`, and is ignored while that file exists.
-fn trial(name: String, round: u32) -> Trial {
+fn trial(case: &Case, round: u32, labs: Arc<Labs>) -> Trial {
+    let name = case.name.clone();
+    let group = case.group();
     let title = if round == 1 { name.clone() } else { format!("{name}_{round}") };
     let (directory, network) = (directory(&title), env::var("LBSTACK_NETWORK").unwrap_or_default());
     let passed = env::var_os("LBSTACK_PASSED").map(|it| PathBuf::from(it).join(network + &title));
     let has_passed = passed.as_ref().is_some_and(|file| file.exists());
     let run = move || {
-        run_in_process(&name, directory).map_err(|error| format!("{error:#}"))?;
+        labs.run(name, directory, group).map_err(|error| format!("{error:#}"))?;
         let Some(file) = passed else { return Ok(()) };
         file.parent().map(fs::create_dir_all).transpose()?;
         Ok(fs::write(file, "")?)
     };
     Trial::test(title, run).with_ignored_flag(has_passed)
-}
-
-fn run_in_process(name: &str, directory: PathBuf) -> Result<()> {
-    let (began, path) = (Instant::now(), directory.with_extension("log"));
-    fs::create_dir_all(repository().join("target/lab"))?;
-    let log = File::create(&path)?;
-    // This path still leads to the running program if cargo replaces its file.
-    let mut command = Command::new("/proc/self/exe");
-    command.args([SINGLE, name]).arg(directory).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    let status = command.status()?;
-    eprint!("{:>4} s ", began.elapsed().as_secs());
-    if !status.success() {
-        let text = String::from_utf8_lossy(&fs::read(&path)?).into_owned();
-        let error = text.split_once(single::FAILED).map_or(&*text, |(_, error)| error);
-        bail!("{error}{status}; the log is {}", path.display());
-    }
-    Ok(())
-}
-
-/// Separates the filters from the other arguments. libtest-mimic accepts only one, and cargo's own harness several.
-fn parse(words: impl Iterator<Item = String>) -> (Arguments, Vec<String>) {
-    const WITH_VALUE: [&str; 6] = ["--skip", "--format", "--color", "--logfile", "--test-threads", "-Z"];
-    let (mut options, mut filters, mut is_value) = (Vec::new(), Vec::new(), true);
-    for word in words {
-        let list = if is_value || word.starts_with('-') { &mut options } else { &mut filters };
-        is_value = WITH_VALUE.contains(&word.as_str());
-        list.push(word);
-    }
-    (Arguments::from_iter(options), filters)
-}
-
-/// Refuses a filter or a `--skip` that matches no test. A renamed test would otherwise leave its recipe unnoticed.
-fn check_filters(arguments: &Arguments, filters: &[String], names: &[&str]) -> Result<()> {
-    let patterns = filters.iter().chain(&arguments.skip);
-    let stale = Vec::from_iter(patterns.filter(|pattern| !names.iter().any(|name| matches(arguments, pattern, name))));
-    ensure!(
-        stale.is_empty(),
-        "no test matches {stale:?}; --list prints the names, and tests/e2e/tests/main.rs shows which suites need an \
-         environment variable"
-    );
-    let is_any_left = names.iter().any(|name| selected(arguments, filters, name));
-    ensure!(is_any_left, "--skip {:?} leaves no test to run; remove one of those", arguments.skip);
-    Ok(())
-}
-
-fn matches(arguments: &Arguments, pattern: &str, name: &str) -> bool {
-    if arguments.exact { name == pattern } else { name.contains(pattern) }
-}
-
-/// Whether a test matches one of the filters, if there are any, and is not skipped.
-fn selected(arguments: &Arguments, filters: &[String], name: &str) -> bool {
-    (filters.is_empty() || filters.iter().any(|filter| matches(arguments, filter, name)))
-        && !arguments.skip.iter().any(|pattern| matches(arguments, pattern, name))
 }
 
 /// Returns `target/lab/TEST`, the directory for a failed test's dump.

@@ -42,6 +42,7 @@ use crate::system::tools::repository;
 use crate::wait::DEFAULT_TIMEOUT;
 
 pub use crate::cluster::control_plane::etcd::Backup;
+pub(crate) use objects::ignore_not_found;
 pub use options::LabOptions;
 pub use pods::PodProcess;
 use registration::Wanted;
@@ -65,7 +66,8 @@ pub struct Lab {
     gitops: OnceLock<GitOps>,
     /// Whether a stack has real pods. Some suites run the operator and the speakers as plain processes.
     has_lbstack_pods: AtomicBool,
-    install_time: OnceLock<Duration>,
+    has_node_rules: bool,
+    install_time: Mutex<Duration>,
 }
 
 impl Lab {
@@ -279,7 +281,7 @@ impl Lab {
     pub(crate) fn timing_install<T>(&self, install: impl FnOnce() -> Result<T>) -> Result<T> {
         let began = Instant::now();
         let installed = install()?;
-        self.install_time.get_or_init(|| began.elapsed());
+        *self.install_time.lock().unwrap_or_else(PoisonError::into_inner) += began.elapsed();
         self.log("lbstack is installed");
         Ok(installed)
     }
@@ -293,8 +295,13 @@ impl Lab {
         self.has_lbstack_pods.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn install_time(&self) -> Duration {
-        self.install_time.get().copied().unwrap_or_default()
+    /// See [`LabOptions::has_node_rules`].
+    pub(crate) fn has_node_rules(&self) -> bool {
+        self.has_node_rules
+    }
+
+    pub(crate) fn take_install_time(&self) -> Duration {
+        std::mem::take(&mut self.install_time.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Runs the checker on everything recorded since a mark. Partitions and API server outages are declared

@@ -42,6 +42,8 @@ pub fn create_segment() -> Result<()> {
     for (name, value) in KERNEL_SETTINGS {
         set_here(name, value)?;
     }
+    // A new namespace inherits IPv4 forwarding from the host.
+    FORWARDING.iter().try_for_each(|(name, _)| set_here(name, "0"))?;
     // Multicast snooping is off, because it would need a querier. The MAC is fixed, because the bridge would otherwise
     // take one from its ports, and every host would lose the API server whenever a port is added.
     let address = "address 02:33:00:00:00:01";

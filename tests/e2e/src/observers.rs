@@ -121,6 +121,12 @@ impl Observers {
         Ok(Mark { at: Timestamp::now(), audit: self.audit.mark()? })
     }
 
+    /// Discards the frames and allocations of a shared lab's earlier tests. No Service may hold an address.
+    pub(crate) fn forget(&self) {
+        self.recorder.forget();
+        self.allocations.forget();
+    }
+
     /// Declares an intended exception: `observers.declare(|declared| declared.changes_everywhere = true)`.
     pub fn declare(&self, declaration: impl FnOnce(&mut Declared)) {
         declaration(&mut lock(&self.declared));

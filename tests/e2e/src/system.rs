@@ -2,6 +2,7 @@
 
 pub(crate) mod background;
 pub mod command;
+pub(crate) mod priority;
 pub mod process;
 pub mod sandbox;
 #[cfg(test)]

@@ -20,5 +20,5 @@ pub(crate) const SUITE: Suite = Suite {
         ("return_path", return_path::TESTS),
         ("lifecycle", lifecycle::TESTS),
     ],
-    lab: || LabOptions { tool_sets: e2e::network::router::TOOLS, ..LabOptions::default() },
+    lab: || LabOptions { tool_sets: e2e::network::router::TOOLS, has_node_rules: true, ..LabOptions::default() },
 };

@@ -18,21 +18,21 @@ mod user_inputs;
 
 const TESTS: &[(&str, Test)] = &[
     (
-        "services_with_one_key_share_an_address_and_a_conflicting_edit_moves_the_edited_one",
+        "services_with_one_key_share_an_address_and_a_conflicting_edit_moves_the_edited_one @shared",
         sharing::shared_and_separated,
     ),
-    ("recreated_service_gets_its_address_back", recreate::address_returns),
-    ("long::backup_of_the_ledger_restores_every_address", recreate::restore),
-    ("long::namespace_gets_no_more_addresses_than_its_quota", requests::quota),
-    ("long::conflicting_annotations_are_reported_and_the_lbstack_prefix_wins", requests::disagreement),
+    ("recreated_service_gets_its_address_back @shared", recreate::address_returns),
+    ("long::backup_of_the_ledger_restores_every_address @shared", recreate::restore),
+    ("long::namespace_gets_no_more_addresses_than_its_quota @shared", requests::quota),
+    ("long::conflicting_annotations_are_reported_and_the_lbstack_prefix_wins @shared", requests::disagreement),
     ("long::service_with_invalid_utf8_blocks_no_other_service", unreadable::blocks_no_other_service),
     (
-        "long::addresses_follow_ip_families_order_and_a_second_family_does_not_move_the_first",
+        "long::addresses_follow_ip_families_order_and_a_second_family_does_not_move_the_first @shared",
         dual_stack::ordered_and_changed,
     ),
-    ("long::holders_of_a_removed_range_are_counted_and_the_stack_stays_ready", draining::counted),
-    ("every_kind_of_commit_does_what_plan_predicted", planned::as_planned),
-    ("guarded_change_is_held_until_a_commit_approves_it", approval::held_until_approved),
+    ("long::holders_of_a_removed_range_are_counted_and_the_stack_stays_ready @shared", draining::counted),
+    ("every_kind_of_commit_does_what_plan_predicted @shared", planned::as_planned),
+    ("guarded_change_is_held_until_a_commit_approves_it @shared", approval::held_until_approved),
     ("long::random_changes_with_leader_kills_end_in_the_state_of_the_model", killed::matches_the_model),
 ];
 

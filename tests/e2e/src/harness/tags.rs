@@ -1,6 +1,6 @@
 //! The tags that follow the name of a test or of an area, as in `"long::owner_answers @flannel @cilium"`.
 //!
-//! They declare the variants of the lab that repeat the test, and whether it needs the whole machine.
+//! They declare the variants of the lab that repeat the test, whether it can share a lab, and whether it needs the whole machine.
 
 use std::env;
 
@@ -41,6 +41,7 @@ pub(super) enum Phase {
 pub(super) struct Tags {
     variants: Vec<Variant>,
     pub(super) phase: Phase,
+    pub(super) is_shared: bool,
 }
 
 impl Tags {
@@ -48,12 +49,14 @@ impl Tags {
     pub(super) fn parse(parts: [&str; 3]) -> Result<(String, Self)> {
         let name = parts.map(|part| part.split_once(' ').map_or(part, |(name, _)| name)).join("::");
         let (mut variants, mut phase) = (Vec::new(), Phase::SideBySide);
+        let mut is_shared = false;
         for tag in parts.iter().flat_map(|part| part.split_whitespace().skip(1)) {
             match tag {
                 "@flannel" => variants.push(Variant::Network(PodNetwork::Flannel)),
                 "@cilium" => variants.push(Variant::Network(PodNetwork::Cilium)),
                 "@cilium-dsr" => variants.push(Variant::Network(PodNetwork::CiliumDsr)),
                 "@current-routers" => variants.push(Variant::CurrentRouters),
+                "@shared" => is_shared = true,
                 "@first" => phase = Phase::First,
                 "@alone" => phase = Phase::Alone,
                 _ => bail!(
@@ -61,7 +64,7 @@ impl Tags {
                 ),
             }
         }
-        Ok((name, Self { variants, phase }))
+        Ok((name, Self { variants, phase, is_shared }))
     }
 
     /// Whether the test declares all these variants. The default lab has none, so it runs every test.

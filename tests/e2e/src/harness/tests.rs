@@ -1,9 +1,12 @@
 use super::*;
 use crate::network::PodNetwork;
 
+fn parse(words: &[&str]) -> Result<Selection> {
+    Selection::parse(["lab"].iter().chain(words).map(ToString::to_string))
+}
+
 fn is_selected(words: &[&str]) -> bool {
-    let (arguments, filters) = parse(["lab"].iter().chain(words).map(ToString::to_string));
-    selected(&arguments, &filters, "machinery::some_test")
+    parse(words).unwrap().contains("machinery::some_test")
 }
 
 #[test]
@@ -38,8 +41,7 @@ fn unknown_tag_is_named() {
 }
 
 fn check(words: &str) -> Result<()> {
-    let (arguments, filters) = parse(["lab"].into_iter().chain(words.split_whitespace()).map(String::from));
-    check_filters(&arguments, &filters, &["bgp::one", "layer2::two"])
+    parse(&Vec::from_iter(words.split_whitespace()))?.check(&["bgp::one", "layer2::two"])
 }
 
 #[test]
@@ -66,4 +68,38 @@ fn table_of_times_has_the_latest_row_of_each_test_and_the_longest_first() {
         table = times::with_row(&table, test, &times::Times { start, install, body, cpu });
     }
     assert_eq!(table, "total\tstart\tinstall\tbody\tcpu\ttest\n105\t7\t8\t90\t30\ttwo\n20\t7\t8\t5\t30\tone\n");
+}
+
+#[test]
+fn shards_run_each_test_once() {
+    let shards = ["--shard=1/3", "--shard=2/3", "--shard=3/3"].map(|flag| parse(&[flag]).unwrap().shard);
+    assert_eq!(shards.map(|shard| shard.of(vec![1, 2, 3, 4])), [vec![1, 4], vec![2], vec![3]]);
+    for flag in ["--shard=0/3", "--shard=4/3", "--shard=2"] {
+        assert!(parse(&[flag]).is_err(), "{flag}");
+    }
+}
+
+/// Two shared tests and one other, in each of two kinds of lab.
+fn cases() -> Vec<Case> {
+    const AREAS: &[Area] =
+        &[("area", &[("one @shared", |_| Ok(())), ("own", |_| Ok(())), ("two @shared", |_| Ok(()))])];
+    let suites = [
+        Suite { name: "large", areas: AREAS, lab: || LabOptions::with_nodes(5) },
+        Suite { name: "usual", areas: AREAS, lab: LabOptions::default },
+    ];
+    suites.iter().flat_map(Suite::cases).map(Result::unwrap).collect()
+}
+
+#[test]
+fn tests_of_one_group_run_in_a_row() {
+    let cases = cases();
+    let names =
+        Vec::from_iter(schedule(&cases, Phase::SideBySide).iter().map(|case| case.name.replace("::area::", " ")));
+    assert_eq!(names, ["large own", "usual own", "large one", "large two", "usual one", "usual two"]);
+}
+
+#[test]
+fn own_labs_flag_dissolves_every_group() {
+    let cases = select(cases(), &parse(&["--own-labs", "usual"]).unwrap()).unwrap();
+    assert_eq!(Vec::from_iter(cases.iter().map(Case::group)), [None, None, None]);
 }

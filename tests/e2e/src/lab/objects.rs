@@ -147,7 +147,7 @@ pub(super) async fn remove_namespace(client: &kube::Client, name: &str) -> Resul
 }
 
 /// Treats 404 as a successful deletion.
-fn ignore_not_found<T>(deletion: kube::Result<T>) -> Result<()> {
+pub(crate) fn ignore_not_found<T>(deletion: kube::Result<T>) -> Result<()> {
     match deletion {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         outcome => outcome.map(drop).map_err(Into::into),

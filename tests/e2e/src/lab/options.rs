@@ -8,7 +8,7 @@ use crate::cluster::control_plane::Grace;
 use crate::cluster::node::NodeOptions;
 
 /// The configuration of a lab.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LabOptions {
     /// The nodes, in the order of their addresses.
     pub nodes: Vec<NodeOptions>,
@@ -22,6 +22,8 @@ pub struct LabOptions {
     /// Sets of programs that the lab needs besides `cluster`: files in `tests/e2e/tools/sets`, without `.sh`.
     /// A set's argument follows an equals sign.
     pub tool_sets: &'static [&'static str],
+    /// Whether [the usual stack](crate::platform::installed::installed) has `nodeRules` and their privilege.
+    pub has_node_rules: bool,
 }
 
 impl Default for LabOptions {
@@ -34,6 +36,7 @@ impl Default for LabOptions {
             proxy_sync_period: Duration::from_millis(100),
             api_server_flags: &[],
             tool_sets: &[],
+            has_node_rules: false,
         }
     }
 }

@@ -70,7 +70,8 @@ pub(super) fn build(started: Instant, site: &Arc<Site>, options: &LabOptions) ->
         observers,
         gitops: OnceLock::new(),
         has_lbstack_pods: AtomicBool::new(false),
-        install_time: OnceLock::new(),
+        has_node_rules: options.has_node_rules,
+        install_time: Mutex::default(),
     };
     lab.settle()?;
     lab.log(format_args!("{} nodes Ready", options.nodes.len()));

@@ -25,6 +25,7 @@ use crate::lab::Lab;
 use crate::network::client::Client;
 use crate::network::netns::{Netns, set_here};
 use crate::network::{self, Host, Plug};
+use crate::system::command;
 use crate::system::process::Process;
 use crate::wait::until;
 
@@ -38,6 +39,17 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// Hashes ports too, so that the connections of one client spread over all next hops.
 const MULTIPATH: &[(&str, &str)] =
     &[("net.ipv4.fib_multipath_hash_policy", "1"), ("net.ipv6.fib_multipath_hash_policy", "1")];
+
+/// The IPv4 and the IPv6 range of the clients behind routers.
+pub(crate) const CLIENT_RANGES: [&str; 2] = ["10.99.0.0/16", "fd00:99::/32"];
+
+/// Undoes what [`Router::add_client`] has changed in the lab's own namespace.
+pub(crate) fn disconnect_clients() -> Result<()> {
+    for (family, range) in ["-4", "-6"].into_iter().zip(CLIENT_RANGES) {
+        command::run_line(&format!("ip {family} route flush root {range}"))?;
+    }
+    network::FORWARDING.iter().try_for_each(|(name, _)| set_here(name, "0"))
+}
 
 /// A running router.
 pub struct Router<'lab, D> {

@@ -170,6 +170,10 @@ impl AllocationWatch {
         self.history.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    pub(super) fn forget(&self) {
+        *self.history.lock().unwrap_or_else(PoisonError::into_inner) = History::default();
+    }
+
     /// Returns a function that reports the currently allocated addresses.
     pub fn held_now(&self) -> impl Fn() -> BTreeSet<IpAddr> + Send + 'static {
         let history = Arc::clone(&self.history);

@@ -90,6 +90,10 @@ impl Recorder {
         self.frames(from, to).into_iter().filter_map(parse).collect()
     }
 
+    pub(super) fn forget(&self) {
+        self.shared.frames.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
     /// How many frames the kernel has dropped since the start because the recorder did not keep up.
     #[must_use]
     pub fn lost(&self) -> u32 {

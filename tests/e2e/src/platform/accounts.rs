@@ -15,7 +15,7 @@ use crate::lab::Lab;
 use crate::observers::audit::{Entry, Mark};
 use crate::observers::checker::RECONNECT_GRACE;
 
-/// A process runs one test.
+/// A process runs one test at a time.
 static EXPECTS_DENIALS: AtomicBool = AtomicBool::new(false);
 
 /// Time for the API server's RBAC cache to catch up after a restart or after permissions are restored.
@@ -27,8 +27,8 @@ pub fn expect_denials() {
 }
 
 /// Fails if the audit log has a denied request by lbstack's accounts while they had their shipped permissions.
-pub(crate) fn verify(lab: &Lab) -> Result<()> {
-    let all = lab.observers().audit().since(Mark::default())?;
+pub(crate) fn verify(lab: &Lab, since: Mark) -> Result<()> {
+    let all = lab.observers().audit().since(since)?;
     let mut revoked = revoked(&all);
     // An API server that has just started has not loaded any RBAC rules yet.
     let outages = lab.control_plane().api_server().outages().spans(Timestamp::now());
@@ -44,7 +44,7 @@ pub(crate) fn verify(lab: &Lab) -> Result<()> {
         lab.log(format_args!("denied while the permissions were missing: {entry}"));
     }
     ensure!(
-        forbidden.is_empty() != EXPECTS_DENIALS.load(Ordering::Relaxed),
+        forbidden.is_empty() != EXPECTS_DENIALS.swap(false, Ordering::Relaxed),
         "denied to lbstack's accounts: {forbidden:#?}"
     );
     Ok(())

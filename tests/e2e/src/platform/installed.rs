@@ -20,6 +20,9 @@ pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
     if platform.stack().is_ok() {
         return lab.settle().map(|()| platform);
     }
+    if lab.has_node_rules() {
+        return installed_with(lab, &["node-rules"], &format!("{STACK}  nodeRules: true\n"));
+    }
     installed_with(lab, &[], STACK)
 }
 

@@ -31,7 +31,7 @@ const NAMESPACE: &str = "bad";
 /// The minimum number of cases, which shows that the tables were read.
 const MIN_CASES: usize = 60;
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("long::invalid_objects_change_no_announcement", change_nothing)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("long::invalid_objects_change_no_announcement @shared", change_nothing)];
 
 fn change_nothing(lab: &Lab) -> Result<()> {
     let platform = crate::installed(lab)?;

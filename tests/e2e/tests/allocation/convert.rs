@@ -15,8 +15,8 @@ use e2e::system::tools::repository;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::api_server_accepts_every_converted_stack", results_are_accepted),
-    ("takeover_of_metallb_services_moves_no_address", takeover_keeps_addresses),
+    ("long::api_server_accepts_every_converted_stack @shared", results_are_accepted),
+    ("takeover_of_metallb_services_moves_no_address @shared", takeover_keeps_addresses),
 ];
 
 const NAMESPACE: &str = "old-metallb";

@@ -10,7 +10,7 @@ use e2e::system::tools::repository;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::status_why_init_and_convert_report_the_platform", commands)];
+    &[("long::status_why_init_and_convert_report_the_platform @shared", commands)];
 
 const POOLS: &str = "ciliumloadbalancerippools";
 const DEVICES: &str = "Cilium forwards only on its devices \"eth9\", but traffic arrives on eth0";

@@ -11,7 +11,7 @@ use e2e::lab::Lab;
 use e2e::platform::workload;
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] = &[("api_server_accepts_and_rejects_the_schema_cases", schema_cases)];
+pub(crate) const TESTS: &[(&str, Test)] = &[("api_server_accepts_and_rejects_the_schema_cases @shared", schema_cases)];
 
 /// The operator ignores this namespace, except to report a misplaced stack.
 const NAMESPACE: &str = "cases";

@@ -14,13 +14,13 @@ use e2e::platform::plain::{create_many, plain, typed};
 use e2e::platform::workload;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("every_waiting_reason_appears_in_the_condition_and_an_event", reasons::every_reason_is_reported),
+    ("every_waiting_reason_appears_in_the_condition_and_an_event @shared", reasons::every_reason_is_reported),
     (
-        "long::operator_yields_after_another_controller_overwrites_the_status_three_times",
+        "long::operator_yields_after_another_controller_overwrites_the_status_three_times @shared",
         reasons::another_writer_wins,
     ),
-    ("long::each_new_service_answers_a_client", new_services_answer),
-    ("removed_range_drains_until_on_removal_is_release", removal::drains_and_is_released),
+    ("long::each_new_service_answers_a_client @shared", new_services_answer),
+    ("removed_range_drains_until_on_removal_is_release @shared", removal::drains_and_is_released),
     (
         "long::renumbered_service_answers_at_both_addresses_until_the_old_one_is_released",
         renumber::both_addresses_answer,

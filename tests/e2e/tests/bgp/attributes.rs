@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, no_reset_since, on, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::every_advertisement_field_appears_in_the_frr_tables", advertisements)];
+    &[("long::every_advertisement_field_appears_in_the_frr_tables @shared", advertisements)];
 
 /// A prefix that the external router sends to the speakers.
 const FOREIGN: &str = "203.0.113.0/24";

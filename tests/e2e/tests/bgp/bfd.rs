@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::status_names_why_bfd_is_down_and_the_named_fix_brings_it_up", diagnosis),
-    ("long::strict_mode_starts_bfd_before_bgp", strict_mode),
-    ("long::removing_bfd_resets_bgp_unless_the_router_shuts_it_down_first", removal),
+    ("long::status_names_why_bfd_is_down_and_the_named_fix_brings_it_up @shared", diagnosis),
+    ("long::strict_mode_starts_bfd_before_bgp @shared", strict_mode),
+    ("long::removing_bfd_resets_bgp_unless_the_router_shuts_it_down_first @shared", removal),
 ];
 
 /// BIRD's iBGP is multihop unless it has `direct`, and its multihop BFD has the system's TTL.

@@ -18,9 +18,9 @@ use crate::bgp::cluster::{
 };
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::other_services_other_peers_and_a_bad_commit_reset_no_session", |lab| unrelated_changes(lab, 5)),
-    ("long::churn_of_100_services_resets_no_session", |lab| unrelated_changes(lab, 100)),
-    ("rollout_loses_no_route_and_drain_warns_before_it_withdraws @cilium @current-routers", rollout_and_drain),
+    ("long::other_services_other_peers_and_a_bad_commit_reset_no_session @shared", |lab| unrelated_changes(lab, 5)),
+    ("long::churn_of_100_services_resets_no_session @shared", |lab| unrelated_changes(lab, 100)),
+    ("rollout_loses_no_route_and_drain_warns_before_it_withdraws @cilium @current-routers @shared", rollout_and_drain),
 ];
 
 /// Uses the kinds as objects; the other tests write them inline.

@@ -17,7 +17,7 @@ use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, items, peer};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::one_commit_gives_two_firewalls_a_route_over_five_nodes", two_firewalls),
     (
-        "frr_bird_and_gobgp_get_routes_and_passwords_stay_secret @flannel @cilium @cilium-dsr @current-routers",
+        "frr_bird_and_gobgp_get_routes_and_passwords_stay_secret @flannel @cilium @cilium-dsr @current-routers @shared",
         three_daemons,
     ),
 ];

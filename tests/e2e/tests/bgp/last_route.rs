@@ -20,13 +20,13 @@ use serde_json::json;
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer, web};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::drained_node_keeps_its_route_until_another_node_has_a_session", drain_without_session),
+    ("long::drained_node_keeps_its_route_until_another_node_has_a_session @shared", drain_without_session),
     ("long::drained_node_restores_its_routes_when_the_other_node_dies_with_the_api_server", death_during_drain),
     (
-        "long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile",
+        "long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile @shared",
         rolling_update,
     ),
-    ("long::session_affinity_holds_with_a_hash_by_addresses_and_why_says_so", affinity),
+    ("long::session_affinity_holds_with_a_hash_by_addresses_and_why_says_so @shared", affinity),
     ("long::routes_return_at_hold_time_0_after_a_power_cycle_and_after_silence @current-routers", hold_time_zero),
 ];
 

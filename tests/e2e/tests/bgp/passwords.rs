@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, frr, items, no_reset_since, peer, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::rollout_resets_no_session_and_rotation_only_those_of_one_router_at_a_time", rotation),
+    ("long::rollout_resets_no_session_and_rotation_only_those_of_one_router_at_a_time @shared", rotation),
     ("long::rollout_waits_for_an_unreadable_secret_unless_the_old_speakers_lack_it_too", unreadable_secret),
 ];
 

@@ -14,11 +14,11 @@ use serde_json::json;
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, frr, items, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::routed_pool_in_the_nodes_subnet_is_a_warning_until_layer_2_announces_it", pool_in_the_nodes_subnet),
-    ("long::address_whose_family_the_router_lacks_is_not_announced", missing_family),
-    ("long::router_without_a_common_family_is_named_once", no_common_family),
-    ("long::bfd_that_never_comes_up_makes_the_stack_degraded", bfd_never_up),
-    ("long::why_connect_finds_a_router_that_discards_routes", discarded_routes),
+    ("long::routed_pool_in_the_nodes_subnet_is_a_warning_until_layer_2_announces_it @shared", pool_in_the_nodes_subnet),
+    ("long::address_whose_family_the_router_lacks_is_not_announced @shared", missing_family),
+    ("long::router_without_a_common_family_is_named_once @shared", no_common_family),
+    ("long::bfd_that_never_comes_up_makes_the_stack_degraded @shared", bfd_never_up),
+    ("long::why_connect_finds_a_router_that_discards_routes @shared", discarded_routes),
 ];
 
 const WEB: (&str, &str) = (SERVED, "web");

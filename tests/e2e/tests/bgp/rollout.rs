@@ -15,11 +15,11 @@ use self::fixture::{Fixture, Manifests};
 use crate::bgp::cluster::{NODE_ADDRESSES, NODES, merged, no_reset_since, on, resets};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("guarded_mistake_is_never_ready_and_clients_stay_served", guarded),
-    ("long::guard_and_staging_follow_outcomes_and_sessions", outcomes),
-    ("long::immediate_mistake_is_never_ready", immediate),
-    ("long::failed_rollout_survives_restarts_and_ends_with_a_fix_on_the_router", restarts),
-    ("long::mistake_in_values_or_in_a_separate_object_is_never_ready", beside_the_stack),
+    ("guarded_mistake_is_never_ready_and_clients_stay_served @shared", guarded),
+    ("long::guard_and_staging_follow_outcomes_and_sessions @shared", outcomes),
+    ("long::immediate_mistake_is_never_ready @shared", immediate),
+    ("long::failed_rollout_survives_restarts_and_ends_with_a_fix_on_the_router @shared", restarts),
+    ("long::mistake_in_values_or_in_a_separate_object_is_never_ready @shared", beside_the_stack),
 ];
 
 const OTHERS_WAIT: &str = "nodes b, c keep the old settings";

@@ -13,16 +13,16 @@ use crate::bgp::cluster::{
 };
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::ipv6_and_unnumbered_peers_install_routes @current-routers", ipv6_peers),
+    ("long::ipv6_and_unnumbered_peers_install_routes @current-routers @shared", ipv6_peers),
     // FRR 10.3 installs no route from a neighbor that is configured by its link-local address.
-    ("long::link_local_peer_installs_routes", link_local_peer),
-    ("long::gateway_multihop_ttl_source_and_device_settings_reach_their_peers @current-routers", ipv4_peers),
-    ("long::status_names_why_each_session_is_down @current-routers", errors),
+    ("long::link_local_peer_installs_routes @shared", link_local_peer),
+    ("long::gateway_multihop_ttl_source_and_device_settings_reach_their_peers @current-routers @shared", ipv4_peers),
+    ("long::status_names_why_each_session_is_down @current-routers @shared", errors),
     (
-        "long::second_peer_for_one_router_names_the_first_and_does_not_reset_its_session @current-routers",
+        "long::second_peer_for_one_router_names_the_first_and_does_not_reset_its_session @current-routers @shared",
         duplicate_peers,
     ),
-    ("long::speaker_works_beside_a_routing_daemon_on_its_node @current-routers", daemon_on_the_node),
+    ("long::speaker_works_beside_a_routing_daemon_on_its_node @current-routers @shared", daemon_on_the_node),
 ];
 
 fn ipv6_peers(lab: &Lab) -> Result<()> {

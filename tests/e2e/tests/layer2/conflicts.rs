@@ -11,7 +11,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("address_held_by_a_foreign_host_is_withheld_until_released_and_then_defended", foreign_host_conflict)];
+    &[("address_held_by_a_foreign_host_is_withheld_until_released_and_then_defended @shared", foreign_host_conflict)];
 
 /// The test's namespace and Service.
 const WEB: (&str, &str) = ("conflict", "web");

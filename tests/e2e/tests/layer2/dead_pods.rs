@@ -24,8 +24,8 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::nothing_is_marked_when_only_the_speaker_dies_or_the_gossip_port_is_blocked", node_lives),
     ("long::nothing_is_marked_while_a_firewall_hides_the_kubelets", kubelets_hidden),
     ("long::node_that_was_cut_off_for_3_s_has_its_pods_ready_within_15_s", false_alarm),
-    ("long::policy_allows_only_ready_to_become_false", policy),
-    ("long::policy_allows_only_ready_and_serving_of_an_endpoint_to_turn_off", endpoint_policy),
+    ("long::policy_allows_only_ready_to_become_false @shared", policy),
+    ("long::policy_allows_only_ready_and_serving_of_an_endpoint_to_turn_off @shared", endpoint_policy),
     ("long::nothing_is_marked_in_a_cluster_of_two", two_nodes),
 ];
 

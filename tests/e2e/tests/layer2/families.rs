@@ -11,7 +11,7 @@ use e2e::wait::until;
 use serde_json::Value;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "long::client_resolves_both_families_and_its_duplicate_address_detection_fails @cilium @cilium-dsr",
+    "long::client_resolves_both_families_and_its_duplicate_address_detection_fails @cilium @cilium-dsr @shared",
     resolves_both_families,
 )];
 

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::speaker_follows_an_interface_that_is_added_changed_and_removed", interface_lifecycle)];
+    &[("long::speaker_follows_an_interface_that_is_added_changed_and_removed @shared", interface_lifecycle)];
 
 /// Ten times the promised second, because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -9,7 +9,7 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[(
-    "long::service_with_manual_endpoints_and_no_node_port_serves_only_allowed_sources @flannel @cilium",
+    "long::service_with_manual_endpoints_and_no_node_port_serves_only_allowed_sources @flannel @cilium @shared",
     manual_endpoints_and_source_ranges,
 )];
 

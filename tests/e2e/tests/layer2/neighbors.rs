@@ -13,15 +13,15 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::gateways_are_published_and_an_address_bound_to_a_node_is_not_announced", node_addresses),
-    ("long::services_of_cilium_and_annotated_ones_are_announced_without_pods", services_without_pods),
-    ("long::calico_restart_moves_nothing_and_the_last_candidate_stays", network_unavailable),
-    ("long::election_decides_among_unavailable_nodes_without_a_profile", |lab| {
+    ("long::gateways_are_published_and_an_address_bound_to_a_node_is_not_announced @shared", node_addresses),
+    ("long::services_of_cilium_and_annotated_ones_are_announced_without_pods @shared", services_without_pods),
+    ("long::calico_restart_moves_nothing_and_the_last_candidate_stays @shared", network_unavailable),
+    ("long::election_decides_among_unavailable_nodes_without_a_profile @shared", |lab| {
         crate::installed_without_profile(lab).and_then(|_| network_unavailable(lab))
     }),
-    ("long::address_allocated_before_the_speakers_start_is_probed", probed_at_start),
-    ("long::missing_interface_and_interface_without_ipv4_are_named", interface_problems),
-    ("long::every_condition_names_its_node_above_200_addresses", many_addresses),
+    ("long::address_allocated_before_the_speakers_start_is_probed @shared", probed_at_start),
+    ("long::missing_interface_and_interface_without_ipv4_are_named @shared", interface_problems),
+    ("long::every_condition_names_its_node_above_200_addresses @shared", many_addresses),
 ];
 
 const TEST_NAMESPACE: &str = "neighbors";

@@ -16,8 +16,8 @@ use e2e::system::tools::repository;
 use serde_json::{Deserializer, Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("speaker_token_can_write_only_its_own_nodes_status", speaker_token),
-    ("long::operator_token_cannot_create_a_privileged_pod", operator_token),
+    ("speaker_token_can_write_only_its_own_nodes_status @shared", speaker_token),
+    ("long::operator_token_cannot_create_a_privileged_pod @shared", operator_token),
 ];
 
 fn speaker_token(lab: &Lab) -> Result<()> {

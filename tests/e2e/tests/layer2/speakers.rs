@@ -19,17 +19,17 @@ use serde_json::{Value, json};
 use crate::layer2::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr", pod_deleted),
+    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @shared", pod_deleted),
     ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
-    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses", drain_on),
+    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @shared", drain_on),
     ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
-        "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints",
+        "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints @shared",
         owner_restarts_without_endpoints,
     ),
-    ("long::speaker_without_net_raw_exits_and_names_the_capability", without_net_raw),
-    ("long::metrics_port_in_use_is_logged_with_its_field_and_announcements_continue", metrics_port_in_use),
-    ("long::operator_names_the_flag_when_its_port_is_in_use", operator_port_in_use),
+    ("long::speaker_without_net_raw_exits_and_names_the_capability @shared", without_net_raw),
+    ("long::metrics_port_in_use_is_logged_with_its_field_and_announcements_continue @shared", metrics_port_in_use),
+    ("long::operator_names_the_flag_when_its_port_is_in_use @shared", operator_port_in_use),
 ];
 
 /// Over ten times the normal gap between replies, to allow for a busy machine. A successor that learned of the shutdown

@@ -15,7 +15,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("metrics_use_metallb_names_and_health_endpoints_respond", metrics_and_health),
+    ("metrics_use_metallb_names_and_health_endpoints_respond @shared", metrics_and_health),
     ("reconcile_allocation_and_takeover_each_produce_one_trace", one_trace_each),
 ];
 

@@ -16,7 +16,7 @@ use watched::Watched;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::node_reasons_are_reported_and_cleared_with_their_cause", node_reasons),
-    ("long::address_reasons_are_reported_per_address", address_reasons),
+    ("long::address_reasons_are_reported_per_address @shared", address_reasons),
     ("long::speaker_reports_its_deleted_node_and_resumes_when_it_returns", deleted_node),
 ];
 

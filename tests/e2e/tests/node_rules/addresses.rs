@@ -21,10 +21,10 @@ use crate::node_rules::cluster::{FRR, create_service, delete_service, patch_serv
 use crate::node_rules::packets::{Ping, ensure_reset, send_datagram};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("address_answers_ping_and_refuses_wrong_ports_and_keeps_connections @flannel @cilium", layer2),
-    ("long::udp_service_gets_its_datagrams @cilium", udp_service),
-    ("long::routed_datagram_to_a_wrong_port_arrives_once @cilium", bgp),
-    ("long::ping_stops_with_source_ranges_or_without_endpoints @cilium", silence),
+    ("address_answers_ping_and_refuses_wrong_ports_and_keeps_connections @flannel @cilium @shared", layer2),
+    ("long::udp_service_gets_its_datagrams @cilium @shared", udp_service),
+    ("long::routed_datagram_to_a_wrong_port_arrives_once @cilium @shared", bgp),
+    ("long::ping_stops_with_source_ranges_or_without_endpoints @cilium @shared", silence),
     ("long::ping_survives_a_power_cut", power_cut),
 ];
 

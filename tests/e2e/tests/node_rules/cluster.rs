@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
 use e2e::platform::served::NAMESPACE as SERVED;
-use e2e::platform::{DEFAULT_TIMEOUT, Platform, STACK, spec, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec, workload};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ pub(crate) fn with_rules() -> Value {
 
 /// Returns the lab with rules on every node.
 pub(crate) fn prepare(lab: &Lab) -> Result<Platform<'_>> {
-    let platform = crate::installed_with(lab, &["node-rules"], &format!("{STACK}  nodeRules: true\n"))?;
+    let platform = crate::installed(lab)?;
     platform.wait_node_rules(true)?;
     Ok(platform)
 }

@@ -17,7 +17,7 @@ use crate::node_rules::cluster::{prepare, wait_degraded, with_rules};
 use crate::node_rules::packets::Ping;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::rollout_loses_no_ping", rollout),
+    ("long::rollout_loses_no_ping @shared", rollout),
     ("long::speaker_replaces_stale_copies_of_its_tables", stale_copies),
     ("long::node_is_as_before_after_a_kill_and_after_switching_off @cilium", nothing_left),
     ("long::missing_permission_degrades_the_stack_and_stops_no_announcement", missing_permission),

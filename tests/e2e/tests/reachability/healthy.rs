@@ -16,7 +16,7 @@ use super::cluster::{BOUND, ensure_all, service};
 use crate::bgp::cluster::{NODE_ADDRESSES, NODES, frr, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::every_kind_of_service_is_reachable_and_the_cluster_rests @flannel @cilium @cilium-dsr", every_kind),
+    ("long::every_kind_of_service_is_reachable_and_the_cluster_rests @flannel @cilium @cilium-dsr @shared", every_kind),
     ("long::rolling_update_and_failover_raise_no_alarm @cilium @cilium-dsr", no_alarm),
 ];
 

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::cluster::{ensure_all, service};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("mistakes_of_a_first_service_are_named_and_mark_only_that_service", mistakes),
+    ("mistakes_of_a_first_service_are_named_and_mark_only_that_service @shared", mistakes),
     ("long::commands_say_first_that_no_operator_leads", no_operator),
 ];
 

@@ -20,11 +20,11 @@ use crate::bgp::cluster::{NODE_ADDRESSES, frr, only_rehashed_failed, peer};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     (
-        "long::rollout_of_a_local_service_across_nodes_fails_no_new_connection @flannel @cilium",
+        "long::rollout_of_a_local_service_across_nodes_fails_no_new_connection @flannel @cilium @shared",
         no_new_connection_fails,
     ),
     ("long::paused_kube_proxy_on_the_new_node_fails_no_new_connection_on_either_protocol", paused_proxy),
-    ("long::rollout_of_a_daemon_set_moves_the_address_twice", daemon_set),
+    ("long::rollout_of_a_daemon_set_moves_the_address_twice @shared", daemon_set),
 ];
 
 const ROLLOUTS: usize = 4;

@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::service_that_predates_the_install_does_not_get_the_gateway", first_install),
-    ("long::services_get_the_addresses_that_they_request", requests),
-    ("long::pools_accept_common_ways_to_write_a_range", typed_pools),
-    ("long::pool_with_only_a_node_address_names_the_node", pools_of_nodes),
+    ("long::services_get_the_addresses_that_they_request @shared", requests),
+    ("long::pools_accept_common_ways_to_write_a_range @shared", typed_pools),
+    ("long::pool_with_only_a_node_address_names_the_node @shared", pools_of_nodes),
     ("long::foreign_condition_without_a_time_blocks_no_service", condition_without_time),
 ];
 

@@ -13,14 +13,14 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::invalid_spec_stalls_immediately_and_keeps_the_active_configuration", invalid_specs_stall),
+    ("long::invalid_spec_stalls_immediately_and_keeps_the_active_configuration @shared", invalid_specs_stall),
     ("bad_commit_fails_fast_and_the_last_good_configuration_survives_a_restart", bad_commit),
-    ("long::second_or_misplaced_stack_stalls_and_the_older_one_stays_active", other_stacks_stall),
-    ("long::direct_object_reports_its_error_and_recovers", direct_object_errors),
-    ("long::exhausted_pool_makes_the_stack_unready_under_the_strict_policy", exhausted_pool),
-    ("long::edited_values_take_effect_immediately", values_take_effect),
-    ("long::unsupported_field_is_named_in_a_condition", unsupported_field),
-    ("long::refusing_peer_is_named_and_its_password_appears_only_in_the_speakers_secret", refusing_peer),
+    ("long::second_or_misplaced_stack_stalls_and_the_older_one_stays_active @shared", other_stacks_stall),
+    ("long::direct_object_reports_its_error_and_recovers @shared", direct_object_errors),
+    ("long::exhausted_pool_makes_the_stack_unready_under_the_strict_policy @shared", exhausted_pool),
+    ("long::edited_values_take_effect_immediately @shared", values_take_effect),
+    ("long::unsupported_field_is_named_in_a_condition @shared", unsupported_field),
+    ("long::refusing_peer_is_named_and_its_password_appears_only_in_the_speakers_secret @shared", refusing_peer),
     ("long::outdated_foreign_crd_and_unestablished_crd_are_reported", crd_problems),
 ];
 

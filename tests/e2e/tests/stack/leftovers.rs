@@ -8,7 +8,7 @@ use e2e::system::{command, site, tools};
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::restored_stack_names_the_entries_that_git_removed_and_the_fix_works", restored)];
+    &[("long::restored_stack_names_the_entries_that_git_removed_and_the_fix_works @shared", restored)];
 
 const HELM: &str = "helm-controller";
 const APPLY: &str = "apply --server-side";

@@ -12,9 +12,9 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::pool_in_another_namespace_reports_the_correct_namespace", pool_in_another_namespace),
-    ("long::unpullable_image_and_untolerated_taint_are_named", image_and_taint),
-    ("long::webhook_that_times_out_after_three_seconds_blocks_no_write", slow_webhook),
+    ("long::pool_in_another_namespace_reports_the_correct_namespace @shared", pool_in_another_namespace),
+    ("long::unpullable_image_and_untolerated_taint_are_named @shared", image_and_taint),
+    ("long::webhook_that_times_out_after_three_seconds_blocks_no_write @shared", slow_webhook),
 ];
 
 fn pool_in_another_namespace(lab: &Lab) -> Result<()> {

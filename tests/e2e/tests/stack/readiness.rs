@@ -15,10 +15,10 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::idle_stack_reports_every_condition_and_step_as_healthy", idle_stack),
+    ("long::idle_stack_reports_every_condition_and_step_as_healthy @shared", idle_stack),
     ("long::crashing_speaker_makes_the_stack_unready_until_it_recovers", crashing_speaker),
     ("long::powered_off_node_leaves_the_stack_ready", powered_off_node),
-    ("long::unannounced_address_makes_the_stack_unready", unannounced_address),
+    ("long::unannounced_address_makes_the_stack_unready @shared", unannounced_address),
 ];
 
 fn idle_stack(lab: &Lab) -> Result<()> {

@@ -9,6 +9,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::PREFIX;
+use crate::system::priority;
 
 /// A cgroup stays busy for a moment after its last process has exited.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -31,7 +32,7 @@ pub(super) fn sweep() {
 /// Removes the cgroups and the directory of the lab `id`, and logs any failure.
 pub(super) fn remove(id: &str, directory: &Path) {
     let deadline = Instant::now() + REMOVAL_TIMEOUT;
-    for cgroup in cgroups(&format!("{PREFIX}{id}")) {
+    for cgroup in [cgroups(&format!("{PREFIX}{id}")), cgroups(&priority::cgroup(id))].concat() {
         while !remove_cgroup(&cgroup) {
             if Instant::now() > deadline {
                 eprintln!("lab: cannot remove {}: processes are still in it", cgroup.display());
