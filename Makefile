@@ -44,11 +44,14 @@ RELEASE_IMAGE = LBSTACK_IMAGE=$(CURDIR)/target/image/lbstack.tar
 # The pod networks besides the lab's default. Each runs the tests that have its tag; see docs/development/lab-reference.md.
 NETWORKS ?= flannel cilium
 
-# The steps that `make ci` and `make test-all` share. Those that fail quickly come first.
-STEPS := setup fmt shellcheck workflows javascript cores-pure deny build-cache clippy test crds-fresh tools kustomize manifests installers demo
+# The linters that compile nothing, and the checks that need the lab's programs but no lab.
+LINTERS := fmt shellcheck workflows javascript cores-pure deny build-cache
+MANIFEST_CHECKS := manifests installers kustomize
+# The steps that `make ci` and `make test-all` share. Those in brackets use the processor time that the next ones leave.
+STEPS := setup [ $(LINTERS) tools ci-tools ] clippy test crds-fresh debug-image wait [ $(MANIFEST_CHECKS) lab-tests ] demo wait
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(STEPS) $(LONG_STEPS) debug-image lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
+.PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
 ##@ Try and install
@@ -89,6 +92,13 @@ setup: ## Check the prerequisites; install missing packages on Debian, or list w
 
 tools: ## Fetch or build the programs that the lab runs (Kubernetes, Flux, containerd, podinfo), once
 	@[ -n "$${LBSTACK_LAB_BIN:-}" ] || tests/e2e/tools/build > /dev/null
+
+# The further programs of the short lab tests, which would otherwise fetch them on first use.
+ci-tools:
+	@[ -n "$${LBSTACK_LAB_BIN:-}" ] || tests/e2e/tools/build installers routers > /dev/null
+
+lab-tests:
+	@$(CARGO) test $(LOCKED) --test suites --no-run
 
 cross-tools: ## Install the Rust target, the cross compiler and qemu-user for the other architecture
 	@release/cross-tools $(or $(ARCHES),$(ALL_ARCHES))
