@@ -52,6 +52,7 @@ STEPS := setup [ $(LINTERS) tools ci-tools ] clippy test crds-fresh debug-image 
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-current-routers e2e-networks conformance-short
 
 .PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
+.PHONY: cached ci-build ci-lint ci-test ci-lab test-programs
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
 ##@ Try and install
@@ -85,6 +86,23 @@ ci: ## Run `make test`, the linters, the demo, the README's commands and a lab t
 test-all: ## Run everything, on the release image; a second call on the same commit repeats only what has not passed
 	@LBSTACK_NO_SKIPS=1 .ci/steps --resume $(STEPS) $(LONG_STEPS)
 
+##@ `make ci` in parts, for several machines
+
+cached: ## Run a recipe with the builds of an earlier clone, as .ci/run does: RECIPE=ci-build
+	@.ci/run $(RECIPE)
+
+ci-build: ## Build all that the other parts need; that includes clippy, whose results the cache keeps
+	@.ci/steps setup [ tools ci-tools ] clippy test-programs debug-image lab-tests
+
+ci-lint: ## Run the linters, and check the manifests
+	@LBSTACK_NO_SKIPS=1 .ci/steps setup $(LINTERS) crds-fresh debug-image $(MANIFEST_CHECKS)
+
+ci-test: ## Run `make test` and the demo
+	@LBSTACK_NO_SKIPS=1 .ci/steps setup test demo
+
+ci-lab: ## Run a part of the short lab tests: SHARD=2/3
+	@TESTS="--skip ::long:: --shard=$(SHARD)" .ci/steps setup e2e
+
 ##@ Prepare and build
 
 setup: ## Check the prerequisites; install missing packages on Debian, or list what is missing
@@ -96,6 +114,9 @@ tools: ## Fetch or build the programs that the lab runs (Kubernetes, Flux, conta
 # The further programs of the short lab tests, which would otherwise fetch them on first use.
 ci-tools:
 	@[ -n "$${LBSTACK_LAB_BIN:-}" ] || tests/e2e/tools/build installers routers > /dev/null
+
+test-programs:
+	@$(CARGO) test $(LOCKED) --no-run
 
 lab-tests:
 	@$(CARGO) test $(LOCKED) --test suites --no-run

@@ -9,17 +9,15 @@ on:
 permissions:
   contents: read
 
+env:
+  CARGO_INCREMENTAL: "0"
+  LBSTACK_CACHE: /home/runner/.cache/lbstack
+
 jobs:
-  test:
-    strategy:
-      fail-fast: false
-      matrix:
-        recipe: [ci, test-arm64]
+  # The cache carries the build to the other jobs, and to the next commit.
+  build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    env:
-      CARGO_INCREMENTAL: "0"
-      LBSTACK_CACHE: /home/runner/.cache/lbstack
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,22 +30,82 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - uses: actions/cache@v4
         with:
-          key: ${{ matrix.recipe }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}
+          key: build-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}-${{ github.sha }}
+          restore-keys: build-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}-
+          path: |
+            ~/.cache/lbstack
+            ~/.cargo/registry
+      - run: sudo --preserve-env env "PATH=$PATH" make cached RECIPE="ci-build"
+
+  test:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - recipe: ci-lint
+          - recipe: ci-test
+          - {recipe: ci-lab, shard: 1/3}
+          - {recipe: ci-lab, shard: 2/3}
+          - {recipe: ci-lab, shard: 3/3}
+    env:
+      RECIPE: ${{ matrix.recipe }}
+      SHARD: ${{ matrix.shard }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: sudo --preserve-env env "PATH=$PATH" make runner-disk
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache/restore@v4
+        with:
+          key: build-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}-${{ github.sha }}
+          path: |
+            ~/.cache/lbstack
+            ~/.cargo/registry
+      # The lab needs root for its network namespaces.
+      - run: sudo --preserve-env env "PATH=$PATH" make cached
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.recipe }}-${{ strategy.job-index }}
+          path: |
+            target/steps
+            target/lab
+
+  arm64:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: sudo --preserve-env env "PATH=$PATH" make runner-disk
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          key: arm64-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tests/e2e/tools/**') }}
           path: |
             ~/.cache/lbstack
             ~/.cargo/registry
             target/debug
             target/*-linux-gnu/release
             target/release
-      # The lab needs root for its network namespaces.
-      - if: matrix.recipe == 'ci'
-        run: sudo --preserve-env env "PATH=$PATH" make ci
-      - if: matrix.recipe == 'test-arm64'
-        run: sudo --preserve-env env "PATH=$PATH" make test-arm64
+      - run: sudo --preserve-env env "PATH=$PATH" make test-arm64
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.recipe }}
+          name: logs-arm64
           path: |
             target/steps
             target/lab
