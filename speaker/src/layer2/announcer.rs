@@ -238,7 +238,7 @@ impl Announcer {
         };
         let decision = Decision {
             node: self.node.clone(),
-            informed: true,
+            informed: !report.awaits_handover,
             unfit: health.verdict.cause,
             announcements: report.announcements.clone(),
             explanations: report.explanations,

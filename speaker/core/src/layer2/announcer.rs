@@ -112,6 +112,8 @@ pub struct Report {
     pub unreachable: Option<Vec<NodeName>>,
     /// Whether membership forbids answering on all of this node's segments.
     pub is_silent_everywhere: bool,
+    /// Whether the previous speaker on this node may still hand addresses over, which this report then lacks.
+    pub awaits_handover: bool,
     /// The members that the election used.
     pub members: nodes::Members,
     /// An address for which this node had an interface and has none now. A node that never had one is not meant to answer.
@@ -228,6 +230,7 @@ impl Announcer {
             takeovers: takeover_cause::count(previous.as_ref(), &announcements, view),
             unreachable: self.members.unreachable(&members, &view.configuration, &segments, now),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
+            awaits_handover: view.configuration.needs_membership() && matches!(membership, MembershipState::Starting),
             elected: emitted.elected.clone(),
             announcements,
             record,

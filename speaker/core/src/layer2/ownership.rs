@@ -125,7 +125,7 @@ impl Ownership {
             return;
         }
         for address in self.inherited.take().iter().flat_map(|addresses| addresses.iter()) {
-            self.states.change(*address, |state| state.owner = Owner::Local(Take::AtOnce));
+            self.states.change(*address, State::handle_inherited);
         }
         let incarnation = |node: &NodeName| Some(membership?.members.get(node)?.incarnation);
         let live = view.live_nodes().map(|(node, record)| (node.name, record));

@@ -20,7 +20,7 @@ use crate::host::preflight::Finding;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Decision {
     pub(crate) node: NodeName,
-    /// False until the first snapshot of the cluster.
+    /// False until the first snapshot of the cluster, and until any previous speaker has handed its addresses over.
     pub(crate) informed: bool,
     /// Why this node is unfit.
     pub(crate) unfit: Option<Cause>,

@@ -324,6 +324,7 @@ pub(crate) struct World {
     host: watch::Sender<Option<Arc<Host>>>,
     membership: watch::Sender<MembershipState>,
     input: watch::Receiver<Option<Arc<MembershipInput>>>,
+    inherited: watch::Sender<Arc<[IpAddr]>>,
     leaving: watch::Sender<bool>,
     events: mpsc::Sender<(InterfaceName, Output)>,
     decisions: watch::Receiver<Arc<Decision>>,
@@ -345,6 +346,7 @@ impl World {
         let (membership, membership_out) = watch::channel(MembershipState::Disabled("no key".into()));
         let (beats, _) = watch::channel(Instant::now());
         let (input_in, input) = watch::channel(None);
+        let (inherited, inherited_out) = watch::channel([].into());
         let (leaving, leaving_out) = watch::channel(false);
         let (events, events_out) = mpsc::channel(8);
         let (decisions_in, decisions) = watch::channel(Arc::new(Decision::nothing(node.into())));
@@ -353,7 +355,7 @@ impl World {
         let health = Health::new(readiness.clone());
         let watchdog = health.liveness.watchdog("deciding", Duration::from_secs(5));
         let inputs = Inputs {
-            inherited: watch::channel([].into()).1,
+            inherited: inherited_out,
             assessments: assess(node, snapshots_out, kube_proxy_out),
             links: links_out,
             api_server: watch::Sender::default().subscribe(),
@@ -390,6 +392,7 @@ impl World {
             host,
             membership,
             input,
+            inherited,
             leaving,
             events,
             decisions,

@@ -118,6 +118,15 @@ pub(super) struct Facts {
 }
 
 impl State {
+    /// Makes this node the owner, and ends the probe for an unknown owner. The first election precedes the handover, and
+    /// has started one. The next election starts it again if a foreign host may use the address.
+    pub(super) fn handle_inherited(&mut self) {
+        self.owner = Owner::Local(Take::AtOnce);
+        if matches!(self.conflict_probe, Probe::Pending { .. }) {
+            self.conflict_probe = Probe::NotNeeded;
+        }
+    }
+
     pub(super) fn handle_not_elected(&mut self) {
         *self = Self { owner: self.owner, ..Self::default() };
     }

@@ -95,6 +95,21 @@ async fn rollout_just_after_a_return_is_no_cold_start() {
     assert_eq!(world.take_as(100, true, address).await, None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn first_status_after_a_rollout_has_the_inherited_addresses() {
+    let (_, address) = heard_from_member().await;
+    let mut world = World::start();
+    world.membership.send_replace(MembershipState::Starting);
+    world.see(without_preemption());
+    world.plan().await;
+    assert!(!world.decision().informed);
+
+    world.inherited.send_replace([address].into());
+    world.hear_member_in(Incarnation(1));
+    assert_eq!(answer(&*world.plan().await).get(&address), Some(&Take::AtOnce));
+    assert!(world.decision().informed && world.decision().announcements.announces(address));
+}
+
 fn without_preemption() -> Snapshot {
     let mut snapshot = two_nodes();
     let accepted = Arc::get_mut(snapshot.configuration.as_mut().unwrap()).unwrap();
