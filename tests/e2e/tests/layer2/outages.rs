@@ -18,8 +18,12 @@ use nix::sys::signal::Signal;
 use crate::layer2::membership::wait_takeover;
 use crate::layer2::speakers::ensure_no_reply_gap;
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api),
+    ("long::restarted_speaker_takes_its_addresses_back_in_an_outage_without_a_profile", |lab| {
+        crate::installed_without_profile(lab).and_then(|_| without_api(lab))
+    }),
+];
 
 /// Duration of each period of packet loss. Shorter than a speaker's hold-down.
 const LOSSY: Duration = Duration::from_secs(7);

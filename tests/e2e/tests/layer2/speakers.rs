@@ -22,6 +22,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @shared", pod_deleted),
     ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
     ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @shared", drain_on),
+    ("long::addresses_return_after_a_deleted_pod_and_a_drain_without_a_profile @shared", returns_without_profile),
     ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
     (
         "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints @shared",
@@ -187,6 +188,12 @@ pub(crate) fn hold_metallbs_ports(node: &Node) -> Result<(Vec<TcpListener>, UdpS
         let listeners = METRICS.into_iter().chain([GOSSIP]).map(listen).collect::<Result<_>>()?;
         Ok((listeners, UdpSocket::bind(("0.0.0.0", GOSSIP)).context("binding MetalLB's gossip port")?))
     })
+}
+
+fn returns_without_profile(lab: &Lab) -> Result<()> {
+    crate::installed_without_profile(lab)?;
+    pod_deleted(lab)?;
+    drain_on(lab)
 }
 
 fn drain_on(lab: &Lab) -> Result<()> {
