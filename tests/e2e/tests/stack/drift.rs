@@ -12,8 +12,8 @@ use e2e::wait::until;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::edited_or_deleted_managed_objects_are_restored @shared", managed_objects_are_restored),
-    ("long::rollout_restart_with_a_new_key_is_not_reverted_and_moves_no_address @shared", rollout_restart_stays),
+    ("long::edited_or_deleted_managed_objects_are_restored", managed_objects_are_restored),
+    ("long::rollout_restart_with_a_new_key_is_not_reverted_and_moves_no_address", rollout_restart_stays),
     ("suspend_freezes_the_configuration_but_not_allocation @shared", suspend_freezes),
 ];
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
 use crds::names::label::MANAGED_BY;
+use crds::names::object::MEMBERSHIP_SECRET;
 use k8s_openapi::api::core::v1::{Event, Namespace};
 use kube::api::{DeleteParams, DynamicObject, ListParams};
 use kube::discovery::{ApiResource, verbs};
@@ -31,7 +32,8 @@ impl Objects {
 
             let api = Api::<DynamicObject>::all_with(lab.kube(), &resource);
             for object in lab.block_on(api.list(&ListParams::default()))? {
-                if !follows_the_stack(&object) {
+                // A new gossip key takes many seconds to reach the speakers, so it counts as a change.
+                if !follows_the_stack(&object) || object.name_any() == MEMBERSHIP_SECRET {
                     let key =
                         format!("{} {}/{}", resource.kind, object.namespace().unwrap_or_default(), object.name_any());
                     objects.insert(key, (resource.clone(), object));
