@@ -71,7 +71,7 @@ fn run(suites: &[Suite]) -> Result<bool> {
 
     let selection = Selection::parse(env::args())?;
     let cases = select(cases, &selection)?;
-    let mut arguments = selection.arguments;
+    let mut arguments = selection.arguments.clone();
     if !arguments.list {
         eprintln!("Each test writes its log to target/lab/, and its times to target/lab/times.tsv.");
         // A build beside running labs would starve them.
@@ -82,7 +82,7 @@ fn run(suites: &[Suite]) -> Result<bool> {
     let side_by_side = arguments.test_threads.unwrap_or_else(labs::capacity);
     let mut has_passed = true;
     for phase in BTreeSet::from_iter(cases.iter().map(Case::phase)) {
-        let due = schedule(&cases, phase);
+        let due = schedule(&cases, phase, &selection);
         let labs = Arc::new(Labs::default());
         let mut trials = Vec::new();
         for round in 1..=number("LBSTACK_REPEAT").unwrap_or(1) {
@@ -111,7 +111,9 @@ fn select(mut cases: Vec<Case>, selection: &Selection) -> Result<Vec<Case>> {
 
 /// Orders the tests of a phase: first those with their own labs, and then one group after another, so that no shared lab
 /// waits. Within each, the longest test comes first, because it would leave processors idle at the end.
-fn schedule(cases: &[Case], phase: Phase) -> Vec<&Case> {
+///
+/// Tests that the command line names in full keep its order, which replays the history of a shared lab.
+fn schedule<'a>(cases: &'a [Case], phase: Phase, selection: &Selection) -> Vec<&'a Case> {
     let totals = times::totals();
     let mut due = Vec::from_iter(cases.iter().filter(|case| case.phase() == phase));
     due.sort_by_cached_key(|case| {
@@ -119,7 +121,8 @@ fn schedule(cases: &[Case], phase: Phase) -> Vec<&Case> {
         let members = cases.iter().filter(|other| other.group() == group).count();
         let first_member = cases.iter().position(|other| other.group() == group);
         let seconds = totals.get(&case.name).copied().unwrap_or(u64::MAX);
-        (group.is_some(), members, first_member, Reverse(seconds))
+        let named_at = selection.filters.iter().position(|filter| *filter == case.name);
+        (group.is_some(), members, first_member, named_at, Reverse(seconds))
     });
     due
 }

@@ -90,12 +90,20 @@ fn cases() -> Vec<Case> {
     suites.iter().flat_map(Suite::cases).map(Result::unwrap).collect()
 }
 
+fn order(words: &[&str]) -> Vec<String> {
+    let selection = parse(words).unwrap();
+    let cases = select(cases(), &selection).unwrap();
+    schedule(&cases, Phase::SideBySide, &selection).iter().map(|case| case.name.replace("::area::", " ")).collect()
+}
+
 #[test]
 fn tests_of_one_group_run_in_a_row() {
-    let cases = cases();
-    let names =
-        Vec::from_iter(schedule(&cases, Phase::SideBySide).iter().map(|case| case.name.replace("::area::", " ")));
-    assert_eq!(names, ["large own", "usual own", "large one", "large two", "usual one", "usual two"]);
+    assert_eq!(order(&[]), ["large own", "usual own", "large one", "large two", "usual one", "usual two"]);
+}
+
+#[test]
+fn tests_that_are_named_in_full_keep_their_order() {
+    assert_eq!(order(&["usual::area::two", "usual::area::one"]), ["usual two", "usual one"]);
 }
 
 #[test]
