@@ -24,8 +24,8 @@ mod clients;
 mod cluster;
 
 pub(crate) const SUITES: [Suite; 3] = [
-    Suite { name: "failed_nodes", areas: &[("two_nodes", TWO_NODES)], lab: || shape(2, 1) },
-    Suite { name: "failed_nodes", areas: &[("one_server", ONE_SERVER)], lab: || shape(3, 1) },
+    Suite { name: "failed_nodes", areas: &[("two_nodes @timed", TWO_NODES)], lab: || shape(2, 1) },
+    Suite { name: "failed_nodes", areas: &[("one_server @timed", ONE_SERVER)], lab: || shape(3, 1) },
     Suite { name: "failed_nodes", areas: &[("three_servers", THREE_SERVERS)], lab: || shape(3, 3) },
 ];
 

@@ -24,7 +24,7 @@ mod withheld;
 pub(crate) const SUITE: Suite = Suite {
     name: "layer2",
     areas: &[
-        ("failover", failover::TESTS),
+        ("failover @timed", failover::TESTS),
         ("families", families::TESTS),
         ("several_addresses", several_addresses::TESTS),
         ("membership", membership::TESTS),

@@ -1,12 +1,14 @@
 //! The tags that follow the name of a test or of an area, as in `"long::owner_answers @flannel @cilium"`.
 //!
-//! They declare the variants of the lab that repeat the test, whether it can share a lab, and whether it needs the whole machine.
+//! They declare the variants of the lab that repeat the test, whether it can share a lab, and how much of the machine
+//! it needs.
 
 use std::env;
 
 use anyhow::{Result, bail};
 
 use crate::network::PodNetwork;
+use crate::system::priority::Priority;
 
 /// One way in which a lab differs from the default lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +44,7 @@ pub(super) struct Tags {
     variants: Vec<Variant>,
     pub(super) phase: Phase,
     pub(super) is_shared: bool,
+    pub(super) priority: Priority,
 }
 
 impl Tags {
@@ -50,12 +53,14 @@ impl Tags {
         let name = parts.map(|part| part.split_once(' ').map_or(part, |(name, _)| name)).join("::");
         let (mut variants, mut phase) = (Vec::new(), Phase::SideBySide);
         let mut is_shared = false;
+        let mut priority = Priority::Running;
         for tag in parts.iter().flat_map(|part| part.split_whitespace().skip(1)) {
             match tag {
                 "@flannel" => variants.push(Variant::Network(PodNetwork::Flannel)),
                 "@cilium" => variants.push(Variant::Network(PodNetwork::Cilium)),
                 "@cilium-dsr" => variants.push(Variant::Network(PodNetwork::CiliumDsr)),
                 "@current-routers" => variants.push(Variant::CurrentRouters),
+                "@timed" => priority = Priority::Timed,
                 "@shared" => is_shared = true,
                 "@first" => phase = Phase::First,
                 "@alone" => phase = Phase::Alone,
@@ -64,7 +69,7 @@ impl Tags {
                 ),
             }
         }
-        Ok((name, Self { variants, phase, is_shared }))
+        Ok((name, Self { variants, phase, is_shared, priority }))
     }
 
     /// Whether the test declares all these variants. The default lab has none, so it runs every test.

@@ -78,6 +78,8 @@ fn serve(cases: &[Case]) -> Result<()> {
     let mut earlier_cpu = Duration::ZERO;
     for job in std::iter::once(Ok(first)).chain(jobs) {
         let job = job?;
+        let case = job.case(cases)?;
+        priority::set(&lab.site().id, case.tags.priority);
         dup2_stdout(job.open_log()?)?;
         dup2_stderr(job.open_log()?)?;
         if !earlier_tests.is_empty() {
@@ -89,7 +91,7 @@ fn serve(cases: &[Case]) -> Result<()> {
             if job.is_shared && baseline.is_none() {
                 baseline = Some(Baseline::install(lab)?);
             }
-            (job.case(cases)?.test)(lab)
+            (case.test)(lab)
         })?;
         let is_reusable = baseline.as_ref().is_some_and(|baseline| returns_to(baseline, lab));
 
@@ -114,7 +116,6 @@ fn start_lab(case: &Case) -> Result<&'static Lab> {
     let sandbox = sandbox::enter(case.lab.tool_sets)?;
     priority::set(&sandbox.id, Priority::Starting);
     let lab = Box::leak(Box::new(Lab::start(sandbox, &case.lab)?));
-    priority::set(&lab.site().id, Priority::Running);
     status::start(lab);
     Ok(lab)
 }

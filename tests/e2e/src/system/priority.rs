@@ -7,11 +7,13 @@ use std::{fs, io};
 
 use super::sandbox::PREFIX;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Priority {
     /// No timer of lbstack runs yet, so the lab can wait.
     Starting,
     Running,
+    /// The test asserts a time. Beside three running labs on two processors, this lab gets a whole one.
+    Timed,
 }
 
 impl Priority {
@@ -20,6 +22,7 @@ impl Priority {
         match self {
             Self::Starting => 30,
             Self::Running => 100,
+            Self::Timed => 300,
         }
     }
 }

@@ -17,7 +17,7 @@ use e2e::wait::until;
 use crate::layer2::membership::SOON;
 
 pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::three_addresses_from_two_pools_are_served_through_edits_and_a_power_cut", three_addresses)];
+    &[("long::three_addresses_from_two_pools_are_served_through_edits_and_a_power_cut @timed", three_addresses)];
 
 /// The first address of the pool `production`, and another one.
 const THIRD: &str = "192.168.33.200";

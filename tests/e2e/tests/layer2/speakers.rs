@@ -19,11 +19,14 @@ use serde_json::{Value, json};
 use crate::layer2::membership::{SOON, wait_metric, wait_takeover};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @shared", pod_deleted),
-    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection", sigterm),
-    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @shared", drain_on),
-    ("long::addresses_return_after_a_deleted_pod_and_a_drain_without_a_profile @shared", returns_without_profile),
-    ("long::returning_node_gets_no_address_back_without_preemption", no_preemption),
+    ("deleting_a_speaker_pod_fails_no_new_connection @flannel @cilium @cilium-dsr @shared @timed", pod_deleted),
+    ("long::sigterm_moves_addresses_away_and_back_without_failing_a_new_connection @timed", sigterm),
+    ("long::taint_or_cordon_listed_in_drain_on_moves_addresses @shared @timed", drain_on),
+    (
+        "long::addresses_return_after_a_deleted_pod_and_a_drain_without_a_profile @shared @timed",
+        returns_without_profile,
+    ),
+    ("long::returning_node_gets_no_address_back_without_preemption @timed", no_preemption),
     (
         "long::address_is_announced_again_without_preemption_after_its_owner_restarts_with_no_endpoints @shared",
         owner_restarts_without_endpoints,

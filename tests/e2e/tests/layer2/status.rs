@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::layer2::membership::SOON;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::power_cut_shows_everywhere_before_kubernetes_notices_it", power_cut),
+    ("long::power_cut_shows_everywhere_before_kubernetes_notices_it @timed", power_cut),
     ("long::service_without_endpoints_is_not_announced_on_a_shared_address @shared", shared_address),
     ("long::page_reports_an_api_server_that_has_lost_etcd", lost_etcd),
 ];

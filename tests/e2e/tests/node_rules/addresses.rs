@@ -25,7 +25,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::udp_service_gets_its_datagrams @cilium @shared", udp_service),
     ("long::routed_datagram_to_a_wrong_port_arrives_once @cilium @shared", bgp),
     ("long::ping_stops_with_source_ranges_or_without_endpoints @cilium @shared", silence),
-    ("long::ping_survives_a_power_cut", power_cut),
+    ("long::ping_survives_a_power_cut @timed", power_cut),
 ];
 
 const PODINFO_PORT: u16 = 9898;
