@@ -385,7 +385,9 @@ fn endpoint_policy(lab: &Lab) -> Result<()> {
     patch(&(1..100).flat_map(mark).collect()).map(drop)
 }
 
+/// A stack with a profile does not report `TooFewSpeakers`.
 fn two_nodes(lab: &Lab) -> Result<()> {
+    crate::installed_without_profile(lab)?;
     let shop = Shop::open(lab)?;
     let [_, standby, third] = shop.roles()?;
     let removed = lab.node(&third)?;
