@@ -55,7 +55,12 @@ impl Baseline {
         Objects::list(lab)?.delete_all_but(lab, &self.objects)?;
         platform.replace_spec(&self.spec)?;
         lab.kubectl(&["annotate", "nodes", "--all", &format!("{DRAIN}-")])?;
-        forget_retained_addresses(&platform)?;
+        if !lab.observers().allocations().history().changes().is_empty() {
+            // Without preemption, speakers remember the last owner of each address.
+            platform.turn_on_preemption()?;
+            platform.replace_spec(&self.spec)?;
+            forget_retained_addresses(&platform)?;
+        }
         lab.settle()?;
         hosts::forget_clients(lab)?;
 
@@ -89,9 +94,6 @@ fn facts(lab: &Lab) -> Result<BTreeSet<String>> {
 /// A retained address would change the addresses of the next test. The leader has the ledger in its memory too.
 fn forget_retained_addresses(platform: &Platform<'_>) -> Result<()> {
     let lab = platform.lab;
-    if lab.observers().allocations().history().changes().is_empty() {
-        return Ok(());
-    }
     until("every address to be released", REMOVAL_TIMEOUT, || {
         let held = lab.observers().allocations().history().held_now();
         ensure!(held.is_empty(), "Services hold {held:?}");
