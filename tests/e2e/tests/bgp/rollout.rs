@@ -149,7 +149,9 @@ fn label_ends_the_hold(fixture: &Fixture<'_>) -> Result<()> {
     let edge = |it: &mut Manifests| it.layer2()["nodeSelectors"] = json!([{"matchLabels": {"role": "edge"}}]);
     fixture.is_never_ready(|| fixture.commit(edge), &["role=edge"])?;
     fixture.cluster.lab.kubectl(&["label", "node", "b", "role=edge"])?;
-    fixture.wait_working()
+    fixture.wait_working()?;
+    fixture.revert()?;
+    fixture.cluster.lab.kubectl(&["label", "node", "b", "role-"]).map(drop)
 }
 
 fn immediate(lab: &Lab) -> Result<()> {

@@ -21,7 +21,7 @@ use crate::node_rules::cluster::{FRR, create_service, patch_service, prepare};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::layer2_moves_keep_connections_and_a_drain_counts_them @flannel", layer2),
-    ("long::local_service_keeps_connections_unless_it_opts_out @shared", local),
+    ("long::local_service_keeps_connections_unless_it_opts_out", local),
     ("long::bgp_rehashes_keep_the_connections_of_live_nodes", bgp),
     ("long::stale_conntrack_entry_on_the_new_node_breaks_no_connection @shared", reused_ports),
     ("long::speaker_that_stops_relays_until_the_others_go_around_it @shared", stopped_relay),
