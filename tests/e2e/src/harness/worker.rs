@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Case;
 use super::baseline::Baseline;
+use super::tags::Phase;
 use super::times::{self, Times};
 use crate::faults::status;
 use crate::lab::Lab;
@@ -79,7 +80,7 @@ fn serve(cases: &[Case]) -> Result<()> {
     for job in std::iter::once(Ok(first)).chain(jobs) {
         let job = job?;
         let case = job.case(cases)?;
-        priority::set(&lab.site().id, case.tags.priority);
+        set_priority(case, &lab.site().id, case.tags.priority);
         dup2_stdout(job.open_log()?)?;
         dup2_stderr(job.open_log()?)?;
         if !earlier_tests.is_empty() {
@@ -114,10 +115,17 @@ fn serve(cases: &[Case]) -> Result<()> {
 /// The lab is never dropped. The sandbox kills its processes when this process exits.
 fn start_lab(case: &Case) -> Result<&'static Lab> {
     let sandbox = sandbox::enter(case.lab.tool_sets)?;
-    priority::set(&sandbox.id, Priority::Starting);
+    set_priority(case, &sandbox.id, Priority::Starting);
     let lab = Box::leak(Box::new(Lab::start(sandbox, &case.lab)?));
     status::start(lab);
     Ok(lab)
+}
+
+/// A lab that runs alone stays in its cgroup. Some need real-time threads, which a new cgroup may refuse.
+fn set_priority(case: &Case, lab: &str, priority: Priority) {
+    if case.phase() == Phase::SideBySide {
+        priority::set(lab, priority);
+    }
 }
 
 /// Runs a test and the checks that follow every test.
