@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 use crate::api_server::layer2::NOTICED;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::kubectl_works_after_a_power_cut @shared", power_cut),
-    ("long::route_of_a_killed_server_is_withdrawn @shared", killed_server),
-    ("long::routes_stay_while_all_servers_are_down @shared", all_servers_down),
+    ("long::kubectl_works_after_a_power_cut", power_cut),
+    ("long::route_of_a_killed_server_is_withdrawn", killed_server),
+    ("long::routes_stay_while_all_servers_are_down", all_servers_down),
 ];
 
 pub(crate) const FRR: &str = "router bgp 64501

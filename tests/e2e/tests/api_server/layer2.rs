@@ -17,13 +17,13 @@ use e2e::wait::until;
 use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::kubectl_works_after_a_power_cut_of_the_owner @cilium @shared", power_cut),
-    ("kubectl_works_after_the_owners_server_is_killed @flannel @shared", killed_server),
-    ("long::address_stays_while_all_servers_are_down @shared", all_servers_down),
+    ("long::kubectl_works_after_a_power_cut_of_the_owner @cilium", power_cut),
+    ("kubectl_works_after_the_owners_server_is_killed @flannel", killed_server),
+    ("long::address_stays_while_all_servers_are_down", all_servers_down),
     ("long::extra_port_of_the_example_reaches_the_owner @shared", extra_port),
     ("long::status_reports_an_address_missing_from_the_certificate @shared", missing_from_certificate),
     ("long::tainted_servers_of_k3s_and_rke2_announce_the_address @shared", tainted_servers),
-    ("long::warning_stays_while_a_node_has_lost_its_server @shared", lost_redundancy),
+    ("long::warning_stays_while_a_node_has_lost_its_server", lost_redundancy),
     ("long::requests_for_the_address_and_a_nodes_address_get_advice_that_can_be_followed @shared", advice),
 ];
 

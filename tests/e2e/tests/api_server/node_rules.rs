@@ -25,7 +25,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::cluster_returns_from_a_power_failure_with_new_speaker_pods", new_pods),
     ("long::cluster_returns_from_a_power_failure_with_bgp @cilium", bgp),
     ("long::address_passes_from_a_nodes_interface_to_the_speakers", bound_first),
-    ("long::nodes_reach_a_ready_server_while_a_dead_one_is_listed @flannel @shared", dead_server),
+    ("long::nodes_reach_a_ready_server_while_a_dead_one_is_listed @flannel", dead_server),
 ];
 
 const WORKER: &str = "d";

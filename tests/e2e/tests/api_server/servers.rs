@@ -9,7 +9,7 @@ use e2e::platform::installed::installed;
 use e2e::wait::until;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::dead_servers_leave_the_endpoints_and_return @shared", dead_servers),
+    ("long::dead_servers_leave_the_endpoints_and_return", dead_servers),
     ("long::dead_pod_leaves_its_service_while_no_controller_manager_leads", all_leaders_die),
 ];
 
