@@ -17,9 +17,9 @@ use super::worker::{self, Job};
 use crate::lab::LabOptions;
 use crate::system::tools::repository;
 
-/// The memory that a lab with Flux and routers needs.
+/// The memory that the harness allows for each lab.
 const KIBIBYTES_PER_LAB: usize = 2 * 1024 * 1024;
-/// More labs would exceed the kernel's default limits for inotify instances and neighbor entries.
+/// The tests have not run with more labs side by side.
 const MAX_LABS: usize = 4;
 
 /// How many labs this machine runs side by side. A lab needs half a processor on average, because it waits for timers.
