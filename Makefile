@@ -223,9 +223,8 @@ test-install: ## Install the last commit with `cargo install --git`, and run it 
 
 ##@ Lab tests (need root)
 
-# The unoptimized image needs a processor for each lab. With two labs on each, these tests take longer.
 e2e: debug-image ## Run the lab tests except those marked long; or those whose names contain a word: TESTS="layer2::failover"
-	@$(LAB_TESTS) $(or $(TESTS),--skip ::long:: --test-threads $$(($$(nproc) < 4 ? $$(nproc) : 4)))
+	@$(LAB_TESTS) $(or $(TESTS),--skip ::long::)
 
 e2e-hosts: image debug-image ## Run speakers in QEMU guests with Debian's kernel, bonds, VLANs, IPVS and a VRF, one lab at a time
 	@$(RELEASE_IMAGE) $(LAB_TESTS) hosts::setups::

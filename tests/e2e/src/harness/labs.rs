@@ -23,8 +23,10 @@ const KIBIBYTES_PER_LAB: usize = 2 * 1024 * 1024;
 const MAX_LABS: usize = 4;
 
 /// How many labs this machine runs side by side. A lab needs half a processor on average, because it waits for timers.
+/// With the unoptimized image, which is the default, it needs a whole one.
 pub(super) fn capacity() -> usize {
-    let by_processors = 2 * thread::available_parallelism().map_or(1, usize::from);
+    let per_processor = if std::env::var_os("LBSTACK_IMAGE").is_some() { 2 } else { 1 };
+    let by_processors = per_processor * thread::available_parallelism().map_or(1, usize::from);
     let by_memory = available_kibibytes().unwrap_or(usize::MAX) / KIBIBYTES_PER_LAB;
     by_processors.min(by_memory).clamp(1, MAX_LABS)
 }
