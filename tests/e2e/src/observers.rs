@@ -170,9 +170,8 @@ impl Observers {
     }
 }
 
-/// The ranges of pods, Services and networks behind routers. Hosts may use these as the sender address of a request.
-const INSIDE: [&str; 6] =
-    ["10.244.0.0/16", "10.96.0.0/16", "10.99.0.0/16", "fd00:10:244::/48", "fd00:10:96::/112", "fd00:99::/32"];
+/// The ranges of pods and Services. Hosts may use these as the sender address of a request.
+const INSIDE: [&str; 4] = ["10.244.0.0/16", "10.96.0.0/16", "fd00:10:244::/48", "fd00:10:96::/112"];
 
 /// The addresses of all possible lab hosts, which the checker ignores.
 fn own_addresses() -> Result<Vec<IpNet>> {
@@ -185,7 +184,8 @@ fn own_addresses() -> Result<Vec<IpNet>> {
         .chain(routers)
         .flat_map(|host| [IpAddr::from(host.ipv4()), IpAddr::from(host.second_ipv4()), IpAddr::from(host.ipv6())]);
     let bridge = network::api_names().into_iter().chain([IpAddr::from([10, 252, 252, 1])]);
-    let inside = INSIDE.iter().map(|range| range.parse().with_context(|| format!("range {range}")));
+    let ranges = INSIDE.into_iter().chain(network::router::CLIENT_RANGES);
+    let inside = ranges.map(|range| range.parse().with_context(|| format!("range {range}")));
     addresses.chain(bridge).map(|address| Ok(IpNet::from(address))).chain(inside).collect()
 }
 

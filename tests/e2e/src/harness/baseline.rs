@@ -40,7 +40,8 @@ impl Baseline {
     /// The stack does not become Ready.
     pub fn install(lab: &Lab) -> Result<Self> {
         let spec = installed(lab)?.stack()?["spec"].take();
-        Ok(Self { spec, objects: Objects::list(lab)?, facts: facts(lab)? })
+        let objects = Objects::list(lab)?;
+        Ok(Self { spec, facts: facts(lab, &objects)?, objects })
     }
 
     /// Removes what a test has added, and waits until the lab has settled.
@@ -75,7 +76,7 @@ impl Baseline {
     }
 
     fn compare(&self, lab: &Lab) -> Result<()> {
-        let now = facts(lab)?;
+        let now = facts(lab, &Objects::list(lab)?)?;
         let gone = self.facts.difference(&now).map(|fact| format!("\n- {fact}"));
         let new = now.difference(&self.facts).map(|fact| format!("\n+ {fact}"));
         let differences: String = gone.chain(new).collect();
@@ -85,9 +86,9 @@ impl Baseline {
 }
 
 /// Describes the lab with one line for each object, address, route, setting and nftables rule.
-fn facts(lab: &Lab) -> Result<BTreeSet<String>> {
+fn facts(lab: &Lab, objects: &Objects) -> Result<BTreeSet<String>> {
     let mut facts = hosts::facts(lab)?;
-    facts.extend(Objects::list(lab)?.facts());
+    facts.extend(objects.facts());
     Ok(facts)
 }
 

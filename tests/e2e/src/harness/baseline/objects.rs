@@ -58,13 +58,13 @@ impl Objects {
         Ok(())
     }
 
-    pub(super) fn facts(self) -> impl Iterator<Item = String> {
-        self.0.into_iter().map(|(key, (resource, object))| {
+    pub(super) fn facts(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|(key, (resource, object))| {
             let mut content = json!({"labels": object.labels(), "annotations": object.annotations()});
             content["fields"] = match resource.kind.as_str() {
                 // A Secret's data must stay out of the log.
                 "Secret" => json!(object.resource_version()),
-                _ => without_status(object.data),
+                _ => without_status(object.data.clone()),
             };
             format!("{key}: {content}")
         })
