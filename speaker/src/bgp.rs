@@ -17,37 +17,29 @@ mod transport;
 
 use std::io;
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use anyhow::Context;
 pub(crate) use metrics::Metrics;
 use report::SessionReport;
 use runtime::health::Part;
-use speaker_core::nodes::Members;
-use speaker_core::view::{MedState, NodeName};
+use speaker_core::view::NodeName;
 use supervisor::Supervisor;
 pub(crate) use supervisor::{Desired, Stop};
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 
 use crate::args::Args;
 use crate::bfd;
 use crate::cluster::snapshot::Snapshots;
-use crate::fitness::Assessments;
 use crate::handover::shutdown::Ending;
-use crate::host::links::Links;
 use advertiser::{Advertiser, PasswordGate, Shutdown};
 
 /// The connections of BGP to the rest of the speaker.
 pub(crate) struct Setup {
     pub(crate) passwords: PasswordGate,
     pub(crate) snapshots: Snapshots,
-    pub(crate) links: watch::Receiver<Links>,
-    pub(crate) assessments: Assessments,
     /// True once this node leaves.
     pub(crate) leaving: watch::Receiver<bool>,
-    pub(crate) med: watch::Receiver<MedState>,
-    pub(crate) members: watch::Receiver<Option<Arc<Members>>>,
     /// Set once the routes are known.
     pub(crate) ready: Part,
     pub(crate) metrics: Metrics,
@@ -61,21 +53,23 @@ pub(crate) struct Bgp {
     shutdown: JoinHandle<()>,
 }
 
-/// Starts the driver, and the advertiser that computes its routes.
-pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyhow::Result<Bgp> {
-    let Setup { passwords, snapshots, links, assessments, leaving, med, members, ready, .. } = setup;
+/// Starts the driver. The advertiser gives it its routes.
+pub(crate) fn start(args: &Args, setup: Setup) -> anyhow::Result<(Bgp, Advertiser)> {
+    let Setup { passwords, snapshots, leaving, ready, metrics } = setup;
     let outputs = advertiser::Outputs { desired: watch::Sender::default(), reports: watch::Sender::default(), ready };
-    let (ending_tx, ending) = watch::channel(false);
-    let driver = Driver::start(args.node(), &args.namespace, args.host_ip, setup.metrics, outputs.desired.subscribe())
+    let driver = Driver::start(args.node(), &args.namespace, args.host_ip, metrics, outputs.desired.subscribe())
         .context("cannot start the BGP driver")?;
 
-    let (sessions, reports) = (driver.sessions.clone(), outputs.reports.subscribe());
-    let inputs = advertiser::Inputs { links, assessments, sessions, ending, med, members };
-    tasks.spawn(Advertiser::new(args.node(), inputs, outputs, passwords).run());
-
-    let (pod, stop) = (args.pod_name.clone(), driver.stop.clone());
-    let shutdown = Shutdown { pod, snapshots, reports: reports.clone(), leaving, ending: ending_tx, stop };
-    Ok(Bgp { reports, driver, shutdown: tokio::spawn(shutdown.run()) })
+    let reports = outputs.reports.subscribe();
+    let advertiser = Advertiser::new(args.node(), driver.sessions.clone(), outputs, passwords);
+    let shutdown = Shutdown {
+        pod: args.pod_name.clone(),
+        snapshots,
+        reports: reports.clone(),
+        leaving,
+        stop: driver.stop.clone(),
+    };
+    Ok((Bgp { reports, driver, shutdown: tokio::spawn(shutdown.run()) }, advertiser))
 }
 
 impl Bgp {

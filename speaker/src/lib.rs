@@ -1,20 +1,21 @@
 //! The speaker announces Service addresses from one node. This crate does the IO; `speaker-core` decides.
 //!
 //! ```text
-//! cluster (API server) ──┬─► fitness ─┬─► layer2 (ARP, NDP) ◄─► membership ─┬─► status (Speaker object, /announcements)
-//! host (netlink, sysctl) ┘            └─► bgp (sessions, with bfd) ─────────┴─► metrics
+//! cluster (API server) ──┐                 ┌─► layer2 (ARP, NDP) ──────────┐
+//! host (netlink, sysctl) ┼─► event_loop ◄──┼─► bgp (sessions, with bfd) ───┼─► status, metrics
+//! membership ◄───────────┘   runs the      ├─► node_rules, reachability ───┘
+//!                            core          └─► fitness (health ports)
 //! ```
 //!
-//! Each arrow is a channel that holds the latest value. `handover` passes the work to the next speaker in a rollout.
-//! A module imports only from the modules before it in this list: `args`, `host`, `cluster`, `api_server`,
-//! `handover`, `med_counter`, `membership`, `fitness`, `bfd`, `bgp`, `layer2`, `successor`, `node_rules`,
-//! `reachability`, `status`, `metrics`.
+//! `handover` passes the work to the next speaker in a rollout. docs/development/architecture.md has the order in which
+//! the modules may import each other.
 
 mod api_server;
 mod args;
 mod bfd;
 mod bgp;
 mod cluster;
+mod event_loop;
 mod fitness;
 mod handover;
 mod host;
@@ -23,6 +24,7 @@ mod med_counter;
 mod membership;
 mod metrics;
 mod node_rules;
+mod protocols;
 mod reachability;
 mod status;
 mod successor;
@@ -41,7 +43,7 @@ use runtime::health::{Health, Part, Readiness};
 use runtime::http::{Endpoints, Port};
 use runtime::probe;
 use runtime::telemetry::Identity;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -49,8 +51,8 @@ use bgp::advertiser::PasswordGate;
 use handover::shutdown::Shutdown;
 use layer2::Responders;
 use layer2::driver::StartError;
-use med_counter::SharedCounter;
 use metrics::Metrics;
+use protocols::Protocols;
 use status::writer::Writer;
 use successor::Successor;
 
@@ -94,7 +96,6 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let api_endpoints = watch::Sender::default();
     let (client, config) = cluster::client::new(args, api_endpoints.subscribe()).await?;
     let mut tasks = JoinSet::new();
-
     // Probes are served until the process exits. A leaving speaker that failed them would look dead too early.
     tasks.spawn(probe::serve(probe::listen(&args.probe_socket)?, health.clone(), CancellationToken::new()));
 
@@ -103,8 +104,6 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         cluster::start(&mut tasks, args, client.clone(), metrics.watch.clone(), watches_ready.clone());
     tasks.spawn(cluster::watch::api_server::follow_endpoints(client.clone(), snapshots.clone(), api_endpoints));
     let host = host::start(&mut tasks, args.host_ip).await?;
-    let (relay_ready, may_announce) = oneshot::channel();
-    let assessments = fitness::start(&mut tasks, args, snapshots.clone(), host.links.clone(), may_announce);
     let api_server = api_server::start(&mut tasks, args, (client.clone(), config), snapshots.clone());
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
     let mut passwords = password_gate(args, client.clone());
@@ -114,38 +113,21 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     }
 
     // Protocols.
-    let med_counter = SharedCounter::start(&mut tasks, &args.state_dir);
-    let members = watch::Sender::default();
-    let setup = bgp::Setup {
-        passwords,
-        snapshots: snapshots.clone(),
-        links: host.links.clone(),
-        assessments: assessments.clone(),
-        leaving: shutdown.leaving(),
-        med: med_counter.subscribe(),
-        members: members.subscribe(),
-        ready: routes_ready,
-        metrics: metrics.bgp.clone(),
-    };
-    let bgp = bgp::start(&mut tasks, args, setup)?;
-    let setup = layer2::Setup {
-        responders,
+    let setup = protocols::Setup {
+        snapshots,
         host: &host,
-        assessments,
+        api_server,
         leaving: shutdown.leaving(),
-        med_counter,
-        api_server: api_server.clone(),
-        members,
+        passwords,
+        responders,
         health: &health,
+        metrics: &metrics,
         watches_ready,
-        metrics: metrics.announcer.clone(),
-        membership_metrics: Arc::clone(&metrics.membership),
+        routes_ready,
+        rules_ready,
     };
-    let layer2::Layer2 { announcer, membership, decisions, passes, released } = layer2::start(&mut tasks, args, setup)?;
-    let (links, reports) = (host.links.clone(), bgp.reports.clone());
-    let probe_results = reachability::start(&mut tasks, passes.clone());
-    let inputs = node_rules::Inputs { snapshots, links, api_server, passes, reports };
-    let (rules, drain) = node_rules::start(&mut tasks, args, inputs, relay_ready, rules_ready);
+    let Protocols { mut event_loop, membership, bgp, drain, decisions, released, rules, probe_results } =
+        protocols::start(&mut tasks, args, setup)?;
 
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
@@ -160,15 +142,22 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
 
     let address_change = host::address_change::wait(args.host_ip, host.links);
     let ending = tokio::select! {
-        Err(error) = announcer.run() => return Err(error.into()),
+        Err(error) = event_loop.run() => return Err(error.into()),
         old = address_change => bail!("{old} is no longer this host's address; restarting to use the new one"),
         panic = first_panic(&mut tasks) => return Err(panic).context("a speaker task panicked"),
         () = bgp.failed() => bail!("the BGP driver has panicked"),
-        ending = async { stop.cancelled().await; shutdown.run(released).await } => ending,
+        ending = async {
+            stop.cancelled().await;
+            shutdown.run(released).await
+        } => ending,
     };
+
+    // Layer 2 has ended, while the routes still drain and the rules linger.
+    event_loop.stop_layer2();
     membership.stop(ending);
+    tasks.spawn(async move { _ = event_loop.run().await });
     bgp.stop(ending).await?;
-    OptionFuture::from(drain.map(|it| it.finish(ending))).await;
+    OptionFuture::from(drain.map(|drain| drain.finish(ending))).await;
     tracing::info!(ending = ending.as_str(), "stopped");
     Ok(())
 }

@@ -50,7 +50,7 @@ mod tcp;
 mod warnings;
 
 use batch::TableFamily;
-use drain::Drain;
+pub(crate) use drain::Drain;
 use owned_table::{OwnedTable, RETRY};
 pub(crate) use warnings::WARNINGS;
 

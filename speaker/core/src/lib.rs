@@ -14,6 +14,7 @@
 //! | [`bfd`] | runs BFD sessions for BGP peers |
 //! | [`node_rules`] | computes the node's nftables rules |
 //! | [`reachability`] | probes Services through other nodes |
+//! | [`speaker`] | joins all of these into one speaker |
 //!
 //! The crate has no async code, sockets, clock or locks, and depends on no crate of the project but `resolved`.
 //!
@@ -44,6 +45,7 @@ pub mod membership;
 pub mod node_rules;
 pub mod nodes;
 pub mod reachability;
+pub mod speaker;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod view;

@@ -4,14 +4,13 @@
 //! nodes work. A row joins the Node, the [member](crate::membership::member_table) and the operator's list of taken-out
 //! nodes. The timers behind a deferral are in [`availability`] and [`catch_up`].
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use resolved::Family;
 
 use crate::eligibility::{Holding, Prospect};
 use crate::fitness::Cause;
-use crate::view::{Availability, KubeProxy, Liveness, Member, MemberRecord, Node, NodeName, Sessions, View};
+use crate::view::{Availability, KubeProxy, Liveness, MemberRecord, Node, NodeName, Sessions, View};
 
 pub mod availability;
 pub mod catch_up;
@@ -177,18 +176,6 @@ impl NodeState<'_> {
     pub(crate) fn has_ready_pod(&self) -> bool {
         self.sessions.is_some_and(|it| it.is_pod_ready)
     }
-}
-
-/// The inputs of the table that do not come from the API server. The layer-2 announcer computes them, because it feeds
-/// membership, and passes them on to BGP, the probes and the node rules.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Members {
-    /// The value for [`View::members`].
-    pub by_node: BTreeMap<NodeName, Member>,
-    /// How far this node has returned after being cut off.
-    pub rejoin: catch_up::Rejoin,
-    /// The latest check of this node's API server. Without gossip, the node's row shows it only after a write.
-    pub is_own_api_server_failing: bool,
 }
 
 #[cfg(test)]

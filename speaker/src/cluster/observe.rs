@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crds::names::LOAD_BALANCER_CLASS;
+use speaker_core::speaker::Observed;
 use speaker_core::view::{NodeName, Sessions, Speakers, View};
 
 use crate::cluster::snapshot::{Accepted, Snapshot};
 use crate::host::links::Link;
 
 mod configuration;
+mod host;
 mod node_addresses;
 mod object;
 mod record;
@@ -23,6 +25,18 @@ pub(crate) use object::{
     service, slice, speaker, speaker_endpoints, subnets_without_relay,
 };
 pub(crate) use record::{interface, own_record, record};
+
+/// The input of the core's speaker.
+pub(crate) fn all(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> Observed {
+    Observed {
+        view: view(snapshot, node, links),
+        speakers: speakers(snapshot),
+        is_configured: snapshot.configuration.is_some(),
+        is_drained: is_drained(snapshot, node),
+        taints: snapshot.nodes.get(node).map(|facts| facts.drain_signals.taints.clone()).unwrap_or_default(),
+        host: host::host(links),
+    }
+}
 
 /// The parts of a [`View`] that come straight from the cluster. The core fills in the members and the other fields.
 pub(crate) fn view(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> View {

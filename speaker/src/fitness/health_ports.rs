@@ -20,8 +20,6 @@ use crate::cluster::snapshot::Snapshot;
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The timeout of the connect, and that of the response. A stalled proxy must show before the core's timer ends.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// The most checks that run at once. If more endpoints are new, the others wait for a place or for their timer.
-const MAX_RUNNING: usize = 64;
 /// The most addresses of one node that a check asks. kube-proxy may listen on only one of several IPv6 addresses.
 const MAX_ADDRESSES: usize = 4;
 
@@ -34,18 +32,18 @@ pub(super) struct HealthPorts {
 
 impl HealthPorts {
     /// Repeats the `wanted` checks, and ends all others.
-    pub(super) fn set(&mut self, wanted: impl Iterator<Item = HealthCheck>, snapshot: &Snapshot) {
+    pub(super) fn set(&mut self, wanted: Vec<HealthCheck>, snapshot: &Snapshot) {
         let mut previous = std::mem::take(&mut self.running);
-        for check in wanted.take(MAX_RUNNING) {
+        for check in wanted {
             let handle = previous.remove(&check).or_else(|| Some(self.start(&check, sockets(&check, snapshot)?)));
             self.running.extend(handle.map(|handle| (check, handle)));
         }
         previous.values().for_each(AbortHandle::abort);
     }
 
-    /// The next results; `None` while no check runs.
-    pub(super) async fn next(&mut self) -> Option<Vec<(HealthCheck, Health)>> {
-        self.results.by_ref().ready_chunks(MAX_RUNNING).next().await
+    /// The next result; `None` while no check runs.
+    pub(super) async fn next(&mut self) -> Option<(HealthCheck, Health)> {
+        self.results.next().await
     }
 
     fn start(&mut self, check: &HealthCheck, sockets: Vec<SocketAddr>) -> AbortHandle {

@@ -3,14 +3,6 @@ use tokio::net::TcpListener;
 
 use super::*;
 
-/// Runs the task for the pod `NODE-1`, whose service proxy gives these `answers`.
-pub(crate) fn assess(node: &str, snapshots: Snapshots, answers: watch::Receiver<Check>) -> Assessments {
-    let (assessments, receiver) = watch::channel(None);
-    let check = move |_| std::future::ready((*answers.borrow(), AgentPorts::default()));
-    tokio::spawn(run(node.into(), format!("{node}-1"), snapshots, check, assessments));
-    receiver
-}
-
 #[tokio::test]
 async fn port_of_the_agent_is_compared_with_those_of_other_nodes() {
     let nodes @ [booting, working, _] = [1, 2, 3].map(|last| IpAddr::from([127, 42, 40, last]));

@@ -188,7 +188,7 @@ impl Speaker {
         while let Some(mut output) = self.announcer.poll_output() {
             if let Output::Report(report) = &mut output {
                 results.extend(self.follow(world, report));
-                report.view = View::default();
+                report.view = Arc::default();
             }
             results.push(format!("{output:?}"));
         }

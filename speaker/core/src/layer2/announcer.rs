@@ -25,9 +25,8 @@ use crate::incremental::{AddressSet, Tracker};
 use crate::mac::Mac;
 use crate::membership::member_table::{self, MemberTable};
 use crate::membership::{MembershipInput, MembershipState};
-use crate::nodes;
 use crate::nodes::availability::{ApiServerChange, AvailabilityTracker};
-use crate::nodes::catch_up::{self, Rejoin};
+use crate::nodes::catch_up;
 use crate::view::{InterfaceName, MemberRecord, NodeName, SegmentId, Speakers, View};
 
 mod links;
@@ -91,7 +90,7 @@ pub enum Output {
 #[derive(Debug)]
 pub struct Report {
     /// The election's input, without [`View::answering`].
-    pub view: View,
+    pub view: Arc<View>,
     /// The election's result.
     pub elected: Announcements,
     /// The election's result, corrected by probes ([`Ownership::report`]).
@@ -114,8 +113,8 @@ pub struct Report {
     pub is_silent_everywhere: bool,
     /// Whether the previous speaker on this node may still hand addresses over, which this report then lacks.
     pub awaits_handover: bool,
-    /// The members that the election used.
-    pub members: nodes::Members,
+    /// Why this node is unfit.
+    pub unfit: Option<Cause>,
     /// An address for which this node had an interface and has none now. A node that never had one is not meant to answer.
     pub lost_interface_for: Option<IpAddr>,
 }
@@ -234,12 +233,8 @@ impl Announcer {
             elected: emitted.elected.clone(),
             announcements,
             record,
-            members: nodes::Members {
-                by_node: view.members.clone(),
-                rejoin: membership.snapshot().map(Rejoin::of).unwrap_or_default(),
-                is_own_api_server_failing: observation.api_server_not_ready,
-            },
-            view: View { answering: BTreeMap::new(), ..observation.view },
+            unfit: observation.fitness.cause,
+            view: Arc::new(View { answering: BTreeMap::new(), ..observation.view }),
         })));
     }
 
@@ -277,18 +272,15 @@ impl Announcer {
         self.ownership.handle_inherited(addresses);
     }
 
-    /// Starts a graceful leave, which the next observation puts into the plan. Returns the number of interfaces to wait
-    /// for, or `None` if the leave has already started.
-    pub fn handle_leave(&mut self) -> Option<usize> {
+    /// Starts a graceful leave, which the next observation puts into the plan.
+    pub fn handle_leave(&mut self) {
         if self.phase != Phase::Serving {
-            return None;
+            return;
         }
         // Even an interface without addresses may still be handing some over.
         let pending: BTreeSet<_> = self.emitted.plan.iter().flat_map(|plan| plan.interfaces.keys()).cloned().collect();
-        let count = pending.len();
         self.outputs.extend(pending.is_empty().then_some(Output::Left));
         self.phase = Phase::Leaving(pending);
-        Some(count)
     }
 
     /// Asks for an observation if a timer has expired. Call it at [`Announcer::poll_timeout`] and once per [`TICK`].

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::view::Member;
 
 #[test]
 fn worst_fact_about_a_node_decides_its_rank() {

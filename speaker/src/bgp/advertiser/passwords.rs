@@ -71,7 +71,7 @@ impl PasswordGate {
     /// the Secret.
     pub(super) fn admit(
         &mut self,
-        wanted: Vec<(&ConfiguredPeer, RouteTable)>,
+        wanted: Vec<(ConfiguredPeer, RouteTable)>,
         previous: Option<&[Peer]>,
         sessions: &[SessionReport],
     ) -> Option<Admitted> {
@@ -84,7 +84,7 @@ impl PasswordGate {
         let positions = continued(&previous, &Vec::from_iter(wanted.iter().map(|(peer, _)| &peer.config)));
         for ((peer, routes), position) in wanted.into_iter().zip(positions) {
             let name = &peer.config.name;
-            let config = self.with_password(peer).or_else(|| {
+            let config = self.with_password(&peer).or_else(|| {
                 let kept = position.and_then(|position| kept(name, previous[position], sessions));
                 admitted.problems.insert(name.clone(), self.problem(name, kept.is_some()));
                 kept

@@ -25,8 +25,6 @@ pub(crate) struct Shutdown {
     pub(crate) reports: Reports,
     /// True once the process stops without a successor.
     pub(crate) leaving: watch::Receiver<bool>,
-    /// Makes the advertiser add GRACEFUL_SHUTDOWN to all routes.
-    pub(crate) ending: watch::Sender<bool>,
     /// Stops the driver, without waiting for layer 2 to release its addresses.
     pub(crate) stop: watch::Sender<Option<Stop>>,
 }
@@ -37,7 +35,6 @@ impl Shutdown {
         if self.leaving.wait_for(|leaving| *leaving).await.is_err() {
             return;
         }
-        self.ending.send_replace(true);
         let announces = self.reports.borrow().as_ref().is_some_and(|report| report.announced().next().is_some());
         if announces && self.is_deleted().await {
             tracing::info!("the pod is terminating; draining its BGP routes");

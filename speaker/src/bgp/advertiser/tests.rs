@@ -1,99 +1,48 @@
-use std::sync::Mutex;
+use std::time::Duration;
 
 use crds::speaker::{AddressFamily, SessionState, SessionStatus};
-use futures::StreamExt;
-use futures::channel::mpsc::{UnboundedSender, unbounded};
-use runtime::health::Readiness;
 use serde_json::json;
 use speaker_core::bgp::Password;
 use speaker_core::bgp::routes::{DRAIN_WAIT, Reason};
 use speaker_core::eligibility::PROGRAMMING_TIME;
 use speaker_core::fitness::Check;
-use speaker_core::view::{KubeProxy, MedCounter};
+use speaker_core::membership::{MembershipSnapshot, MembershipState};
+use speaker_core::view::{KubeProxy, MedCounter, MedState, SAME_OUTAGE};
+use tokio::time::{self, Instant};
 
 use super::*;
 use crate::bgp::Stop;
+use crate::cluster::observe;
 use crate::cluster::snapshot::{Failures, Snapshot, SpeakerEndpoint};
-use crate::cluster::watch::passwords::Passwords;
-use crate::fitness::tests::assess;
-use crate::testing::{bgp_document, endpoint, link, service, snapshot};
+use crate::event_loop::testing::{Fixture, setup};
+use crate::testing::{bgp_document, endpoint, service, snapshot};
 
 mod med;
 
-/// The sending ends of the Secret's watches that were started.
-type Watches = Arc<Mutex<Vec<UnboundedSender<Result<Passwords, String>>>>>;
-
-/// The advertiser and the shutdown of pod `a-1`, with channels in place of the watches and the driver.
+/// The event loop and the shutdown of pod `a-1`.
 struct World {
-    snapshots: watch::Sender<Option<Arc<Snapshot>>>,
-    sessions: watch::Sender<Vec<SessionReport>>,
-    leaving: watch::Sender<bool>,
-    med: watch::Sender<MedState>,
-    members: watch::Sender<Option<Arc<Members>>>,
-    desired: watch::Receiver<Option<Arc<[Peer]>>>,
-    reports: Reports,
-    watches: Watches,
-    readiness: Readiness,
-    kube_proxy_answers: watch::Sender<Check>,
+    speaker: Fixture,
     stop: watch::Receiver<Option<Stop>>,
 }
 
 impl World {
     async fn start(snapshot: Snapshot) -> Self {
-        let (snapshots, seen) = watch::channel(Some(Arc::new(snapshot)));
-        let (sessions, sessions_out) = watch::channel(Vec::new());
-        let ((leaving, leaving_out), (ending_in, ending)) = (watch::channel(false), watch::channel(false));
-        let ((desired_in, desired), (reports_in, reports)) = (watch::channel(None), watch::channel(None));
-        let (readiness, [ready]) = Readiness::of(["routes"]);
-        let watches = Watches::default();
-        let started = Arc::clone(&watches);
-        let passwords = PasswordGate::new(move || {
-            let (sender, updates) = unbounded();
-            started.lock().unwrap().push(sender);
-            updates.boxed()
-        });
-        let links = watch::channel::<Links>([link(1)].into()).1;
-        let med = watch::Sender::new(MedState::Learning(MedCounter(0)));
-        let members = watch::Sender::default();
-        let ((kube_proxy_answers, answers), (stop_in, stop)) = (watch::channel(Check::Refused), watch::channel(None));
-        let inputs = Inputs {
-            assessments: assess("a", seen.clone(), answers),
-            links,
-            sessions: sessions_out,
-            ending,
-            med: med.subscribe(),
-            members: members.subscribe(),
-        };
-        let outputs = Outputs { desired: desired_in, reports: reports_in, ready };
-        let pod = "a-1".to_owned();
-        tokio::spawn(Advertiser::new("a".into(), inputs, outputs, passwords).run());
+        let speaker = Fixture::new(setup("a"), 1);
         let shutdown = Shutdown {
-            pod,
-            snapshots: seen,
-            reports: reports.clone(),
-            leaving: leaving_out,
-            ending: ending_in,
-            stop: stop_in,
+            pod: "a-1".to_owned(),
+            snapshots: speaker.snapshots.subscribe(),
+            reports: speaker.bgp.reports.clone(),
+            leaving: speaker.leaving.subscribe(),
+            stop: watch::Sender::default(),
         };
+        let world = Self { speaker, stop: shutdown.stop.subscribe() };
         tokio::spawn(shutdown.run());
-        settle().await;
-        Self {
-            snapshots,
-            sessions,
-            leaving,
-            med,
-            members,
-            desired,
-            reports,
-            watches,
-            readiness,
-            kube_proxy_answers,
-            stop,
-        }
+        world.see(snapshot).await;
+        world
     }
 
     async fn see(&self, snapshot: Snapshot) {
-        self.snapshots.send_replace(Some(Arc::new(snapshot)));
+        self.speaker.snapshots.send_replace(Some(Arc::new(snapshot)));
         settle().await;
     }
 
@@ -107,18 +56,18 @@ impl World {
         };
         let configuration = self.peer().map_or(0, |peer| peer.stage.configuration);
         let report = |status| SessionReport { status, configuration, awaits_turn: false };
-        self.sessions.send_replace(state.map(session).map(report).into_iter().collect());
+        self.speaker.bgp.sessions.send_replace(state.map(session).map(report).into_iter().collect());
         settle().await;
     }
 
     async fn secret(&self, password: Option<&str>) {
         let passwords = password.map(|text| ("tor".to_owned(), Password::new(text))).into_iter().collect();
-        self.watches.lock().unwrap()[0].unbounded_send(Ok(passwords)).unwrap();
+        self.speaker.bgp.watches.lock().unwrap()[0].unbounded_send(Ok(passwords)).unwrap();
         settle().await;
     }
 
     fn peer(&self) -> Option<Peer> {
-        self.desired.borrow().as_ref().unwrap().first().cloned()
+        self.speaker.bgp.desired.borrow().as_ref().unwrap().first().cloned()
     }
 
     /// Whether each route has GRACEFUL_SHUTDOWN.
@@ -127,7 +76,7 @@ impl World {
     }
 
     fn report(&self) -> Arc<Report> {
-        self.reports.borrow().clone().unwrap()
+        self.speaker.bgp.reports.borrow().clone().unwrap()
     }
 
     fn last_error(&self) -> String {
@@ -150,29 +99,29 @@ fn cluster(needs_password: bool) -> Snapshot {
 #[tokio::test(start_paused = true)]
 async fn an_address_counts_as_announced_once_its_session_is_established() {
     let world = World::start(Snapshot { configuration: None, ..cluster(false) }).await;
-    assert!(world.desired.borrow().is_none() && !world.readiness.is_ready());
+    assert!(world.speaker.bgp.desired.borrow().is_none() && !world.speaker.bgp.readiness.is_ready());
     world.see(cluster(false)).await;
     assert_eq!(world.signals(), [false]);
-    assert!(world.readiness.is_ready(), "readiness does not wait for a session");
-    assert!(world.reports.borrow().is_none(), "the driver may still be taking over");
+    assert!(world.speaker.bgp.readiness.is_ready(), "readiness does not wait for a session");
+    assert!(world.speaker.bgp.reports.borrow().is_none(), "the driver may still be taking over");
     world.session(Some(SessionState::Connect)).await;
     assert_eq!(world.report().addresses.values().next().unwrap().peers, Err(Reason::NoSession));
     world.session(Some(SessionState::Established)).await;
     assert_eq!(world.report().announced().count(), 1);
-    assert!(world.watches.lock().unwrap().is_empty(), "no peer needs the Secret");
+    assert!(world.speaker.bgp.watches.lock().unwrap().is_empty(), "no peer needs the Secret");
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_layer_2_publishes_about_this_node_withdraws_no_route() {
     let mut world = World::start(cluster(false)).await;
-    world.desired.mark_unchanged();
+    world.speaker.bgp.desired.mark_unchanged();
     let mut troubled = Snapshot { endpoints: [endpoint("b", "b-1", true)].into(), ..cluster(false) };
     let own = Arc::make_mut(Arc::make_mut(&mut troubled.speakers).get_mut("a").unwrap());
     let record = Arc::make_mut(own.record.as_mut().unwrap());
     (record.draining, record.interfaces[0].carrier) = (true, false);
     world.see(troubled).await;
     time::sleep(DRAIN_WAIT * 2).await;
-    assert!(!world.desired.has_changed().unwrap());
+    assert!(!world.speaker.bgp.desired.has_changed().unwrap());
 }
 
 #[tokio::test(start_paused = true)]
@@ -192,7 +141,8 @@ async fn a_drained_node_signals_then_withdraws_and_keeps_its_peers() {
 async fn routes_of_a_node_that_was_cut_off_return_as_the_last_resort() {
     let world = World::start(cluster(false)).await;
     world.session(Some(SessionState::Established)).await;
-    world.members.send_replace(Some(Arc::new(Members { rejoin: catch_up::Rejoin::HoldDown, ..Members::default() })));
+    let in_hold_down = MembershipSnapshot { holding: Some([].into()), ..MembershipSnapshot::default() };
+    world.speaker.membership.send_replace(MembershipState::Running(Arc::new(in_hold_down)));
     settle().await;
     assert_eq!(world.signals(), [false], "only heartbeats were lost");
     let now = Instant::now().into_std();
@@ -206,7 +156,7 @@ async fn routes_of_a_node_that_was_cut_off_return_as_the_last_resort() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_gets_its_password_and_keeps_it_when_the_secret_goes() {
     let world = World::start(cluster(true)).await;
-    assert!(world.desired.borrow().is_none(), "the first desired state waits for the Secret");
+    assert!(world.speaker.bgp.desired.borrow().is_none(), "the first desired state waits for the Secret");
     world.secret(Some("hunter2")).await;
     world.session(Some(SessionState::Established)).await;
     let peer = world.peer().unwrap();
@@ -216,13 +166,16 @@ async fn a_peer_gets_its_password_and_keeps_it_when_the_secret_goes() {
     assert!(world.last_error().contains("keeps its previous settings: Secret lbstack-bgp-passwords has no key tor"));
     assert!(!world.report().sessions[0].lacks_password);
     world.see(cluster(false)).await;
-    assert!(world.watches.lock().unwrap()[0].is_closed(), "the watch ends with the last peer that needs it");
+    assert!(
+        world.speaker.bgp.watches.lock().unwrap()[0].is_closed(),
+        "the watch ends with the last peer that needs it"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_peer_never_connects_without_the_password_that_it_needs() {
     let world = World::start(cluster(true)).await;
-    world.watches.lock().unwrap()[0].unbounded_send(Err("forbidden".to_owned())).unwrap();
+    world.speaker.bgp.watches.lock().unwrap()[0].unbounded_send(Err("forbidden".to_owned())).unwrap();
     time::sleep(Duration::from_secs(6)).await;
     assert_eq!(world.peer(), None);
     assert_eq!(
@@ -230,7 +183,7 @@ async fn a_peer_never_connects_without_the_password_that_it_needs() {
         "no MD5 password, not connecting: Secret lbstack-bgp-passwords cannot be read (forbidden)"
     );
     assert!(world.report().sessions[0].lacks_password);
-    assert!(world.readiness.is_ready());
+    assert!(world.speaker.bgp.readiness.is_ready());
 }
 
 #[tokio::test(start_paused = true)]
@@ -247,7 +200,7 @@ async fn a_session_without_a_password_runs_on_but_does_not_reconnect_once_one_is
 async fn a_deleted_pod_drains_before_it_closes_its_sessions() {
     let world = World::start(cluster(false)).await;
     world.session(Some(SessionState::Established)).await;
-    world.leaving.send_replace(true);
+    world.speaker.leaving.send_replace(true);
     settle().await;
     let terminating = SpeakerEndpoint { leaving: true, ..endpoint("a", "a-1", false) };
     world.see(Snapshot { endpoints: [terminating].into(), ..cluster(false) }).await;
@@ -261,7 +214,7 @@ async fn a_deleted_pod_drains_before_it_closes_its_sessions() {
 async fn speaker_that_is_stopped_while_its_pod_stays_leaves_without_a_drain() {
     let world = World::start(cluster(false)).await;
     world.session(Some(SessionState::Established)).await;
-    world.leaving.send_replace(true);
+    world.speaker.leaving.send_replace(true);
     settle().await;
     assert_eq!(world.signals(), [true]);
     time::sleep(Duration::from_millis(300)).await;
@@ -280,8 +233,8 @@ fn with_kube_proxy() -> Snapshot {
 #[tokio::test(start_paused = true)]
 async fn booting_node_connects_at_once_and_announces_after_kube_proxy_has_synced() {
     let world = World::start(with_kube_proxy()).await;
-    assert!(world.signals().is_empty() && world.readiness.is_ready());
-    world.kube_proxy_answers.send_replace(Check::Good);
+    assert!(world.signals().is_empty() && world.speaker.bgp.readiness.is_ready());
+    world.speaker.kube_proxy.send_replace(Check::Good);
     time::sleep(Duration::from_secs(1)).await;
     assert!(world.signals().is_empty());
     time::sleep(PROGRAMMING_TIME).await;
@@ -309,7 +262,7 @@ async fn configuration_is_reported_only_with_its_own_passwords_and_sessions() {
     assert_eq!(world.peer().unwrap().stage, Stage { configuration: old, must_wait: true });
 
     let secret = [("tor", "new"), ("_revision", "1")].map(|(key, text)| (key.to_owned(), Password::new(text)));
-    world.watches.lock().unwrap()[0].unbounded_send(Ok(secret.into())).unwrap();
+    world.speaker.bgp.watches.lock().unwrap()[0].unbounded_send(Ok(secret.into())).unwrap();
     settle().await;
     assert_eq!(world.peer().unwrap().stage, Stage { configuration: old + 1, must_wait: false });
     assert_eq!(world.report().configuration, old, "the session has not seen the new password");

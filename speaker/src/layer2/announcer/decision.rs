@@ -7,13 +7,16 @@ use std::sync::Arc;
 use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::fitness::Cause;
+use speaker_core::layer2::announcer::Report;
 use speaker_core::layer2::election::{Announcements, Explanations, UnservedByAddress};
+use speaker_core::membership::MembershipState;
 use speaker_core::view::{InterfaceName, NodeName, View};
 use tokio::sync::watch;
 
+use crate::cluster::observe;
 use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::Snapshot;
-use crate::host::links::Links;
+use crate::host::links::{Link, Links};
 use crate::host::preflight::Finding;
 
 /// The input of the status, the metrics and the `/announcements` endpoint.
@@ -64,6 +67,36 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
+    /// The result of an election, without the checks of the host and of its API server.
+    pub(crate) fn new(report: &Report, snapshot: &Snapshot, links: &[Link], membership: &MembershipState) -> Self {
+        let node = &report.view.node;
+        let dead_nodes = membership.dead_nodes();
+        Self {
+            node: node.clone(),
+            informed: !report.awaits_handover,
+            unfit: report.unfit,
+            announcements: report.announcements.clone(),
+            explanations: report.explanations.clone(),
+            node_addresses: observe::own_addresses(links),
+            foreign_hosts: report.foreign_hosts.clone(),
+            record: observe::own_record(links, &report.view.configuration.settings.interface_filter, &report.record),
+            configuration: snapshot.configuration.as_ref().map(|accepted| accepted.facts.number),
+            configuration_error: snapshot.configuration_error.clone(),
+            lost_interface_for: report.lost_interface_for,
+            unreachable: report.unreachable.clone(),
+            rank: Rank::new(node, &snapshot.endpoints, &dead_nodes),
+            dead_control_plane: observe::servers_among(snapshot, dead_nodes.clone()),
+            dead_nodes,
+            lost_nodes: membership.lost_nodes(),
+            unserved: report.unserved.clone(),
+            without_carrier: report.without_carrier.clone(),
+            gossip_disabled: membership.disabled_reason().cloned(),
+            suspect_settings: None,
+            findings: None,
+            api_server_warnings: Vec::new(),
+        }
+    }
+
     /// The value before the first snapshot.
     pub(crate) fn nothing(node: NodeName) -> Self {
         Self { node, ..Self::default() }
@@ -79,6 +112,6 @@ pub(crate) type Passes = watch::Receiver<Option<Arc<Pass>>>;
 pub(crate) struct Pass {
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) links: Links,
-    pub(crate) view: View,
+    pub(crate) view: Arc<View>,
     pub(crate) announcements: Announcements,
 }

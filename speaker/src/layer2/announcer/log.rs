@@ -6,8 +6,9 @@
 use std::time::Duration;
 
 use speaker_core::layer2::Output;
+use speaker_core::layer2::announcer::Report;
 use speaker_core::nodes::availability::ApiServerChange;
-use speaker_core::view::InterfaceName;
+use speaker_core::view::{Cause, InterfaceName};
 use tokio::time::Instant;
 
 /// The maximum number of routine lines per [`WINDOW`].
@@ -20,6 +21,18 @@ pub(super) fn api_server(change: ApiServerChange) {
             tracing::warn!("cannot reach the API server, but other nodes can; leaving addresses to them");
         }
         ApiServerChange::Resumed => tracing::info!("no longer cut off from the API server; taking addresses again"),
+    }
+}
+
+pub(super) fn fitness(before: Option<Cause>, report: &Report) {
+    if before == report.unfit {
+        return;
+    }
+
+    let keeps_addresses = report.record.keeps_addresses;
+    match report.unfit {
+        Some(cause) => tracing::info!(%cause, keeps_addresses, "this node is unfit to carry addresses"),
+        None => tracing::info!("this node is fit again"),
     }
 }
 

@@ -9,14 +9,14 @@ use runtime::metrics::register;
 use speaker_core::layer2::announcer::TakeoverCause;
 
 /// The input whose change has started a pass.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Trigger {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trigger {
     Cluster,
     Membership,
     Links,
     /// This node's settings, its API server, or its leave.
     Host,
-    /// A timer, or an event of a responder.
+    /// A timer, a health check, or an event of a responder.
     Timer,
 }
 

@@ -1,8 +1,7 @@
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use prometheus_client::registry::Registry;
-use runtime::health::Health;
 use speaker_core::Mac;
 use speaker_core::eligibility::Withheld;
 use speaker_core::fitness::Check;
@@ -10,11 +9,11 @@ use speaker_core::layer2::{Output, Take, Wanted};
 use speaker_core::membership::message::Incarnation;
 use speaker_core::membership::{Liveness, MembershipSnapshot, RemoteMember};
 use speaker_core::view::MemberRecord;
-use tokio::task::JoinHandle;
+use tokio::time;
 
 use super::*;
 use crate::cluster::snapshot::{DrainSignals, NodeFacts, Snapshot};
-use crate::fitness::tests::assess;
+use crate::event_loop::testing::{Fixture as World, setup};
 use crate::testing::{endpoint, link, record_of, service, snapshot};
 
 mod api_server;
@@ -312,93 +311,13 @@ async fn stack_with_bgp_only_runs_membership_on_the_node_network_for_fast_failov
     assert_eq!(input.segments, [speaker_core::view::SegmentId::NODE_NETWORK].into());
 }
 
-pub(crate) struct World {
-    pub(crate) assessments: Assessments,
-    pub(crate) passes: Passes,
-    pub(crate) metrics: AnnouncerMetrics,
-    task: JoinHandle<Result<std::convert::Infallible, ThreadEnded>>,
-    plans: watch::Receiver<Arc<Plan>>,
-    pub(crate) snapshots: watch::Sender<Option<Arc<Snapshot>>>,
-    pub(crate) links: watch::Sender<Links>,
-    kube_proxy: watch::Sender<Check>,
-    host: watch::Sender<Option<Arc<Host>>>,
-    membership: watch::Sender<MembershipState>,
-    input: watch::Receiver<Option<Arc<MembershipInput>>>,
-    inherited: watch::Sender<Arc<[IpAddr]>>,
-    leaving: watch::Sender<bool>,
-    events: mpsc::Sender<(InterfaceName, Output)>,
-    decisions: watch::Receiver<Arc<Decision>>,
-    gone: watch::Receiver<bool>,
-    health: Health,
-}
-
 impl World {
-    pub(crate) fn start() -> Self {
+    fn start() -> Self {
         Self::start_as("a", 1)
     }
 
     fn start_as(node: &str, number: u8) -> Self {
-        let (driver, plans) = Driver::inert();
-        let (snapshots, snapshots_out) = watch::channel(None);
-        let (links, links_out) = watch::channel::<Links>([link(number)].into());
-        let (kube_proxy, kube_proxy_out) = watch::channel(Check::Refused);
-        let (host, host_out) = watch::channel(None);
-        let (membership, membership_out) = watch::channel(MembershipState::Disabled("no key".into()));
-        let (beats, _) = watch::channel(Instant::now());
-        let (input_in, input) = watch::channel(None);
-        let (inherited, inherited_out) = watch::channel([].into());
-        let (leaving, leaving_out) = watch::channel(false);
-        let (events, events_out) = mpsc::channel(8);
-        let (decisions_in, decisions) = watch::channel(Arc::new(Decision::nothing(node.into())));
-        let (gone_in, gone) = watch::channel(false);
-        let (readiness, [watches]) = Readiness::of(["watches"]);
-        let health = Health::new(readiness.clone());
-        let watchdog = health.liveness.watchdog("deciding", Duration::from_secs(5));
-        let inputs = Inputs {
-            inherited: inherited_out,
-            assessments: assess(node, snapshots_out, kube_proxy_out),
-            links: links_out,
-            api_server: watch::Sender::default().subscribe(),
-            host: host_out,
-            membership: membership_out,
-            leaving: leaving_out,
-            events: events_out,
-        };
-        let (metrics, (passes_in, passes)) = (AnnouncerMetrics::new(&mut Registry::default()), watch::channel(None));
-        let outputs = Outputs {
-            answered: watch::channel([].into()).0,
-            members: watch::Sender::default(),
-            decisions: decisions_in,
-            gone: gone_in,
-            watches,
-            readiness,
-            watchdog,
-            beats,
-            metrics: metrics.clone(),
-            passes: passes_in,
-            membership_config: input_in,
-        };
-        let assessments = inputs.assessments.clone();
-        let task = tokio::spawn(Announcer::new(node.into(), driver, inputs, outputs).run());
-        Self {
-            assessments,
-            passes,
-            metrics,
-            task,
-            plans,
-            snapshots,
-            links,
-            kube_proxy,
-            host,
-            membership,
-            input,
-            inherited,
-            leaving,
-            events,
-            decisions,
-            gone,
-            health,
-        }
+        Self::new(setup(node), number)
     }
 
     fn see(&mut self, snapshot: Snapshot) {

@@ -17,9 +17,9 @@ fn meds(world: &World) -> Vec<Option<u32>> {
 #[tokio::test(start_paused = true)]
 async fn starting_speaker_announces_once_it_knows_the_counter_and_then_follows_it() {
     let world = World::start(outbidding()).await;
-    assert!(world.desired.borrow().is_none() && !world.readiness.is_ready());
+    assert!(world.speaker.bgp.desired.borrow().is_none() && !world.speaker.bgp.readiness.is_ready());
     for (counter, med) in [(2, 3_999_980_000), (3, 3_999_970_000)] {
-        world.med.send_replace(MedState::Known(MedCounter(counter)));
+        world.speaker.bgp.med.send_replace(MedState::Known(MedCounter(counter)));
         settle().await;
         assert_eq!(meds(&world), [Some(med)]);
     }

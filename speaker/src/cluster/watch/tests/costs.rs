@@ -1,19 +1,16 @@
 //! Counts the work for one event among 100 and among 1,000 Services, without a clock.
 //!
-//! The event passes the watches' intake, the fitness task, the announcer, BGP, the node rules and the probes' planner.
+//! The event passes the watches' intake, and every stage of the speaker.
 //! The status and the state file are left out: each is one document about all addresses, written at most once a second.
 
 use std::net::Ipv4Addr;
 
-use runtime::health::Readiness;
 use speaker_core::testing::{EVALUATED_ADDRESSES, SCANNED_ENTRIES};
-use speaker_core::view::{MedCounter, MedState};
 use tokio::runtime::Builder;
 
 use super::*;
-use crate::bgp::advertiser::{self, Advertiser, PasswordGate};
 use crate::bgp::report::SessionReport;
-use crate::layer2::announcer::tests::World as Announcer;
+use crate::event_loop::testing::{Fixture, setup};
 use crate::testing::{bgp_document, link, record_of};
 use crate::{node_rules, reachability};
 
@@ -31,12 +28,14 @@ struct Cost {
 /// Node `a` with both protocols, node rules and no preemption.
 struct Speaker {
     watches: World,
-    announcer: Announcer,
+    event_loop: Fixture,
 }
 
 impl Speaker {
     async fn start(services: u32) -> Self {
-        let (mut watches, announcer) = (World::new(), Announcer::start());
+        let mut watches = World::new();
+        let event_loop = Fixture::new(setup("a"), 1);
+        event_loop.bgp.sessions.send_replace(vec![established()]);
         watches.intake.cluster.stores_pods = true;
         let numbers = || 0..services;
         watches.list::<ServiceObject>(&Vec::from_iter(numbers().map(numbered)));
@@ -47,15 +46,15 @@ impl Speaker {
         watches.list::<SpeakerObject>(&[member("b", 2), member("c", 3)]);
         watches.list::<ConfigMapObject>(&[configuration(1)]);
         let inputs = node_rules::Inputs {
-            snapshots: announcer.snapshots.subscribe(),
-            links: announcer.links.subscribe(),
+            snapshots: event_loop.snapshots.subscribe(),
+            links: event_loop.links.subscribe(),
             api_server: watch::Sender::default().subscribe(),
-            passes: announcer.passes.clone(),
-            reports: start_bgp(&announcer),
+            passes: event_loop.passes.clone(),
+            reports: event_loop.bgp.reports.clone(),
         };
         tokio::spawn(node_rules::without_kernel("a".into(), inputs));
-        tokio::spawn(reachability::without_sockets(announcer.passes.clone()));
-        let mut speaker = Self { watches, announcer };
+        tokio::spawn(reachability::without_sockets(event_loop.passes.clone()));
+        let mut speaker = Self { watches, event_loop };
         speaker.run_for_a_minute().await;
         // A pass over all addresses must leave the tables shared between the tasks.
         speaker
@@ -71,27 +70,15 @@ impl Speaker {
 
     async fn run_for_a_minute(&mut self) {
         if self.watches.intake.publish_at.is_some() {
-            self.watches.intake.publish(&self.announcer.snapshots);
+            self.watches.intake.publish(&self.event_loop.snapshots);
         }
         time::sleep(Duration::from_secs(60)).await;
     }
 }
 
-fn start_bgp(announcer: &Announcer) -> advertiser::Reports {
+fn established() -> SessionReport {
     let status = object(&json!({"peer": "tor", "state": "Established", "prefixesSent": 1, "families": ["IPv4"]}));
-    let inputs = advertiser::Inputs {
-        assessments: announcer.assessments.clone(),
-        links: announcer.links.subscribe(),
-        sessions: watch::channel(vec![SessionReport { status, configuration: 1, ..SessionReport::default() }]).1,
-        ending: watch::channel(false).1,
-        med: watch::channel(MedState::Learning(MedCounter(0))).1,
-        members: watch::channel(None).1,
-    };
-    let ((_, [ready]), (reports, receiver)) = (Readiness::of(["routes"]), watch::channel(None));
-    let outputs = advertiser::Outputs { desired: watch::Sender::default(), reports, ready };
-    let passwords = PasswordGate::new(|| futures::stream::pending().boxed());
-    tokio::spawn(Advertiser::new("a".into(), inputs, outputs, passwords).run());
-    receiver
+    SessionReport { status, configuration: 1, ..SessionReport::default() }
 }
 
 impl World {
@@ -128,7 +115,7 @@ fn costs(event: impl Fn(&mut World)) -> [Cost; 2] {
     [100, 1_000].map(|services| {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let mut speaker = runtime.block_on(Speaker::start(services));
-        let earlier_passes = speaker.announcer.metrics.all_passes();
+        let earlier_passes = speaker.event_loop.metrics.all_passes();
         EVALUATED_ADDRESSES.set(0);
         SCANNED_ENTRIES.set(0);
         let heap = allocation_counter::measure(|| {
@@ -138,7 +125,7 @@ fn costs(event: impl Fn(&mut World)) -> [Cost; 2] {
             });
         });
         Cost {
-            passes: speaker.announcer.metrics.all_passes() - earlier_passes,
+            passes: speaker.event_loop.metrics.all_passes() - earlier_passes,
             evaluated: EVALUATED_ADDRESSES.get(),
             scanned: SCANNED_ENTRIES.get(),
             allocations: heap.count_total,

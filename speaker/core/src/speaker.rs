@@ -1,0 +1,240 @@
+//! One whole speaker: joins all decisions of this crate, from observations to announcements and rules.
+//!
+//! The product and the simulation both run this type. An [`Input`] only updates what the speaker knows, and puts the
+//! affected [stages](Stage) on the agenda. [`Speaker::advance`] then runs one stage at a time, the most urgent first. The
+//! caller carries out the [`Output`]s and passes new inputs between two stages, so a takeover waits for no later stage.
+//!
+//! Heartbeats, ARP replies, and BGP and BFD sessions have deadlines of their own. Their machines therefore run beside
+//! the speaker, which gives them their desired state and takes their results.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::layer2::announcer::{self, Announcer, Observation, TICK};
+use crate::view::View;
+
+mod agenda;
+pub mod health;
+mod input;
+mod knowledge;
+mod output;
+mod routing;
+
+use agenda::Agenda;
+pub use agenda::Stage;
+use health::HealthMonitor;
+pub use input::{Input, Setup};
+use knowledge::{Elected, Knowledge};
+pub use knowledge::{Host, Observed};
+pub use output::Output;
+pub use routing::PeerRoutes;
+use routing::Routing;
+
+/// All decisions of one node.
+#[derive(Debug)]
+pub struct Speaker {
+    /// The latest inputs, and the results that later stages read.
+    known: Knowledge,
+    /// Decides whether this node is fit, and which endpoints are too new for their service proxies.
+    health: HealthMonitor,
+    /// Lists the members, and elects the owner of each layer-2 address.
+    announcer: Announcer,
+    /// Selects the routes of each BGP peer.
+    routing: Routing,
+
+    agenda: Agenda,
+    next_tick: Instant,
+    outputs: VecDeque<Output>,
+}
+
+impl Speaker {
+    /// A speaker that has observed nothing yet.
+    pub fn new(setup: Setup, now: Instant) -> Self {
+        Self {
+            known: Knowledge::default(),
+            health: HealthMonitor::new(setup.pod, now),
+            announcer: Announcer::new(setup.node, now),
+            routing: Routing::default(),
+            agenda: Agenda::default(),
+            next_tick: now,
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// Runs the most urgent stage that is due, and returns it. Each stage requests those that read its result.
+    pub fn advance(&mut self, now: Instant) -> Option<Stage> {
+        let stage = self.agenda.take_due(now)?;
+        match stage {
+            Stage::Health => {
+                if self.assess_health(now) {
+                    self.agenda.request(Stage::Election, self.throttled_until());
+                    self.agenda.request(Stage::Routes, now);
+                }
+                self.agenda.request(Stage::Health, self.health.poll_timeout());
+            }
+            Stage::Election => {
+                let members_have_changed = self.elect(now);
+                if members_have_changed {
+                    self.agenda.request(Stage::Routes, now);
+                }
+            }
+            Stage::Routes => {
+                let routes = self.routing.select(&self.known, now);
+                self.outputs.extend(routes.map(Output::Routes));
+                self.agenda.request(Stage::Routes, self.routing.poll_timeout());
+            }
+        }
+        Some(stage)
+    }
+
+    /// Takes an input. Call [`Speaker::advance`] afterwards.
+    pub fn handle_input(&mut self, input: Input, now: Instant) {
+        match input {
+            Input::Cluster(observed) => {
+                if self.known.observed.replace(*observed).is_none() {
+                    self.start(now);
+                }
+                self.agenda.request_all([Stage::Health, Stage::Election, Stage::Routes], now);
+            }
+            Input::Health(answer) => {
+                self.health.handle_answer(answer, &self.known, now);
+                self.agenda.request(Stage::Health, now);
+            }
+            Input::ApiServer(server) => {
+                self.known.api_server = server;
+                self.agenda.request_all([Stage::Election, Stage::Routes], now);
+            }
+
+            Input::Membership(state) => {
+                self.known.membership = state;
+                self.agenda.request_all([Stage::Election, Stage::Routes], now);
+            }
+            Input::Inherited(addresses) => self.announcer.handle_inherited(addresses),
+            Input::Responder(interface, event) => self.announcer.handle_event(&interface, &event, now),
+
+            Input::Med(state) => {
+                self.routing.med = state;
+                self.agenda.request(Stage::Routes, now);
+            }
+            Input::Sessions { any_is_established } => {
+                self.routing.has_session = any_is_established;
+                self.agenda.request(Stage::Routes, now);
+            }
+
+            Input::Ready => self.known.is_ready = true,
+            Input::Leave => {
+                self.known.is_leaving = true;
+                self.announcer.handle_leave();
+                self.agenda.request_all([Stage::Election, Stage::Routes], now);
+            }
+            Input::Layer2Stopped => self.known.has_stopped_layer2 = true,
+        }
+        self.collect_outputs(now);
+    }
+
+    /// Takes the time that a stage and its outputs have cost, and delays its next run in proportion.
+    pub fn handle_cost(&mut self, stage: Stage, cost: Duration, now: Instant) {
+        match stage {
+            Stage::Election => self.announcer.handle_cost(cost, now),
+            Stage::Routes => self.agenda.pause(stage, now + routing::THROTTLE.after(cost)),
+            Stage::Health => {}
+        }
+    }
+
+    /// The time before which the caller should pass no new snapshot of the cluster. All other inputs cannot wait.
+    pub fn throttled_until(&self) -> Instant {
+        self.announcer.throttled_until()
+    }
+
+    /// Runs the timers that are due. Call [`Speaker::advance`] afterwards.
+    pub fn handle_timeout(&mut self, now: Instant) {
+        let is_due = |timeout: Option<Instant>| timeout.is_some_and(|timeout| timeout <= now);
+
+        if self.next_tick <= now {
+            self.next_tick = now + TICK;
+            self.outputs.push_back(Output::Tick);
+            self.announcer.handle_timeout(now);
+        } else if is_due(self.election_timeout()) {
+            self.announcer.handle_timeout(now);
+        }
+        self.collect_outputs(now);
+    }
+
+    /// When to call [`Speaker::handle_timeout`]. The time has passed already while a stage is due.
+    pub fn poll_timeout(&self) -> Instant {
+        let timeouts = [self.agenda.poll_timeout(), self.election_timeout()];
+        timeouts.into_iter().flatten().fold(self.next_tick, Instant::min)
+    }
+
+    /// The next effect. Drain to `None` after each other call.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// Acts on the first observation.
+    fn start(&mut self, now: Instant) {
+        self.health.start_by(now);
+    }
+
+    /// Returns whether the assessment has changed.
+    fn assess_health(&mut self, now: Instant) -> bool {
+        let Some(observed) = &self.known.observed else { return false };
+        let assessment = self.health.assess(observed, now);
+        self.collect_outputs(now);
+
+        let has_changed = assessment != self.known.health;
+        self.known.health = assessment;
+        has_changed
+    }
+
+    /// Returns whether the members have changed. Nothing is announced before the first assessment of this node.
+    fn elect(&mut self, now: Instant) -> bool {
+        let known = &self.known;
+        let (Some(observed), Some(health)) = (&known.observed, &known.health) else { return false };
+        if known.has_stopped_layer2 {
+            return false;
+        }
+
+        let view = View {
+            outdated: health.outdated.clone(),
+            arriving: health.arriving.clone(),
+            departing: health.departing.clone(),
+            ..observed.view.clone()
+        };
+        let observation = Observation {
+            view,
+            speakers: &observed.speakers,
+            membership: &known.membership,
+            links: &observed.host.links,
+            fitness: health.verdict,
+            api_server_not_ready: known.is_api_server_failing(),
+            is_ready: known.is_ready,
+        };
+        self.announcer.handle_observation(observation, now);
+
+        let earlier = self.known.elected.take();
+        self.collect_outputs(now);
+        earlier.as_ref().map(|earlier| &earlier.view.members) != self.known.members()
+    }
+
+    fn election_timeout(&self) -> Option<Instant> {
+        if self.known.has_stopped_layer2 { None } else { self.announcer.poll_timeout() }
+    }
+
+    fn collect_outputs(&mut self, now: Instant) {
+        while let Some(output) = self.announcer.poll_output() {
+            if let announcer::Output::Report(report) = &output {
+                self.known.elected = Some(Elected { view: Arc::clone(&report.view) });
+            }
+
+            if matches!(output, announcer::Output::ObservationNeeded) {
+                self.agenda.request(Stage::Election, now);
+            } else {
+                self.outputs.push_back(Output::Layer2(output));
+            }
+        }
+
+        self.outputs.extend(self.health.requests.drain(..).map(Output::Health));
+    }
+}

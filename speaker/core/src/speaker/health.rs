@@ -1,0 +1,175 @@
+//! Schedules the requests to health ports, and drives [`Fitness`] and [`Arrivals`] with the answers.
+
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use super::knowledge::{Assessment, Knowledge, Observed};
+use crate::eligibility::{Arrivals, Health, HealthCheck};
+use crate::fitness::{AgentPorts, Check, Fitness, ListedPods, Signals};
+use crate::view::KubeProxy;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The most ports of Services that are asked at once. Further new endpoints wait for a place, or for their timer.
+const MAX_SERVICE_PORTS: usize = 64;
+
+/// A request to health ports.
+#[derive(Debug)]
+pub enum Request {
+    /// Ask this node's service proxy once, and answer with [`Answer::OwnNode`].
+    OwnNode {
+        /// While this node waits for Cilium: the nodes whose agents to compare its own with.
+        compared_nodes: Option<Vec<IpAddr>>,
+        /// While this node may have just booted: the pods to connect to.
+        pods: Option<ListedPods>,
+    },
+    /// Repeat these checks, and end all others. Answer each with [`Answer::ServicePort`].
+    ServicePorts(Vec<HealthCheck>),
+}
+
+/// The answer to a [`Request`].
+#[derive(Debug)]
+pub enum Answer {
+    /// The state of this node.
+    OwnNode {
+        /// The answer of its service proxy.
+        proxy: Check,
+        /// The ports of Cilium's agents.
+        agents: AgentPorts,
+        /// Whether all requested pods exist; `None` if the request had no list.
+        all_pods_exist: Option<bool>,
+    },
+    /// The answer of a Service's `healthCheckNodePort`.
+    ServicePort(HealthCheck, Health),
+}
+
+#[derive(Debug)]
+pub(super) struct HealthMonitor {
+    pod: String,
+    fitness: Fitness,
+    arrivals: Arrivals,
+    own_check: OwnCheck,
+    service_ports: Vec<HealthCheck>,
+    pub(super) requests: Vec<Request>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum OwnCheck {
+    NotStarted { start_by: Option<Instant> },
+    Due { at: Instant },
+    Running { since: Instant },
+}
+
+impl HealthMonitor {
+    pub(super) fn new(pod: String, now: Instant) -> Self {
+        Self {
+            pod,
+            fitness: Fitness::new(now),
+            arrivals: Arrivals::default(),
+            own_check: OwnCheck::NotStarted { start_by: None },
+            service_ports: Vec::new(),
+            requests: Vec::new(),
+        }
+    }
+
+    /// Sets the time of the first check, unless that has begun. There is no assessment before that time.
+    pub(super) fn start_by(&mut self, time: Instant) {
+        if let OwnCheck::NotStarted { start_by } = &mut self.own_check {
+            *start_by = Some(time);
+        }
+    }
+
+    pub(super) fn handle_answer(&mut self, answer: Answer, known: &Knowledge, now: Instant) {
+        match answer {
+            Answer::ServicePort(check, health) => self.arrivals.handle_health(&check, health, now),
+            Answer::OwnNode { proxy, agents, all_pods_exist } => {
+                let (Some(observed), OwnCheck::Running { since }) = (&known.observed, self.own_check) else { return };
+                self.own_check = OwnCheck::Due { at: since + CHECK_INTERVAL };
+
+                self.fitness.handle_check(proxy, agents, &observed.view.services, now);
+                if let Some(all_exist) = all_pods_exist {
+                    self.fitness.handle_pods(all_exist, now);
+                }
+            }
+        }
+    }
+
+    /// Requests the checks that are due. Returns `None` until this node has its first verdict.
+    pub(super) fn assess(&mut self, observed: &Observed, now: Instant) -> Option<Assessment> {
+        if let OwnCheck::NotStarted { start_by } = self.own_check {
+            if now < start_by? {
+                return None;
+            }
+            // The waits after a boot count from here, because the first observation can take minutes.
+            self.fitness = Fitness::new(now);
+            self.own_check = OwnCheck::Due { at: now };
+        }
+
+        let view = &observed.view;
+        self.arrivals.handle_services(&view.services, now);
+        self.request_service_ports();
+
+        let signals = signals(observed, &self.pod);
+        let verdict = self.fitness.handle_signals(&signals, now);
+        self.request_own_check(observed, now);
+
+        Some(Assessment {
+            verdict: verdict?,
+            outdated: self.fitness.outdated_addresses(&signals, &view.services),
+            arriving: self.arrivals.nodes(),
+            arriving_for_routes: self.arrivals.nodes_for_routes(&view.node),
+            departing: self.arrivals.departing(),
+        })
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        let next_check = match self.own_check {
+            OwnCheck::NotStarted { start_by } => start_by,
+            OwnCheck::Due { at } => Some(at),
+            OwnCheck::Running { .. } => None,
+        };
+        [next_check, self.fitness.poll_timeout(), self.arrivals.poll_timeout()].into_iter().flatten().min()
+    }
+
+    fn request_service_ports(&mut self) {
+        let wanted = Vec::from_iter(self.arrivals.checks().take(MAX_SERVICE_PORTS));
+        if wanted != self.service_ports {
+            self.service_ports.clone_from(&wanted);
+            self.requests.push(Request::ServicePorts(wanted));
+        }
+    }
+
+    fn request_own_check(&mut self, Observed { view, speakers, .. }: &Observed, now: Instant) {
+        if !matches!(self.own_check, OwnCheck::Due { at } if at <= now) {
+            return;
+        }
+        self.own_check = OwnCheck::Running { since: now };
+
+        let ready_nodes = speakers.endpoints.iter().filter(|pod| pod.ready).filter_map(|pod| pod.address);
+        let compared_nodes = self.fitness.awaits_agent().then(|| ready_nodes.collect());
+        // The state file lists no pods, which would pass for a successful check.
+        let pods = if speakers.restored { None } else { self.fitness.pods_to_check(&view.services, &view.node) };
+        self.requests.push(Request::OwnNode { compared_nodes, pods });
+    }
+}
+
+fn signals<'a>(observed: &'a Observed, own_pod: &str) -> Signals<'a> {
+    let Observed { view, speakers, .. } = observed;
+    let mut signals = Signals {
+        is_drained: observed.is_drained,
+        is_taken_out: view.taken_out.contains_key(&view.node),
+        network_unavailable: view.nodes.get(&view.node).is_some_and(|node| node.network_unavailable),
+        taints: &observed.taints,
+        proxy_runs_elsewhere: false,
+        predecessor: None,
+    };
+
+    for pod in speakers.endpoints.iter().filter(|pod| pod.ready) {
+        let Some(Some(record)) = speakers.published.get(&pod.node) else { continue };
+        if pod.node != view.node {
+            signals.proxy_runs_elsewhere |= record.kube_proxy == KubeProxy::Healthy;
+        } else if pod.pod.as_deref() != Some(own_pod) && !speakers.restored {
+            signals.predecessor = Some(record.kube_proxy);
+        }
+    }
+    signals
+}

@@ -1,0 +1,75 @@
+//! The facts that several stages of a speaker read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::eligibility::Arriving;
+use crate::fitness::Verdict;
+use crate::incremental::AddressSet;
+use crate::layer2::announcer;
+use crate::membership::MembershipState;
+use crate::node_rules::LocalApiServer;
+use crate::view::{Member, NodeName, Speakers, View};
+
+#[derive(Debug, Default)]
+pub(super) struct Knowledge {
+    pub(super) observed: Option<Observed>,
+    pub(super) membership: MembershipState,
+    pub(super) api_server: Option<LocalApiServer>,
+    pub(super) is_ready: bool,
+    pub(super) is_leaving: bool,
+    pub(super) has_stopped_layer2: bool,
+
+    pub(super) health: Option<Assessment>,
+    pub(super) elected: Option<Elected>,
+}
+
+impl Knowledge {
+    pub(super) fn is_api_server_failing(&self) -> bool {
+        self.api_server.is_some_and(|server| !server.is_ready)
+    }
+
+    pub(super) fn members(&self) -> Option<&BTreeMap<NodeName, Member>> {
+        self.elected.as_ref().map(|elected| &elected.view.members)
+    }
+}
+
+/// The cluster as the API server shows it, and this node as its kernel does.
+#[derive(Debug, Clone, Default)]
+pub struct Observed {
+    /// The Services, the Nodes and the configuration. The speaker adds the members and the results of its checks.
+    pub view: View,
+    /// The speakers' pods and their published records.
+    pub speakers: Speakers,
+    /// Whether the view has a configuration from the operator, and not the empty default.
+    pub is_configured: bool,
+    /// Whether this Node asks to be drained.
+    pub is_drained: bool,
+    /// The keys of this Node's taints.
+    pub taints: Vec<String>,
+    /// This node's network.
+    pub host: Host,
+}
+
+/// The network of a speaker's own node.
+#[derive(Debug, Clone, Default)]
+pub struct Host {
+    /// All Ethernet interfaces.
+    pub links: Vec<announcer::Link>,
+}
+
+/// The result of the health checks. Layer 2 and BGP always act on the same one.
+#[derive(Debug, PartialEq)]
+pub(super) struct Assessment {
+    pub(super) verdict: Verdict,
+    pub(super) outdated: Option<AddressSet>,
+    pub(super) arriving: Arriving,
+    pub(super) arriving_for_routes: Arriving,
+    pub(super) departing: Arriving,
+}
+
+/// The input and the result of the latest election.
+#[derive(Debug)]
+pub(super) struct Elected {
+    pub(super) view: Arc<View>,
+}
