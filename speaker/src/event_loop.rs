@@ -9,7 +9,7 @@ use std::sync::Arc;
 use runtime::health::{Readiness, Watchdog};
 use speaker_core::layer2::Output as ResponderEvent;
 use speaker_core::membership::MembershipState;
-use speaker_core::speaker::{Input, Output, Setup, Speaker, Stage, health};
+use speaker_core::speaker::{Input, Output, Setup, Speaker, Stage, health, probing};
 use speaker_core::view::{InterfaceName, MedState, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
@@ -54,6 +54,7 @@ pub(crate) struct Outputs {
     pub(crate) layer2: Option<Announcer>,
     pub(crate) bgp: Advertiser,
     pub(crate) health: mpsc::UnboundedSender<health::Request>,
+    pub(crate) probes: mpsc::UnboundedSender<probing::Request>,
     pub(crate) watchdog: Watchdog,
 }
 
@@ -181,6 +182,7 @@ impl EventLoop {
                 self.outputs.layer2.iter_mut().for_each(Announcer::handle_tick);
             }
             Output::Health(request) => _ = self.outputs.health.send(request),
+            Output::Probe(request) => _ = self.outputs.probes.send(request),
             Output::Layer2(output) => {
                 let Some(layer2) = &mut self.outputs.layer2 else { return };
                 let (trigger, changed_at) = self.change.unwrap_or((Trigger::Timer, started));

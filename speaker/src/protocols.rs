@@ -73,7 +73,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
     };
     let layer2 = layer2::start(tasks, args, layer2_setup)?;
 
-    let probe_results = reachability::start(tasks, layer2.passes.clone());
+    let (probes, probe_results) = reachability::start(tasks, host.links.clone(), answers.clone());
     let rule_inputs = node_rules::Inputs {
         snapshots: snapshots.clone(),
         links: host.links.clone(),
@@ -88,6 +88,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
         layer2: Some(layer2.announcer),
         bgp: advertiser,
         health: fitness::start(tasks, args, (snapshots.clone(), host.links.clone()), may_announce, answers),
+        probes,
         watchdog: health.liveness.watchdog("deciding", layer2::WATCHDOG_TIMEOUT),
     };
     let inputs = event_loop::Inputs {

@@ -8,6 +8,7 @@
 //! the speaker, which gives them their desired state and takes their results.
 
 use std::collections::VecDeque;
+use std::iter;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,7 @@ pub mod health;
 mod input;
 mod knowledge;
 mod output;
+pub mod probing;
 mod routing;
 
 use agenda::Agenda;
@@ -28,6 +30,7 @@ pub use input::{Input, Setup};
 use knowledge::{Elected, Knowledge};
 pub use knowledge::{Host, Observed};
 pub use output::Output;
+use probing::Probing;
 pub use routing::PeerRoutes;
 use routing::Routing;
 
@@ -42,6 +45,8 @@ pub struct Speaker {
     announcer: Announcer,
     /// Selects the routes of each BGP peer.
     routing: Routing,
+    /// Probes the Services through other nodes.
+    probing: Probing,
 
     agenda: Agenda,
     next_tick: Instant,
@@ -56,6 +61,7 @@ impl Speaker {
             health: HealthMonitor::new(setup.pod, now),
             announcer: Announcer::new(setup.node, now),
             routing: Routing::default(),
+            probing: Probing::new(now),
             agenda: Agenda::default(),
             next_tick: now,
             outputs: VecDeque::new(),
@@ -78,12 +84,14 @@ impl Speaker {
                 if members_have_changed {
                     self.agenda.request(Stage::Routes, now);
                 }
+                self.agenda.request(Stage::Probes, now + probing::REPLAN_DELAY);
             }
             Stage::Routes => {
                 let routes = self.routing.select(&self.known, now);
                 self.outputs.extend(routes.map(Output::Routes));
                 self.agenda.request(Stage::Routes, self.routing.poll_timeout());
             }
+            Stage::Probes => self.probing.plan(&self.known, now),
         }
         Some(stage)
     }
@@ -122,6 +130,8 @@ impl Speaker {
                 self.agenda.request(Stage::Routes, now);
             }
 
+            Input::Probe(answer) => self.probing.handle_answer(answer, now),
+
             Input::Ready => self.known.is_ready = true,
             Input::Leave => {
                 self.known.is_leaving = true;
@@ -138,7 +148,7 @@ impl Speaker {
         match stage {
             Stage::Election => self.announcer.handle_cost(cost, now),
             Stage::Routes => self.agenda.pause(stage, now + routing::THROTTLE.after(cost)),
-            Stage::Health => {}
+            Stage::Health | Stage::Probes => {}
         }
     }
 
@@ -158,12 +168,15 @@ impl Speaker {
         } else if is_due(self.election_timeout()) {
             self.announcer.handle_timeout(now);
         }
+        if is_due(self.probing.poll_timeout()) {
+            self.probing.handle_timeout(now);
+        }
         self.collect_outputs(now);
     }
 
     /// When to call [`Speaker::handle_timeout`]. The time has passed already while a stage is due.
     pub fn poll_timeout(&self) -> Instant {
-        let timeouts = [self.agenda.poll_timeout(), self.election_timeout()];
+        let timeouts = [self.agenda.poll_timeout(), self.election_timeout(), self.probing.poll_timeout()];
         timeouts.into_iter().flatten().fold(self.next_tick, Instant::min)
     }
 
@@ -225,7 +238,8 @@ impl Speaker {
     fn collect_outputs(&mut self, now: Instant) {
         while let Some(output) = self.announcer.poll_output() {
             if let announcer::Output::Report(report) = &output {
-                self.known.elected = Some(Elected { view: Arc::clone(&report.view) });
+                self.known.elected =
+                    Some(Elected { view: Arc::clone(&report.view), announcements: report.announcements.clone() });
             }
 
             if matches!(output, announcer::Output::ObservationNeeded) {
@@ -236,5 +250,6 @@ impl Speaker {
         }
 
         self.outputs.extend(self.health.requests.drain(..).map(Output::Health));
+        self.outputs.extend(iter::from_fn(|| self.probing.poll_request()).map(Output::Probe));
     }
 }

@@ -98,6 +98,7 @@ impl Fixture {
         let outputs = Outputs {
             layer2: Some(Announcer::new(driver, layer2)),
             bgp: advertiser,
+            probes: respond(answers.clone(), without_sockets),
             health: service_proxy(kube_proxy.subscribe(), answers),
             watchdog: health.liveness.watchdog("deciding", Duration::from_secs(5)),
         };
@@ -160,6 +161,11 @@ fn service_proxy(
             all_pods_exist,
         }))
     })
+}
+
+fn without_sockets(request: probing::Request) -> Option<Input> {
+    let probing::Request::Send(_, segment) = request else { return None };
+    Some(Input::Probe(probing::Answer::NotSent(segment)))
 }
 
 fn respond<R: Send + 'static>(

@@ -378,17 +378,17 @@ fn address_in_subnet(message: &AddressMessage) -> Option<IpNet> {
 
 /// Whether Calico's eBPF mode runs on the host with these interfaces. Without `bpfHostNetworkedNATWithoutCTLB` this
 /// interface is absent, and a speaker may not inspect TCX programs, so the command line warns about that setting.
-pub(crate) fn has_calico_ebpf(links: &Links) -> bool {
+pub(crate) fn has_calico_ebpf(links: &[Link]) -> bool {
     links.iter().any(|link| link.name == "bpfin.cali")
 }
 
 /// Whether kube-proxy or kube-router uses IPVS on the host with these interfaces.
-pub(crate) fn has_ipvs(links: &Links) -> bool {
+pub(crate) fn has_ipvs(links: &[Link]) -> bool {
     links.iter().any(|link| matches!(&*link.name, "kube-ipvs0" | "kube-dummy-if"))
 }
 
 /// Whether Cilium runs on the host with these interfaces.
-pub(crate) fn has_cilium(links: &Links) -> bool {
+pub(crate) fn has_cilium(links: &[Link]) -> bool {
     links.iter().any(|link| link.name == "cilium_host")
 }
 

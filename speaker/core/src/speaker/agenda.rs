@@ -11,10 +11,12 @@ pub enum Stage {
     Election,
     /// Selects the BGP routes.
     Routes,
+    /// Picks the targets of the reachability probes.
+    Probes,
 }
 
 impl Stage {
-    const ALL: [Self; 3] = [Self::Health, Self::Election, Self::Routes];
+    const ALL: [Self; 4] = [Self::Health, Self::Election, Self::Routes, Self::Probes];
 }
 
 #[derive(Debug, Default)]

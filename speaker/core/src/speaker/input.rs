@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::health;
 use super::knowledge::Observed;
+use super::{health, probing};
 use crate::layer2;
 use crate::membership::MembershipState;
 use crate::node_rules::LocalApiServer;
@@ -43,6 +43,9 @@ pub enum Input {
         /// Whether this node has an established session.
         any_is_established: bool,
     },
+
+    /// An event of the sockets for reachability probes.
+    Probe(probing::Answer),
 
     /// This process passes its readiness probe.
     Ready,

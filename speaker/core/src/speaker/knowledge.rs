@@ -7,6 +7,7 @@ use crate::eligibility::Arriving;
 use crate::fitness::Verdict;
 use crate::incremental::AddressSet;
 use crate::layer2::announcer;
+use crate::layer2::election::Announcements;
 use crate::membership::MembershipState;
 use crate::node_rules::LocalApiServer;
 use crate::view::{Member, NodeName, Speakers, View};
@@ -56,6 +57,10 @@ pub struct Observed {
 pub struct Host {
     /// All Ethernet interfaces.
     pub links: Vec<announcer::Link>,
+    /// See [`crate::reachability::Input::reroutes`].
+    pub reroutes: bool,
+    /// Whether the node runs Cilium.
+    pub has_cilium: bool,
 }
 
 /// The result of the health checks. Layer 2 and BGP always act on the same one.
@@ -72,4 +77,5 @@ pub(super) struct Assessment {
 #[derive(Debug)]
 pub(super) struct Elected {
     pub(super) view: Arc<View>,
+    pub(super) announcements: Announcements,
 }

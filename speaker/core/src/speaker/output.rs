@@ -1,7 +1,7 @@
 //! Everything that a speaker asks of its caller.
 
-use super::health;
 use super::routing::PeerRoutes;
+use super::{health, probing};
 use crate::layer2::announcer;
 
 /// An effect of a speaker.
@@ -15,4 +15,6 @@ pub enum Output {
     Layer2(announcer::Output),
     /// Give the BGP sessions these routes.
     Routes(PeerRoutes),
+    /// Send a reachability probe, or publish their results.
+    Probe(probing::Request),
 }

@@ -4,10 +4,14 @@ use speaker_core::layer2::announcer;
 use speaker_core::speaker::Host;
 
 use super::record::interface;
-use crate::host::links::Link;
+use crate::host::links::{Link, has_calico_ebpf, has_cilium};
 
 pub(super) fn host(links: &[Link]) -> Host {
-    Host { links: links.iter().map(for_announcer).collect() }
+    Host {
+        links: links.iter().map(for_announcer).collect(),
+        reroutes: has_calico_ebpf(links),
+        has_cilium: has_cilium(links),
+    }
 }
 
 fn for_announcer(link: &Link) -> announcer::Link {

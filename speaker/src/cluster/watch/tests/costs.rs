@@ -11,8 +11,8 @@ use tokio::runtime::Builder;
 use super::*;
 use crate::bgp::report::SessionReport;
 use crate::event_loop::testing::{Fixture, setup};
+use crate::node_rules;
 use crate::testing::{bgp_document, link, record_of};
-use crate::{node_rules, reachability};
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 
@@ -53,7 +53,6 @@ impl Speaker {
             reports: event_loop.bgp.reports.clone(),
         };
         tokio::spawn(node_rules::without_kernel("a".into(), inputs));
-        tokio::spawn(reachability::without_sockets(event_loop.passes.clone()));
         let mut speaker = Self { watches, event_loop };
         speaker.run_for_a_minute().await;
         // A pass over all addresses must leave the tables shared between the tasks.
