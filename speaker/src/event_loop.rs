@@ -23,6 +23,7 @@ use crate::host::alarm::now;
 use crate::host::links::Links;
 use crate::host::settings::Host;
 use crate::layer2::announcer::{Announcer, Source, Trigger};
+use crate::node_rules;
 
 #[cfg(test)]
 pub(crate) mod testing;
@@ -54,6 +55,7 @@ pub(crate) struct Outputs {
     pub(crate) layer2: Option<Announcer>,
     pub(crate) bgp: Advertiser,
     pub(crate) health: mpsc::UnboundedSender<health::Request>,
+    pub(crate) rules: node_rules::Requests,
     pub(crate) probes: mpsc::UnboundedSender<probing::Request>,
     pub(crate) watchdog: Watchdog,
 }
@@ -198,8 +200,18 @@ impl EventLoop {
             }
             Output::Routes(routes) => {
                 let Some((snapshot, links)) = &self.observed else { return };
-                self.outputs.bgp.advertise(routes, snapshot, links);
+                if let Some(report) = self.outputs.bgp.advertise(routes, snapshot, links) {
+                    self.handle(Input::Routed(report.addresses.clone()));
+                }
             }
+            Output::FailedNodes(failed) => {
+                let nodes = Vec::from_iter(failed.keys().map(NodeName::as_str)).join(",");
+                tracing::info!(nodes, "the list of failed nodes has changed");
+            }
+            Output::Kubelet(check) => _ = self.outputs.rules.kubelets.send(check),
+            Output::Rules(update) => _ = self.outputs.rules.updates.send(update),
+            Output::SelfTest(hop, segment) => _ = self.outputs.rules.self_test.send((hop, segment)),
+            Output::Resets(request) => _ = self.outputs.rules.resets.send(request),
         }
     }
 

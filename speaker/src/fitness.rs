@@ -22,23 +22,16 @@ mod tests;
 
 use health_ports::HealthPorts;
 
-/// The kernel makes the relay's rules wait for kube-proxy's, and no other node may be announcing meanwhile.
-const RELAY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
-
 pub(crate) fn start(
     tasks: &mut JoinSet<()>,
     args: &Args,
-    (snapshots, links): (Snapshots, watch::Receiver<Links>),
-    may_announce: tokio::sync::oneshot::Receiver<()>,
+    snapshots: Snapshots,
+    links: watch::Receiver<Links>,
     answers: mpsc::Sender<Input>,
 ) -> mpsc::UnboundedSender<Request> {
     let (sender, requests) = mpsc::unbounded_channel();
-    let mut task = Task { proxy: args.kube_proxy_healthz, host: args.host_ip, snapshots, links, answers };
-    tasks.spawn(async move {
-        _ = task.snapshots.wait_for(Option::is_some).await;
-        _ = tokio::time::timeout(RELAY_TIMEOUT, may_announce).await;
-        task.run(requests).await;
-    });
+    let task = Task { proxy: args.kube_proxy_healthz, host: args.host_ip, snapshots, links, answers };
+    tasks.spawn(task.run(requests));
     sender
 }
 

@@ -127,7 +127,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         rules_ready,
     };
     let Protocols { mut event_loop, membership, bgp, drain, decisions, released, rules, probe_results } =
-        protocols::start(&mut tasks, args, setup)?;
+        protocols::start(&mut tasks, args, setup).await?;
 
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use runtime::health::{Health, Part};
 use speaker_core::speaker;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::api_server::LocalServer;
@@ -18,7 +18,7 @@ use crate::layer2::{self, Responders};
 use crate::med_counter::SharedCounter;
 use crate::membership::thread::MembershipThread;
 use crate::metrics::Metrics;
-use crate::{fitness, host, node_rules, reachability};
+use crate::{fitness, handover, host, node_rules, reachability};
 
 pub(crate) struct Setup<'a> {
     pub(crate) snapshots: Snapshots,
@@ -48,9 +48,9 @@ pub(crate) struct Protocols {
     pub(crate) probe_results: reachability::Results,
 }
 
-pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> anyhow::Result<Protocols> {
+pub(crate) async fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> anyhow::Result<Protocols> {
     let Setup { snapshots, host, api_server, leaving, health, metrics, .. } = setup;
-    let speaker = speaker::Setup { node: args.node(), pod: args.pod_name.clone() };
+    let inherited_lists = if args.node_rules { handover::relay::inherit().await } else { None };
     let (answers, answer_queue) = mpsc::channel(event_loop::ANSWER_QUEUE);
     let med_counter = SharedCounter::start(tasks, &args.state_dir);
 
@@ -74,20 +74,26 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>) -> a
     let layer2 = layer2::start(tasks, args, layer2_setup)?;
 
     let (probes, probe_results) = reachability::start(tasks, host.links.clone(), answers.clone());
-    let rule_inputs = node_rules::Inputs {
-        snapshots: snapshots.clone(),
-        links: host.links.clone(),
-        api_server: api_server.clone(),
+    let rule_setup = node_rules::Setup {
         passes: layer2.passes,
         reports: bgp.reports.clone(),
+        answers: answers.clone(),
+        inherited_lists: inherited_lists.clone().unwrap_or_default(),
+        ready: setup.rules_ready,
     };
-    let (relay_ready, may_announce) = oneshot::channel();
-    let (rules, drain) = node_rules::start(tasks, args, rule_inputs, relay_ready, setup.rules_ready);
+    let (rule_requests, rules, drain) = node_rules::start(tasks, args, rule_setup);
 
+    let speaker = speaker::Setup {
+        node: args.node(),
+        pod: args.pod_name.clone(),
+        node_rules: args.node_rules.then_some(speaker::rules::Setup { host_address: args.host_ip, inherited_lists }),
+        seed: rand::random(),
+    };
     let outputs = event_loop::Outputs {
         layer2: Some(layer2.announcer),
         bgp: advertiser,
-        health: fitness::start(tasks, args, (snapshots.clone(), host.links.clone()), may_announce, answers),
+        health: fitness::start(tasks, args, snapshots.clone(), host.links.clone(), answers),
+        rules: rule_requests,
         probes,
         watchdog: health.liveness.watchdog("deciding", layer2::WATCHDOG_TIMEOUT),
     };

@@ -46,7 +46,9 @@ pub enum Deferral {
 pub enum Death {
     /// No speaker has been seen there. The node and its pods may work.
     NoSpeaker,
-    /// Its speaker was declared dead, has left, or has fallen silent.
+    /// Its speaker has fallen silent, and this node hears no other that could confirm a death.
+    Lost,
+    /// Its speaker was declared dead, or has left.
     Down,
 }
 
@@ -80,7 +82,8 @@ impl View {
         // A record has one value for every fault, which all releases obey. Only the node itself knows which one it has.
         let own_fault = self.own_fault.filter(|_| *name == self.node);
         state.rank = match member.map(|it| &it.liveness) {
-            Some(Liveness::Dead | Liveness::Lost) => Rank::Dead(Death::Down),
+            Some(Liveness::Dead) => Rank::Dead(Death::Down),
+            Some(Liveness::Lost) => Rank::Dead(Death::Lost),
             None | Some(Liveness::Unreachable) => Rank::Dead(Death::NoSpeaker),
             _ if state.record.is_none() => Rank::Dead(Death::NoSpeaker),
             _ if self.taken_out.contains_key(name) => Rank::Broken(Cause::NotForwarding),
@@ -107,7 +110,7 @@ impl NodeState<'_> {
 
     /// Whether the node's pods have probably died with its speaker.
     pub(crate) fn is_down(&self) -> bool {
-        self.rank == Rank::Dead(Death::Down)
+        matches!(self.rank, Rank::Dead(Death::Lost | Death::Down))
     }
 
     /// Whether the node forwards, and means to keep its routes.

@@ -13,6 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
+use crate::node_rules::relay::self_test::SelfTest;
+use crate::nodes::failures::NodeFailures;
 use crate::view::View;
 
 mod agenda;
@@ -21,7 +23,9 @@ mod input;
 mod knowledge;
 mod output;
 pub mod probing;
+pub mod resets;
 mod routing;
+pub mod rules;
 
 use agenda::Agenda;
 pub use agenda::Stage;
@@ -31,8 +35,10 @@ use knowledge::{Elected, Knowledge};
 pub use knowledge::{Host, Observed};
 pub use output::Output;
 use probing::Probing;
+use resets::Resets;
 pub use routing::PeerRoutes;
 use routing::Routing;
+use rules::RuleKeeper;
 
 /// All decisions of one node.
 #[derive(Debug)]
@@ -43,8 +49,16 @@ pub struct Speaker {
     health: HealthMonitor,
     /// Lists the members, and elects the owner of each layer-2 address.
     announcer: Announcer,
+    /// Decides which other nodes have failed.
+    failures: NodeFailures,
     /// Selects the routes of each BGP peer.
     routing: Routing,
+    /// Computes the nftables rules: the relay, the choice of pods, and those for wrong ports and pings.
+    rules: RuleKeeper,
+    /// Proves that the relay's copies reach another node.
+    self_test: SelfTest,
+    /// Ends the connections that hang since a node failed.
+    resets: Resets,
     /// Probes the Services through other nodes.
     probing: Probing,
 
@@ -60,7 +74,11 @@ impl Speaker {
             known: Knowledge::default(),
             health: HealthMonitor::new(setup.pod, now),
             announcer: Announcer::new(setup.node, now),
+            failures: NodeFailures::default(),
             routing: Routing::default(),
+            rules: RuleKeeper::new(setup.node_rules),
+            self_test: SelfTest::new(setup.seed),
+            resets: Resets::default(),
             probing: Probing::new(now),
             agenda: Agenda::default(),
             next_tick: now,
@@ -84,12 +102,35 @@ impl Speaker {
                 if members_have_changed {
                     self.agenda.request(Stage::Routes, now);
                 }
+                self.agenda.request_all([Stage::Failures, Stage::Rules], now);
                 self.agenda.request(Stage::Probes, now + probing::REPLAN_DELAY);
+            }
+            Stage::Failures => {
+                if self.find_failures(now) {
+                    // Clients wait for the rules that avoid a failed node.
+                    self.agenda.pause(Stage::Rules, now);
+                    self.agenda.request_all([Stage::Routes, Stage::Rules], now);
+                }
+                self.agenda.request(Stage::Failures, self.failures.poll_timeout());
             }
             Stage::Routes => {
                 let routes = self.routing.select(&self.known, now);
                 self.outputs.extend(routes.map(Output::Routes));
                 self.agenda.request(Stage::Routes, self.routing.poll_timeout());
+            }
+            Stage::Rules => {
+                if let Some(update) = self.rules.update(&self.known, now) {
+                    self.write_rules(update);
+                    self.agenda.request(Stage::Rules, self.rules.poll_timeout());
+                }
+                if self.rules.is_privileged() {
+                    self.agenda.request(Stage::Resets, now);
+                }
+            }
+            Stage::Resets => {
+                let request = self.resets.start_round(&self.known, &self.rules.lists, now);
+                self.outputs.extend(request.map(Output::Resets));
+                self.agenda.request(Stage::Resets, self.resets.poll_timeout());
             }
             Stage::Probes => self.probing.plan(&self.known, now),
         }
@@ -129,7 +170,27 @@ impl Speaker {
                 self.routing.has_session = any_is_established;
                 self.agenda.request(Stage::Routes, now);
             }
+            Input::Routed(decisions) => {
+                self.rules.routed = decisions;
+                self.agenda.request(Stage::Rules, now);
+            }
 
+            Input::Kubelet(check, is_connected) => {
+                self.failures.handle_check(&check, is_connected, now);
+                self.agenda.request(Stage::Failures, now);
+            }
+            Input::RulesApplied(plan) => {
+                self.agenda.release(Stage::Rules);
+                self.self_test.handle_plan(plan, now);
+                if self.known.health.is_none() {
+                    self.start_health(now);
+                }
+            }
+            Input::SelfTest(packet, sender) => self.self_test.handle_packet(&packet, sender, now),
+            Input::Resets(answer) => {
+                self.outputs.extend(self.resets.handle_answer(answer, now).map(Output::Resets));
+                self.agenda.request(Stage::Resets, now);
+            }
             Input::Probe(answer) => self.probing.handle_answer(answer, now),
 
             Input::Ready => self.known.is_ready = true,
@@ -148,7 +209,8 @@ impl Speaker {
         match stage {
             Stage::Election => self.announcer.handle_cost(cost, now),
             Stage::Routes => self.agenda.pause(stage, now + routing::THROTTLE.after(cost)),
-            Stage::Health | Stage::Probes => {}
+            Stage::Rules => self.agenda.pause(stage, now + rules::THROTTLE.after(cost)),
+            Stage::Health | Stage::Failures | Stage::Resets | Stage::Probes => {}
         }
     }
 
@@ -168,6 +230,9 @@ impl Speaker {
         } else if is_due(self.election_timeout()) {
             self.announcer.handle_timeout(now);
         }
+        if is_due(self.self_test.poll_timeout()) {
+            self.self_test.handle_timeout(now);
+        }
         if is_due(self.probing.poll_timeout()) {
             self.probing.handle_timeout(now);
         }
@@ -176,7 +241,12 @@ impl Speaker {
 
     /// When to call [`Speaker::handle_timeout`]. The time has passed already while a stage is due.
     pub fn poll_timeout(&self) -> Instant {
-        let timeouts = [self.agenda.poll_timeout(), self.election_timeout(), self.probing.poll_timeout()];
+        let timeouts = [
+            self.agenda.poll_timeout(),
+            self.election_timeout(),
+            self.self_test.poll_timeout(),
+            self.probing.poll_timeout(),
+        ];
         timeouts.into_iter().flatten().fold(self.next_tick, Instant::min)
     }
 
@@ -185,9 +255,20 @@ impl Speaker {
         self.outputs.pop_front()
     }
 
-    /// Acts on the first observation.
+    /// Acts on the first observation. A node relays open connections before it announces anything.
     fn start(&mut self, now: Instant) {
-        self.health.start_by(now);
+        let Some(observed) = &self.known.observed else { return };
+        if let Some(update) = self.rules.before_joining(observed, now) {
+            self.write_rules(update);
+            self.start_health(now + rules::RELAY_TIMEOUT);
+        } else {
+            self.start_health(now);
+        }
+    }
+
+    fn start_health(&mut self, time: Instant) {
+        self.health.start_by(time);
+        self.agenda.request(Stage::Health, time);
     }
 
     /// Returns whether the assessment has changed.
@@ -231,6 +312,28 @@ impl Speaker {
         earlier.as_ref().map(|earlier| &earlier.view.members) != self.known.members()
     }
 
+    /// Returns whether the outages have changed. Only the node rules need a check of the kubelets.
+    fn find_failures(&mut self, now: Instant) -> bool {
+        let (Some(observed), Some(elected)) = (&self.known.observed, &self.known.elected) else { return false };
+        let checked_nodes = if self.rules.is_privileged() { &observed.speakers.endpoints[..] } else { &[] };
+        self.failures.handle_view(&elected.view, checked_nodes, now);
+        self.outputs.extend(iter::from_fn(|| self.failures.poll_check(now)).map(Output::Kubelet));
+
+        let outages = self.failures.outages();
+        if outages.failed != self.known.outages.failed {
+            self.outputs.push_back(Output::FailedNodes(outages.failed.clone()));
+        }
+        let has_changed = outages != self.known.outages;
+        self.known.outages = outages;
+        has_changed
+    }
+
+    /// One update is under way at a time. The kernel can take seconds, and only the latest rules count by then.
+    fn write_rules(&mut self, update: rules::Update) {
+        self.agenda.hold(Stage::Rules);
+        self.outputs.push_back(Output::Rules(Box::new(update)));
+    }
+
     fn election_timeout(&self) -> Option<Instant> {
         if self.known.has_stopped_layer2 { None } else { self.announcer.poll_timeout() }
     }
@@ -247,6 +350,15 @@ impl Speaker {
             } else {
                 self.outputs.push_back(Output::Layer2(output));
             }
+        }
+
+        while let Some((hop, segment)) = self.self_test.poll_output() {
+            self.outputs.push_back(Output::SelfTest(hop, segment));
+        }
+        let relay_faults = self.self_test.faults();
+        if relay_faults != self.rules.relay_faults {
+            self.rules.relay_faults = relay_faults;
+            self.agenda.request(Stage::Rules, now);
         }
 
         self.outputs.extend(self.health.requests.drain(..).map(Output::Health));

@@ -65,12 +65,12 @@ impl Advertiser {
         self.sessions.borrow().iter().any(|session| session.status.state == SessionState::Established)
     }
 
-    /// Takes the routes, and the inputs from which the speaker has selected them.
-    pub(crate) fn advertise(&mut self, routes: PeerRoutes, snapshot: &Snapshot, links: &[Link]) {
-        let Some(accepted) = &snapshot.configuration else { return };
+    /// Takes the routes, and the inputs from which the speaker has selected them. Returns the report if it is new.
+    pub(crate) fn advertise(&mut self, routes: PeerRoutes, snapshot: &Snapshot, links: &[Link]) -> Option<Arc<Report>> {
+        let accepted = snapshot.configuration.as_ref()?;
         let sessions = self.sessions.borrow().clone();
         let previous = self.outputs.desired.borrow().clone();
-        let Some(mut admitted) = self.passwords.admit(routes.peers, previous.as_deref(), &sessions) else { return };
+        let mut admitted = self.passwords.admit(routes.peers, previous.as_deref(), &sessions)?;
         self.stage(&mut admitted, accepted, &snapshot.turns);
 
         // The driver lags behind a new configuration, and reports nothing while it takes over from an older pod.
@@ -80,17 +80,19 @@ impl Advertiser {
         publish(&self.outputs.desired, admitted.peers.into());
         self.outputs.ready.set();
 
-        if are_sessions_current {
-            let facts = report::Facts {
-                configuration: self.configuration,
-                addresses: routes.addresses,
-                subnets: warnings::subnets(&accepted.facts, links),
-                node_addresses: routes.node_addresses,
-                sessions,
-                problems: admitted.problems,
-            };
-            publish(&self.outputs.reports, self.report.get(facts, |facts| Arc::new(Report::new(facts.clone()))));
+        if !are_sessions_current {
+            return None;
         }
+        let facts = report::Facts {
+            configuration: self.configuration,
+            addresses: routes.addresses,
+            subnets: warnings::subnets(&accepted.facts, links),
+            node_addresses: routes.node_addresses,
+            sessions,
+            problems: admitted.problems,
+        };
+        let report = self.report.get(facts, |facts| Arc::new(Report::new(facts.clone())));
+        publish(&self.outputs.reports, Arc::clone(&report)).then_some(report)
     }
 
     /// The ConfigMap and the Secret arrive separately. A configuration counts, and its turns apply, only with its own
@@ -108,9 +110,9 @@ impl Advertiser {
     }
 }
 
-/// Wakes the receivers only if the value has changed.
-fn publish<T: PartialEq>(sender: &watch::Sender<Option<T>>, value: T) {
-    sender.send_if_modified(|last| last.replace(value) != *last);
+/// Wakes the receivers only if the value has changed, and returns whether it has.
+fn publish<T: PartialEq>(sender: &watch::Sender<Option<T>>, value: T) -> bool {
+    sender.send_if_modified(|last| last.replace(value) != *last)
 }
 
 #[cfg(test)]

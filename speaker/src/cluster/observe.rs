@@ -19,6 +19,7 @@ mod object;
 mod record;
 
 pub(crate) use configuration::configuration;
+pub(crate) use host::data_path;
 pub(crate) use node_addresses::{node_addresses, own_addresses};
 pub(crate) use object::{
     ServiceFacts, endpoints_digest, established, has_warning, is_relay_off, network_grace, node, pods, ready_on,

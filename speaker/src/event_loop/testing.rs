@@ -17,7 +17,7 @@ use crate::bgp::Desired;
 use crate::bgp::advertiser::{self, PasswordGate, Reports};
 use crate::bgp::report::SessionReport;
 use crate::cluster::watch::passwords::Passwords;
-use crate::layer2::announcer::{self, AnnouncerMetrics, Decision, Passes};
+use crate::layer2::announcer::{self, AnnouncerMetrics, Decision};
 use crate::layer2::driver::{Driver, Plan};
 use crate::testing::link;
 
@@ -41,7 +41,6 @@ pub(crate) struct Fixture {
     pub(crate) plans: watch::Receiver<Arc<Plan>>,
     pub(crate) input: watch::Receiver<Option<Arc<MembershipInput>>>,
     pub(crate) decisions: watch::Receiver<Arc<Decision>>,
-    pub(crate) passes: Passes,
     pub(crate) gone: watch::Receiver<bool>,
 
     pub(crate) bgp: BgpChannels,
@@ -58,7 +57,7 @@ pub(crate) struct BgpChannels {
 
 /// The speaker in the pod `NODE-1`.
 pub(crate) fn setup(node: &str) -> Setup {
-    Setup { node: node.into(), pod: format!("{node}-1") }
+    Setup { node: node.into(), pod: format!("{node}-1"), ..Setup::default() }
 }
 
 impl Fixture {
@@ -93,11 +92,11 @@ impl Fixture {
         let kube_proxy = watch::Sender::new(Check::Refused);
         let input = layer2.membership_config.subscribe();
         let decisions = layer2.decisions.subscribe();
-        let passes = layer2.passes.subscribe();
         let gone = layer2.gone.subscribe();
         let outputs = Outputs {
             layer2: Some(Announcer::new(driver, layer2)),
             bgp: advertiser,
+            rules: without_kernel(&answers),
             probes: respond(answers.clone(), without_sockets),
             health: service_proxy(kube_proxy.subscribe(), answers),
             watchdog: health.liveness.watchdog("deciding", Duration::from_secs(5)),
@@ -119,7 +118,6 @@ impl Fixture {
             plans,
             input,
             decisions,
-            passes,
             gone,
             bgp,
         }
@@ -161,6 +159,16 @@ fn service_proxy(
             all_pods_exist,
         }))
     })
+}
+
+/// Accepts all rules, and leaves the other requests unanswered.
+fn without_kernel(answers: &mpsc::Sender<Input>) -> node_rules::Requests {
+    node_rules::Requests {
+        updates: respond(answers.clone(), |_| Some(Input::RulesApplied(Default::default()))),
+        kubelets: mpsc::unbounded_channel().0,
+        self_test: mpsc::unbounded_channel().0,
+        resets: mpsc::unbounded_channel().0,
+    }
 }
 
 fn without_sockets(request: probing::Request) -> Option<Input> {

@@ -11,12 +11,12 @@ use speaker_core::view::InterfaceFilter;
 use tokio::sync::watch;
 use tokio::{task, time};
 
-use super::{Inputs, conntrack, data_path, tcp};
-use crate::bgp::advertiser::Report;
-use crate::cluster::observe;
+use super::{conntrack, tcp};
+use crate::bgp::advertiser::{Report, Reports};
+use crate::cluster::observe::{self, data_path};
 use crate::handover::shutdown::Ending;
 use crate::host::links::Link;
-use crate::layer2::announcer::Pass;
+use crate::layer2::announcer::{Pass, Passes};
 
 /// Each count reads all of the node's connections, and a new result is a write of the status.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -32,14 +32,15 @@ const TICKLE_PAUSE: Duration = Duration::from_millis(600);
 /// The channels that show whether this node is drained, and which connections it keeps.
 #[derive(Clone)]
 pub(crate) struct Drain {
-    pub(super) inputs: Inputs,
+    pub(super) passes: Passes,
+    pub(super) reports: Reports,
     pub(super) lists: watch::Receiver<Lists>,
 }
 
 impl Drain {
     /// The latest pass, if this node is drained and conntrack knows its connections.
     fn pass(&mut self) -> Option<Arc<Pass>> {
-        let pass = self.inputs.passes.borrow_and_update().clone();
+        let pass = self.passes.borrow_and_update().clone();
         pass.filter(|it| observe::is_drained(&it.snapshot, &it.view.node) && data_path(&it.links) != DataPath::Ebpf)
     }
 
@@ -51,14 +52,14 @@ impl Drain {
             let others_relay = |it: &Arc<Pass>| it.view.without_relay.keys().all(|node| *node == it.view.node);
             let Some(pass) = self.pass().filter(others_relay) else {
                 super::publish(&counts, None);
-                let Ok(()) = self.inputs.passes.changed().await else { return };
+                let Ok(()) = self.passes.changed().await else { return };
                 continue;
             };
             // Clients get the interval to follow the last withdrawal, so that no connection begins after a count of 0.
             let lists = self.lists.borrow().clone();
             let is_routed = |report: &Arc<Report>| report.announced().any(|route| lists.contains(route.address));
             let attracts_clients = pass.announcements.announced().any(|address| lists.contains(address))
-                || self.inputs.reports.borrow().as_ref().is_none_or(is_routed);
+                || self.reports.borrow().as_ref().is_none_or(is_routed);
             time::sleep(INTERVAL).await;
             let counting = move || conntrack::count(|from, to| lists.contains(to) && !is_own(&pass.links, from));
             let Ok(counted) = task::spawn_blocking(counting).await else { return };

@@ -1,38 +1,43 @@
-//! The task that drives the relay's [`SelfTest`].
+//! The task that sends and receives the segments of the relay's self-test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use runtime::deadline::sleep_until;
 use speaker_core::bgp::Family;
-use speaker_core::node_rules::relay::self_test::{Faults, Plan, SelfTest};
-use tokio::sync::watch;
-use tokio::time::Instant;
+use speaker_core::node_rules::relay::self_test::{Hop, Plan};
+use speaker_core::reachability::Segment;
+use speaker_core::speaker::Input;
+use tokio::sync::{mpsc, watch};
 
-use crate::host::alarm::now;
 use crate::host::packet_socket::probes::{ProbeSocket, receive};
 
-/// Runs for as long as the process does.
-pub(super) async fn run(mut plans: watch::Receiver<Plan>, faults: watch::Sender<Faults>) {
-    let (mut test, mut sockets) = (SelfTest::new(rand::random()), BTreeMap::new());
+pub(super) async fn run(
+    mut plans: watch::Receiver<Plan>,
+    mut segments: mpsc::UnboundedReceiver<(Hop, Segment)>,
+    answers: mpsc::Sender<Input>,
+) {
+    let mut sockets = BTreeMap::new();
     loop {
-        tokio::select! {
+        let (packet, sender) = tokio::select! {
+            // A new plan opens the socket for its first segment, and a flood must not let the queue grow.
+            biased;
             Ok(()) = plans.changed() => {
-                let plan = plans.borrow_and_update().clone();
-                let families = BTreeSet::from_iter(plan.subnets.iter().map(|(_, it)| Family::of(it.addr())));
+                let plan = plans.borrow_and_update();
+                let families = BTreeSet::from_iter(plan.subnets.iter().map(|(_, subnet)| Family::of(subnet.addr())));
                 let socket = |family| Some((family, sockets.remove(&family).or_else(|| open(family))?));
                 sockets = families.into_iter().filter_map(socket).collect();
-                test.handle_plan(plan, now());
+                continue;
             }
-            Ok((packet, sender)) = receive(sockets.get(&Family::V4)) => test.handle_packet(&packet, sender, now()),
-            Ok((packet, sender)) = receive(sockets.get(&Family::V6)) => test.handle_packet(&packet, sender, now()),
-            () = sleep_until(test.poll_timeout().map(Instant::from_std)) => test.handle_timeout(now()),
-        }
-        while let Some((hop, segment)) = test.poll_output() {
-            // A segment that cannot be sent counts as lost.
-            let socket = sockets.get(&Family::of(segment.source.ip()));
-            _ = socket.map(|it| it.send(&segment.encode(), hop.interface, hop.mac));
-        }
-        super::publish(&faults, test.faults());
+            request = segments.recv() => {
+                let Some((hop, segment)) = request else { return };
+                if let Some(socket) = sockets.get(&Family::of(segment.source.ip())) {
+                    let _counts_as_lost = socket.send(&segment.encode(), hop.interface, hop.mac);
+                }
+                continue;
+            }
+            Ok(received) = receive(sockets.get(&Family::V4)) => received,
+            Ok(received) = receive(sockets.get(&Family::V6)) => received,
+        };
+        let _exiting = answers.send(Input::SelfTest(packet, sender)).await;
     }
 }
 

@@ -5,9 +5,11 @@ use std::io;
 use crds::announcement::AnnouncementReason;
 use crds::speaker::Warning;
 use speaker_core::bgp::Family;
+use speaker_core::incremental::Memo;
 use speaker_core::layer2::election::Announcements;
 use speaker_core::node_rules::relay::self_test::{Fault, Faults};
 use speaker_core::node_rules::{self as policy, Rules, UnusedGateway};
+use speaker_core::speaker::rules::Update;
 use speaker_core::view::InterfaceName;
 
 use super::batch::TableFamily;
@@ -20,6 +22,31 @@ pub(crate) const WARNINGS: [AnnouncementReason; 5] = [
     AnnouncementReason::RelayUnsupported,
     AnnouncementReason::RelayBlocked,
 ];
+
+/// Words the limits of each update.
+#[derive(Default)]
+pub(crate) struct LimitWarnings {
+    return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,
+}
+
+impl LimitWarnings {
+    /// Returns `None` before the first election.
+    pub(crate) fn of(&mut self, update: &Update) -> Option<Vec<Warning>> {
+        let limits = update.limits.as_ref()?;
+        let paths = (limits.layer2.clone(), limits.links.clone(), update.rules.clone());
+        let mut warnings = self.return_paths.get(paths, of_return_paths);
+
+        if let Some(obstacle) = limits.pods_not_avoided {
+            let message = format!("no node rule avoids the pods of a failed node, because {obstacle}");
+            warnings.push(Warning::new(AnnouncementReason::PodsNotAvoided, message));
+        }
+        warnings.extend(of_self_test(&limits.relay_faults, &limits.links));
+        if limits.is_privilege_useless {
+            warnings.push(of_ebpf());
+        }
+        Some(warnings)
+    }
+}
 
 /// The kernel loads modules on demand, but SELinux does not let a container cause that.
 pub(super) fn of_refusal(table: TableFamily, error: &io::Error) -> Warning {
@@ -42,13 +69,13 @@ pub(super) fn of_refusal(table: TableFamily, error: &io::Error) -> Warning {
 }
 
 /// Tells the operator that the missing `NET_ADMIN` would keep no connections on this node.
-pub(super) fn of_ebpf() -> Warning {
+fn of_ebpf() -> Warning {
     let message = "open TCP connections are not kept, because the network plugin's eBPF data path bypasses node rules";
     Warning::new(AnnouncementReason::RelayUnsupported, message).with_fix("set spec.nodeRules: false to end this note")
 }
 
 /// An isolated node needs no warning of its own, because membership reports that.
-pub(super) fn of_self_test(faults: &Faults, links: &[policy::Link]) -> Option<Warning> {
+fn of_self_test(faults: &Faults, links: &[policy::Link]) -> Option<Warning> {
     let mut networks = Vec::new();
     let mut subnets = Vec::new();
     for ((index, family), _) in faults.iter().filter(|(_, fault)| **fault == Fault::Blocked) {
@@ -70,7 +97,7 @@ pub(super) fn of_self_test(faults: &Faults, links: &[policy::Link]) -> Option<Wa
     Some(warning)
 }
 
-pub(super) fn of_return_paths((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {
+fn of_return_paths((layer2, links, rules): &(Announcements, Vec<policy::Link>, Rules)) -> Vec<Warning> {
     let notes = policy::asymmetric(layer2, links, rules);
     let notes = notes.into_iter().map(|(interface, addresses)| asymmetric(interface).for_addresses(&addresses));
     let unused = rules.unused_gateways.iter().map(|(why, it)| unused_gateway(why).for_addresses(&it.to_vec()));

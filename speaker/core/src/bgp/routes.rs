@@ -15,12 +15,12 @@ use super::table::RouteTable;
 use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Needs, Prospect, Withheld};
 use crate::incremental::{AddressSet, SharedMap, Tracker};
+pub use crate::nodes::failures::StaleSessions;
 use crate::view::{Configuration, Few, MedCounter, ServiceName, View, any_matches};
 
 mod drain;
 mod med;
 mod others;
-mod stale;
 mod tables;
 
 pub use drain::{DRAIN_WAIT, Drain, Phase};
@@ -28,7 +28,6 @@ use med::Outbid;
 pub use others::LEADING_NODES;
 use others::Others;
 pub use resolved::ConfiguredPeer;
-pub use stale::StaleSessions;
 pub(crate) use tables::aggregate;
 use tables::{Route, Tables};
 

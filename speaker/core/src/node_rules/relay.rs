@@ -62,7 +62,7 @@ pub struct Host<'a> {
     pub data_path: DataPath,
     /// The result of the self-test.
     pub faults: &'a Faults,
-    /// See [`crate::nodes::failures::NodeFailures::running`].
+    /// See [`crate::nodes::failures::Outages::running`].
     pub running: &'a BTreeSet<NodeName>,
 }
 

@@ -1,4 +1,5 @@
-//! Finds the nodes whose pods should get no new connections. A death needs no API server and no majority.
+//! Decides which other nodes have failed, for the routes, the relay, the choice of pods and the resets alike. A death
+//! needs no API server and no majority.
 //!
 //! Membership knows only about speakers. A closed gossip port or a crashed speaker looks like a death, although the pods
 //! work. A node therefore counts as dead only if its kubelet accepts no connection either.
@@ -8,6 +9,10 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use crate::view::{NodeName, SpeakerEndpoint, View};
+
+pub(crate) mod stale;
+
+pub use stale::StaleSessions;
 
 /// Clients wait for the first check. A live node's kernel answers within the network's round trip.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(20);
@@ -33,6 +38,18 @@ pub enum Failure {
 
 /// The other nodes that have failed.
 pub type FailedNodes = BTreeMap<NodeName, Failure>;
+
+/// What this node may expect of the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Outages {
+    /// The nodes whose pods may not answer.
+    pub failed: FailedNodes,
+    /// The nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus stays
+    /// in this set without a gap if only its speaker stops.
+    pub running: BTreeSet<NodeName>,
+    /// The nodes whose routes may be gone. That needs no failure of the node, because sessions end with its speaker.
+    pub stale_sessions: StaleSessions,
+}
 
 /// A request to connect to a kubelet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,11 +78,14 @@ pub struct NodeFailures {
     suspects: BTreeMap<NodeName, Suspect>,
     returning_until: BTreeMap<NodeName, Instant>,
     taken_out: Vec<NodeName>,
+    stale_sessions: StaleSessions,
 }
 
 impl NodeFailures {
     /// Takes the latest view. The speakers' `pods` have their nodes' addresses.
     pub fn handle_view(&mut self, view: &View, pods: &[SpeakerEndpoint], now: Instant) {
+        self.stale_sessions.handle_view(view, now);
+
         self.addresses.retain(|node, _| view.nodes.contains_key(node));
         let others = pods.iter().filter(|pod| pod.node != view.node);
         self.addresses.extend(others.filter_map(|pod| Some((pod.node.clone(), pod.address?))));
@@ -107,20 +127,19 @@ impl NodeFailures {
     /// When to call [`NodeFailures::handle_view`] and [`NodeFailures::poll_check`] again.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
-        self.suspects.values().map(|it| it.due).chain(self.returning_until.values().copied()).min()
+        let checks = self.suspects.values().map(|suspect| suspect.due);
+        checks.chain(self.returning_until.values().copied()).chain(self.stale_sessions.poll_timeout()).min()
     }
 
-    /// The other nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus
-    /// stays in this set without a gap if only its speaker stops.
-    #[must_use]
-    pub fn running(&self) -> BTreeSet<NodeName> {
+    /// The result.
+    pub fn outages(&self) -> Outages {
         let failed = self.nodes();
-        self.addresses.keys().filter(|node| !failed.contains_key(*node)).cloned().collect()
+        let running = self.addresses.keys().filter(|node| !failed.contains_key(*node)).cloned().collect();
+        Outages { failed, running, stale_sessions: self.stale_sessions.clone() }
     }
 
-    /// The result. Each node has its most certain failure.
-    #[must_use]
-    pub fn nodes(&self) -> FailedNodes {
+    /// Each node has its most certain failure.
+    fn nodes(&self) -> FailedNodes {
         let returning = self.returning_until.keys().map(|node| (node.clone(), Failure::Returning));
         let taken_out = self.taken_out.iter().map(|node| (node.clone(), Failure::TakenOut));
         let dead =

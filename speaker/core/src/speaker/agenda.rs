@@ -9,14 +9,21 @@ pub enum Stage {
     Health,
     /// Lists the members, and elects the layer-2 owners.
     Election,
+    /// Decides which other nodes have failed.
+    Failures,
     /// Selects the BGP routes.
     Routes,
+    /// Computes the nftables rules.
+    Rules,
+    /// Looks for connections that hang.
+    Resets,
     /// Picks the targets of the reachability probes.
     Probes,
 }
 
 impl Stage {
-    const ALL: [Self; 4] = [Self::Health, Self::Election, Self::Routes, Self::Probes];
+    const ALL: [Self; 7] =
+        [Self::Health, Self::Election, Self::Failures, Self::Routes, Self::Rules, Self::Resets, Self::Probes];
 }
 
 #[derive(Debug, Default)]
@@ -26,10 +33,14 @@ pub(super) struct Agenda([Entry; Stage::ALL.len()]);
 struct Entry {
     requested_for: Option<Instant>,
     paused_until: Option<Instant>,
+    is_held: bool,
 }
 
 impl Entry {
     fn due_at(&self) -> Option<Instant> {
+        if self.is_held {
+            return None;
+        }
         let requested = self.requested_for?;
         Some(self.paused_until.map_or(requested, |until| until.max(requested)))
     }
@@ -52,6 +63,15 @@ impl Agenda {
     /// Delays all requests for the stage. This replaces an earlier pause.
     pub(super) fn pause(&mut self, stage: Stage, until: Instant) {
         self.0[stage as usize].paused_until = Some(until);
+    }
+
+    /// Keeps the stage from running until [`Agenda::release`].
+    pub(super) fn hold(&mut self, stage: Stage) {
+        self.0[stage as usize].is_held = true;
+    }
+
+    pub(super) fn release(&mut self, stage: Stage) {
+        self.0[stage as usize].is_held = false;
     }
 
     pub(super) fn take_due(&mut self, now: Instant) -> Option<Stage> {

@@ -4,10 +4,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::knowledge::Observed;
-use super::{health, probing};
+use super::{health, probing, resets, rules};
+use crate::bgp::routes::Decisions;
 use crate::layer2;
+use crate::mac::Mac;
 use crate::membership::MembershipState;
 use crate::node_rules::LocalApiServer;
+use crate::node_rules::relay::self_test::Plan;
+use crate::nodes::failures::KubeletCheck;
 use crate::view::{InterfaceName, MedState, NodeName};
 
 /// The facts that hold for as long as a speaker's process runs.
@@ -17,6 +21,10 @@ pub struct Setup {
     pub node: NodeName,
     /// The speaker's pod. A node has two in a rollout.
     pub pod: String,
+    /// `None` if the speaker may not write node rules.
+    pub node_rules: Option<rules::Setup>,
+    /// A random number, which keeps the relay's tests of two speakers apart.
+    pub seed: u16,
 }
 
 /// An observation, or the answer to an [`Output`](super::Output).
@@ -43,7 +51,17 @@ pub enum Input {
         /// Whether this node has an established session.
         any_is_established: bool,
     },
+    /// The decisions of BGP, corrected by what the sessions can send.
+    Routed(Decisions),
 
+    /// Whether a kubelet has accepted the connection.
+    Kubelet(KubeletCheck, bool),
+    /// The kernel has answered an update of the rules. The plan keeps the tests whose table it has accepted.
+    RulesApplied(Plan),
+    /// An IP packet of the relay's test has arrived, in a frame from this address.
+    SelfTest(Vec<u8>, Mac),
+    /// An answer about open connections.
+    Resets(resets::Answer),
     /// An event of the sockets for reachability probes.
     Probe(probing::Answer),
 

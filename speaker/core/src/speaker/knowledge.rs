@@ -9,7 +9,8 @@ use crate::incremental::AddressSet;
 use crate::layer2::announcer;
 use crate::layer2::election::Announcements;
 use crate::membership::MembershipState;
-use crate::node_rules::LocalApiServer;
+use crate::node_rules::{self, DataPath, LocalApiServer};
+use crate::nodes::failures::Outages;
 use crate::view::{Member, NodeName, Speakers, View};
 
 #[derive(Debug, Default)]
@@ -23,6 +24,7 @@ pub(super) struct Knowledge {
 
     pub(super) health: Option<Assessment>,
     pub(super) elected: Option<Elected>,
+    pub(super) outages: Outages,
 }
 
 impl Knowledge {
@@ -57,6 +59,10 @@ pub struct Observed {
 pub struct Host {
     /// All Ethernet interfaces.
     pub links: Vec<announcer::Link>,
+    /// The interfaces that can answer, without those of pods and overlays.
+    pub rule_links: Vec<node_rules::Link>,
+    /// How the service proxy works.
+    pub data_path: DataPath,
     /// See [`crate::reachability::Input::reroutes`].
     pub reroutes: bool,
     /// Whether the node runs Cilium.

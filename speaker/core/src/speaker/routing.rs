@@ -6,7 +6,7 @@ use pauses::Throttle;
 
 use super::knowledge::Knowledge;
 use crate::bgp::RouteTable;
-use crate::bgp::routes::{ConfiguredPeer, Decisions, Drain, Input, Phase, Selection, StaleSessions};
+use crate::bgp::routes::{ConfiguredPeer, Decisions, Drain, Input, Phase, Selection};
 use crate::nodes::catch_up::{self, CatchUp, Rejoin};
 use crate::view::{Cause, MedCounter, MedState, NodeAddresses, SAME_OUTAGE, Services, Speakers, View};
 
@@ -31,7 +31,6 @@ pub(super) struct Routing {
     has_selected: bool,
     drain: Drain,
     catch_up: CatchUp,
-    stale: StaleSessions,
     selection: Selection,
 }
 
@@ -43,7 +42,6 @@ impl Default for Routing {
             has_selected: false,
             drain: Drain::default(),
             catch_up: CatchUp::default(),
-            stale: StaleSessions::default(),
             selection: Selection::default(),
         }
     }
@@ -79,11 +77,10 @@ impl Routing {
         if configuration.bgp_advertisements.is_empty() {
             view.services = Services::default();
         }
-        self.stale.handle_view(&view, now);
 
         let routes = self.selection.routes(&Input {
             view: &view,
-            stale: &self.stale,
+            stale: &known.outages.stale_sessions,
             is_api_server_failing: known.is_api_server_failing(),
             phase,
             med_counter: self.med.counter(),
@@ -96,7 +93,7 @@ impl Routing {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        [self.drain.poll_timeout(), self.catch_up.poll_timeout(), self.stale.poll_timeout()].into_iter().flatten().min()
+        [self.drain.poll_timeout(), self.catch_up.poll_timeout()].into_iter().flatten().min()
     }
 
     /// Whether all routes get GRACEFUL_SHUTDOWN without a later withdrawal. A speaker that leaves withdraws by closing

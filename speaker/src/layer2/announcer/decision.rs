@@ -106,8 +106,7 @@ impl Decision {
 /// The latest pass; `None` before the first.
 pub(crate) type Passes = watch::Receiver<Option<Arc<Pass>>>;
 
-/// The input and the result of the announcer's latest pass, from which the node rules and the probes follow. Unlike a
-/// [`Decision`], it changes with every endpoint.
+/// The input and the result of the latest election. Unlike a [`Decision`], it changes with every endpoint.
 #[derive(Debug)]
 pub(crate) struct Pass {
     pub(crate) snapshot: Arc<Snapshot>,

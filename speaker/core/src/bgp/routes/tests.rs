@@ -449,7 +449,7 @@ fn death_restores_the_route_of_a_drained_node_and_withdraws_none() {
         assert!(world.attributes(HOST).graceful_shutdown);
         world.member("b").liveness = Liveness::ALIVE;
         assert_eq!(world.reason(), None, "the returned node may not have connected yet");
-        world.now += stale::RECONNECT_TIME;
+        world.now += crate::nodes::failures::stale::RECONNECT_TIME;
         assert_eq!(world.reason(), Some(Reason::Shared(Withheld::Draining)));
     }
 }

@@ -10,7 +10,8 @@ use crate::bgp::Family;
 use crate::cluster::{Cluster, faces};
 use crate::mac::Mac;
 use crate::node_rules::{Content, DataPath, Link};
-use crate::view::{Liveness, NodeName, NodeRole, OwnPods, View};
+use crate::nodes::{Death, Rank};
+use crate::view::{NodeName, NodeRole, OwnPods, View};
 
 /// A link in one family.
 pub(super) struct Network<'a> {
@@ -152,7 +153,7 @@ fn neighbors<'a>(view: &'a View, link: &Link, family: Family) -> BTreeMap<&'a No
         // A record omits the interfaces of `speakers.excludeInterfaces`, which may still carry routed traffic.
         let state = view.node_state(&bound.node);
         let interface = state.record.iter().flat_map(|record| &record.interfaces).find(|it| it.name == bound.interface);
-        let is_lost = view.members.get(&bound.node).is_some_and(|member| member.liveness == Liveness::Lost);
+        let is_lost = state.rank == Rank::Dead(Death::Lost);
         let contact = match interface {
             Some(interface) if !interface.carrier => Contact::None,
             _ if state.is_alive() => Contact::Alive,

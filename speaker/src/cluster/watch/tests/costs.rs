@@ -5,13 +5,13 @@
 
 use std::net::Ipv4Addr;
 
+use speaker_core::speaker::{Setup, rules};
 use speaker_core::testing::{EVALUATED_ADDRESSES, SCANNED_ENTRIES};
 use tokio::runtime::Builder;
 
 use super::*;
 use crate::bgp::report::SessionReport;
 use crate::event_loop::testing::{Fixture, setup};
-use crate::node_rules;
 use crate::testing::{bgp_document, link, record_of};
 
 const NODES: [&str; 3] = ["a", "b", "c"];
@@ -34,7 +34,7 @@ struct Speaker {
 impl Speaker {
     async fn start(services: u32) -> Self {
         let mut watches = World::new();
-        let event_loop = Fixture::new(setup("a"), 1);
+        let event_loop = Fixture::new(Setup { node_rules: Some(rules::Setup::default()), ..setup("a") }, 1);
         event_loop.bgp.sessions.send_replace(vec![established()]);
         watches.intake.cluster.stores_pods = true;
         let numbers = || 0..services;
@@ -45,14 +45,6 @@ impl Speaker {
         watches.list::<OwnSpeaker>(&[member("a", 1)]);
         watches.list::<SpeakerObject>(&[member("b", 2), member("c", 3)]);
         watches.list::<ConfigMapObject>(&[configuration(1)]);
-        let inputs = node_rules::Inputs {
-            snapshots: event_loop.snapshots.subscribe(),
-            links: event_loop.links.subscribe(),
-            api_server: watch::Sender::default().subscribe(),
-            passes: event_loop.passes.clone(),
-            reports: event_loop.bgp.reports.clone(),
-        };
-        tokio::spawn(node_rules::without_kernel("a".into(), inputs));
         let mut speaker = Self { watches, event_loop };
         speaker.run_for_a_minute().await;
         // A pass over all addresses must leave the tables shared between the tasks.

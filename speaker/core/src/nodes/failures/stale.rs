@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::view::{NodeName, View};
 
 /// A session's backoff is at most 30 s, so a returned node has connected by then, or has reported that it cannot.
-pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(35);
+pub(crate) const RECONNECT_TIME: Duration = Duration::from_secs(35);
 
 /// The nodes that are down or have just returned, each with the time at which its sessions count again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl StaleSessions {
         self.0.values().copied().flatten().min()
     }
 
-    pub(super) fn contains(&self, node: &NodeName) -> bool {
+    pub(crate) fn contains(&self, node: &NodeName) -> bool {
         self.0.contains_key(node)
     }
 }
