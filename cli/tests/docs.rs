@@ -6,6 +6,8 @@
 mod form;
 #[path = "docs/log_format.rs"]
 mod log_format;
+#[path = "docs/modules.rs"]
+mod modules;
 #[path = "docs/reference.rs"]
 mod reference;
 #[path = "support/files.rs"]

@@ -13,7 +13,7 @@ pub(crate) use self::builtin::MISSING;
 use self::kustomize::Failure;
 pub use self::kustomize::NOT_INSTALLED;
 use crate::files::{Files, hash};
-use crate::tree::{Tree, absolute, normalize};
+use crate::tree::{FILE_NAMES, Tree, absolute, normalize};
 use crate::yaml::Document;
 use crate::yaml::field::{for_each_string, items};
 use crate::{Accuracy, Contents, Guess, Interest, Object, Options, Problem, helm, is_applier};
@@ -25,7 +25,6 @@ mod patch;
 mod references;
 mod transform;
 
-pub(crate) const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// The fields of a kustomization that list files and directories of objects.
 const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
 /// The fields that list configurations of plugins, which may name further files.

@@ -9,8 +9,10 @@ use std::rc::Rc;
 use anyhow::{Context as _, bail, ensure};
 use git2::{FileMode, IndexEntryExtendedFlag, ObjectType, Oid, Repository};
 
-use crate::build::FILE_NAMES;
 use crate::yaml::{MAX_FILE_BYTES, check_size, display_name, is_manifest, read_bytes};
+
+/// The names that kustomize accepts for its file.
+pub(crate) const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// Maximum number of symbolic links in one path of a commit.
 const MAX_LINKS: usize = 16;

@@ -14,7 +14,8 @@ use kube::ResourceExt as _;
 use operator_core::address::Announcements;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
-use operator_core::address::status::map::{PoolMap, pool_maps};
+use operator_core::address::map::{PoolMap, pool_maps};
+use operator_core::address::status::holdings::is_full;
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
@@ -254,7 +255,7 @@ impl Status {
                         since: last_allocation(&reach, &full, services),
                     });
                 }
-                if problems::is_full(assigned, offered, available) {
+                if is_full(assigned, offered, available) {
                     self.full_pools.push(full);
                 }
             }

@@ -2,7 +2,7 @@
 //!
 //! 1. [`input`] reads Services and Nodes, and parses what a Service requests.
 //! 2. The [`allocator`] decides. The [`registry`] is its state: pools, holders and waiting Services.
-//! 3. [`status`] has the results, and the conditions that report them.
+//! 3. [`status`] has the results, and the conditions that report them. The command line draws a [`map`] of each pool.
 //!
 //! The rules are in `docs/reference/addresses.md`. An address has one holder, unless Services agree to share it. A Service keeps
 //! its address until its own request or the stack's `onRemoval` says otherwise. The same input in any order gives the
@@ -10,6 +10,7 @@
 
 pub mod allocator;
 pub mod input;
+pub mod map;
 pub mod registry;
 pub mod status;
 

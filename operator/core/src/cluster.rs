@@ -18,6 +18,8 @@ use std::sync::Arc;
 pub const METRICS_PORT: u16 = 7947;
 /// The default of `spec.speakers.ports.gossip`.
 pub const GOSSIP_PORT: u16 = 7945;
+/// With fewer speakers, no majority can report a death: one cannot tell the other node's failure from its own.
+pub(crate) const MIN_SPEAKERS_FOR_MAJORITY: usize = 3;
 
 /// The objects of one kind, by name. A Speaker has the name of its Node.
 pub type ByName<T> = BTreeMap<String, Arc<T>>;

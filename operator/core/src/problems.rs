@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use crate::address::input::view::ObservedStatus;
 use crate::address::status::announced::announced_condition;
+use crate::address::status::holdings::is_full;
 use crate::address::status::liveness::Liveness;
 use crate::address::{Announcements, ServiceKey};
 
@@ -93,12 +94,6 @@ pub fn of_session(session: &SessionStatus) -> Option<Problem> {
         since: session.since.as_ref().map(|time| time.0),
         ..Problem::new(AnnouncementReason::SessionDown.as_str(), message)
     })
-}
-
-/// Whether a pool has no address left in one family. A draining pool offers none, and does not count as full.
-#[must_use]
-pub const fn is_full(assigned: i64, offered: i64, available: i64) -> bool {
-    assigned > 0 && offered > 0 && available == 0
 }
 
 /// Whether a full pool is a problem. One with a single address of the family is meant to be full.

@@ -12,9 +12,7 @@ use std::sync::Arc;
 use crate::eligibility::Arriving;
 use crate::view::{Services, View};
 
-mod shared_map;
-
-pub use shared_map::{AddressSet, SharedMap};
+pub use crate::shared_map::{AddressSet, SharedMap};
 
 /// The addresses that one pass evaluates.
 #[derive(Debug)]

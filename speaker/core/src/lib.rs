@@ -45,6 +45,7 @@ pub mod membership;
 pub mod node_rules;
 pub mod nodes;
 pub mod reachability;
+mod shared_map;
 pub mod speaker;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

@@ -9,8 +9,7 @@ use std::net::IpAddr;
 use resolved::Family;
 
 use crate::eligibility::{Holding, Prospect};
-use crate::fitness::Cause;
-use crate::view::{Availability, KubeProxy, Liveness, MemberRecord, Node, NodeName, Sessions, View};
+use crate::view::{Availability, Cause, KubeProxy, Liveness, MemberRecord, Node, NodeName, Sessions, View};
 
 pub mod availability;
 pub mod catch_up;

@@ -41,8 +41,8 @@ pub use resolved::{
 pub use services::Services;
 pub use speakers::{Established, Failures, SAME_OUTAGE, Sessions, SpeakerEndpoint, Speakers};
 
-use crate::incremental::AddressSet;
 use crate::mac::Mac;
+use crate::shared_map::AddressSet;
 
 /// The label that excludes a Node from load balancing, whatever its value (KEP-1143).
 pub const EXCLUDE_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";

@@ -2,7 +2,7 @@
 //!
 //! A Service gets its [`allocation`], whether it is [`announced`], after a [`debounce`], and whether it is [`reachable`].
 //! The stack gets the [`holdings`] of all pools. Both show the speakers' [`warnings`], and [`liveness`] says whose
-//! reports count. The command line draws a [`map`] of each pool.
+//! reports count.
 //! [`forwarding`] sums up the reports about each node.
 
 pub mod allocation;
@@ -12,6 +12,5 @@ pub mod debounce;
 pub mod forwarding;
 pub mod holdings;
 pub mod liveness;
-pub mod map;
 pub mod reachable;
 pub mod warnings;

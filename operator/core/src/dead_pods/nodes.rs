@@ -1,7 +1,7 @@
 //! Decides whether a node is dead: by the speakers' reports, and by a probe of its kubelet.
 
 use super::view::Cluster;
-use crate::cluster::Node;
+use crate::cluster::{MIN_SPEAKERS_FOR_MAJORITY, Node};
 use crds::SpeakerStatus;
 use crds::condition::{self, ConditionType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +9,7 @@ use std::net::SocketAddr;
 
 /// The kubelet's port, if the Node does not name one.
 const KUBELET_PORT: u16 = 10_250;
-/// One speaker cannot tell the other node's failure from its own.
-pub(super) const MIN_REPORTS: usize = 2;
+const MIN_REPORTS: usize = MIN_SPEAKERS_FOR_MAJORITY - 1;
 /// How many live nodes are probed beside a dead one.
 const CONTROLS: usize = 4;
 /// How many of them must answer. One may be the operator's own node, which a firewall treats differently.

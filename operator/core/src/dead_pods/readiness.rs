@@ -1,7 +1,8 @@
 //! Tells the user, before any node dies, that `fastFailover.pods` could not work.
 
-use super::nodes::{Deaths, MIN_REPORTS, ProbeResult};
+use super::nodes::{Deaths, ProbeResult};
 use super::view::Cluster;
+use crate::cluster::MIN_SPEAKERS_FOR_MAJORITY;
 use crate::stack::status::update::ConditionUpdate;
 use crds::condition::Reason;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub struct Checks {
 
 impl Checks {
     /// The speaker that dies, and those that must report its death.
-    pub const MIN_SPEAKERS: usize = MIN_REPORTS + 1;
+    pub const MIN_SPEAKERS: usize = MIN_SPEAKERS_FOR_MAJORITY;
 
     /// Whether the cluster has enough speakers that the survivors of one death can confirm it.
     #[must_use]

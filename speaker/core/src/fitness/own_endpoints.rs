@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Instant;
 
-use crate::bgp::Family;
+use resolved::Family;
+
 use crate::eligibility::PROGRAMMING_TIME;
 use crate::nodes::failures::BOOT_TIME;
 use crate::view::{NodeName, Port, Services};

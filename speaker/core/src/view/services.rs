@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::{Few, Service, ServiceName};
-use crate::incremental::SharedMap;
+use crate::shared_map::SharedMap;
 
 /// The Services that hold addresses, by name and by address. A clone is cheap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

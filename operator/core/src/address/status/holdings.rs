@@ -112,3 +112,9 @@ pub struct Unannounced {
     /// The address was allocated so recently that the speakers may not have announced it yet.
     pub is_new: bool,
 }
+
+/// Whether a pool has no address left in one family. A draining pool offers none, and does not count as full.
+#[must_use]
+pub const fn is_full(assigned: i64, offered: i64, available: i64) -> bool {
+    assigned > 0 && offered > 0 && available == 0
+}

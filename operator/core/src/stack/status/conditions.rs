@@ -4,9 +4,9 @@
 //! and uses that configuration, every required BGP session is established with its settings, and every address that can be
 //! announced is announced. Other problems make the stack `Degraded`.
 
+use crate::address::status::holdings::is_full;
 use crate::address::{Holdings, PoolCounters};
-use crate::dead_pods::Checks;
-use crate::problems::is_full;
+use crate::cluster::MIN_SPEAKERS_FOR_MAJORITY;
 use crate::stack::children::plan::StepName;
 use crate::stack::error::Scope;
 use crate::stack::status::fleet::Fleet;
@@ -404,7 +404,8 @@ pub fn fast_failover(marking: &ConditionUpdate, observed: &ObservedState<'_>, ha
     let avoids_pods =
         observed.has_node_rules && notes.all(|it| it.reason != AnnouncementReason::PodsNotAvoided.as_str());
     let lacks_majority = matches!(marking, ConditionUpdate::Is(_, Reason::TooFewSpeakers, _));
-    let is_small = lacks_majority || observed.fleet.wanted.len() + observed.fleet.down.len() < Checks::MIN_SPEAKERS;
+    let is_small =
+        lacks_majority || observed.fleet.wanted.len() + observed.fleet.down.len() < MIN_SPEAKERS_FOR_MAJORITY;
     if (lacks_majority && avoids_pods) || (has_profile && is_small) { ConditionUpdate::Absent } else { marking.clone() }
 }
 
