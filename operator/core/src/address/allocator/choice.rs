@@ -22,6 +22,7 @@ use crds::condition::WaitingReason;
 use crds::configuration::ApiServerSettings;
 use crds::stack::OnRemoval;
 use resolved::Family;
+use std::convert::identity;
 use std::net::IpAddr;
 
 mod node_addresses;
@@ -171,6 +172,7 @@ impl<'a> Chooser<'a> {
             let own = present.into_iter().chain(self.record.retiring.iter().map(|old| &old.held));
             return match own.into_iter().find(|held| held.address == address) {
                 Some(held) => Ok(held.clone()),
+                None if request.is_for_several() => self.one_of_several(address),
                 None => self.explicit(address),
             };
         }
@@ -216,6 +218,19 @@ impl<'a> Chooser<'a> {
     }
 
     fn explicit(&self, address: IpAddr) -> Result<Held, Refusal> {
+        self.explicit_with(address, identity)
+    }
+
+    /// A refusal of the whole pool would not show which of several requested addresses has failed.
+    fn one_of_several(&self, address: IpAddr) -> Result<Held, Refusal> {
+        self.explicit_with(address, |refusal| Refusal {
+            message: format!("asks for {address}, but {}", refusal.message),
+            ..refusal
+        })
+    }
+
+    /// `reword` gets the refusals that do not name the address.
+    fn explicit_with(&self, address: IpAddr, reword: impl Fn(Refusal) -> Refusal + Copy) -> Result<Held, Refusal> {
         let refuse = |reason, message: String| Err(Refusal::new(reason, message));
         let pool = match self.pool_index.locate(address) {
             Place::Offered(pool) => pool,
@@ -231,7 +246,7 @@ impl<'a> Chooser<'a> {
             }
             Place::Nowhere => return refuse(WaitingReason::AddressNotInPool, format!("{address} is in no pool")),
         };
-        self.check_not_api_server(pool)?;
+        self.check_not_api_server(pool).map_err(reword)?;
         if let Some((holder, clash)) = self.clash(address).filter(|_| !self.ignores_holders) {
             let is_own_promise = |source: &Blocker| matches!(source, Blocker::Exchange(to) if *to == self.facts.key);
             let message = match self.blocked.blockers(address).any(is_own_promise) {
@@ -240,7 +255,7 @@ impl<'a> Chooser<'a> {
             };
             return refuse(WaitingReason::AddressHeld, message);
         }
-        self.usable(pool)?;
+        self.usable(pool).map_err(reword)?;
         if let Some(owner) = pool.reserved.get(&address).filter(|owner| **owner != self.facts.key) {
             let message = format!("{address} is reserved for {owner} in pool {}", pool.name);
             return refuse(WaitingReason::AddressReserved, message);
@@ -250,7 +265,7 @@ impl<'a> Chooser<'a> {
         }
         self.node_address(address).map_or(Ok(()), |found| found.check_ports(self.facts))?;
         if !self.is_within_quota(pool, address) {
-            return Err(self.over_quota(pool));
+            return Err(reword(self.over_quota(pool)));
         }
         Ok(grant(address, pool))
     }
@@ -296,13 +311,7 @@ fn too_many(request: &Request, count: usize) -> Refusal {
 }
 
 /// Turns the refusal of one slot into that of the whole request, which must name the part that failed.
-fn refuse_whole(request: &Request, slot: Slot<'_>, mut refusal: Refusal) -> Refusal {
-    if let Some(address) = slot.address
-        && request.is_for_several()
-        && !refusal.message.contains(&address.to_string())
-    {
-        refusal.message = format!("asks for {address}, but {}", refusal.message);
-    }
+fn refuse_whole(request: &Request, slot: Slot<'_>, refusal: Refusal) -> Refusal {
     if request.policy == FamilyPolicy::RequireDualStack && request.families.len() > 1 {
         return both_required(slot.family, &request.addresses, refusal);
     }
