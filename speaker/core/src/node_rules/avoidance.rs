@@ -86,21 +86,43 @@ impl Choice {
         failed: &FailedNodes,
         now: Instant,
     ) -> Option<Self> {
-        let pods = service.backends.pods(address, name).map(|(pod, node)| (pod, node.and_then(|it| failed.get(it))));
-        let pods = BTreeMap::from_iter(pods);
-        let best = pods.values().min();
-        let (used, avoided): (Vec<_>, Vec<_>) = pods.keys().partition(|pod| pods.get(*pod) == best);
-        let silent = self.silent.iter().map(|(pod, until)| (*pod, until.or(Some(now + SYN_SENT_TIMEOUT))));
-        let mut silent = BTreeMap::from_iter(silent.filter(|(_, until)| Some(now) < *until));
-        silent.extend(used.iter().filter(|pod| pods[*pod].is_some()).map(|pod| (*pod, None)));
-        let is_replaced = |pod: &SocketAddr| !pods.is_empty() && !pods.contains_key(pod);
-        let removed =
-            self.avoided.iter().chain(silent.keys()).map(|pod| (*pod, now + PROXY_LAG)).chain(self.removed.clone());
-        let removed = BTreeMap::from_iter(removed.filter(|(pod, until)| now < *until && is_replaced(pod)));
-        silent.retain(|pod, _| !is_replaced(pod));
-        let ranges = service.probing.source_ranges.iter().filter(|range| range.addr().is_ipv4() == address.is_ipv4());
-        let sources = service.has_source_ranges.then(|| ranges.map(IpNet::trunc).collect());
-        let next = Self { sources, used, avoided: avoided.into_iter().collect(), removed, silent };
+        let mut ready = BTreeMap::new();
+        for (pod, node) in service.backends.pods(address, name) {
+            ready.insert(pod, node.and_then(|node| failed.get(node)));
+        }
+        let mut next = Self { sources: admitted_sources(service, address), ..Self::default() };
+
+        // A pod stays silent until its unanswered flows expire. That time starts once it is no longer used on a failed node.
+        for (&pod, expiry) in &self.silent {
+            let expiry = expiry.unwrap_or(now + SYN_SENT_TIMEOUT);
+            if now < expiry {
+                next.silent.insert(pod, Some(expiry));
+            }
+        }
+
+        // No failure is best, and otherwise the least certain one.
+        let best = ready.values().min();
+        for (&pod, failure) in &ready {
+            if Some(failure) != best {
+                next.avoided.insert(pod);
+                continue;
+            }
+            next.used.push(pod);
+            if failure.is_some() {
+                next.silent.insert(pod, None);
+            }
+        }
+
+        // The rules outlast an avoided or silent pod that others have replaced, because kube-proxy may still use it.
+        let is_replaced = |pod: &SocketAddr| !ready.is_empty() && !ready.contains_key(pod);
+        for &pod in self.avoided.iter().chain(next.silent.keys()).chain(self.removed.keys()) {
+            let until = self.removed.get(&pod).copied().unwrap_or(now + PROXY_LAG);
+            if is_replaced(&pod) && now < until {
+                next.removed.insert(pod, until);
+            }
+        }
+        next.silent.retain(|pod, _| !is_replaced(pod));
+
         (next.differs_from_proxy() || !next.silent.is_empty()).then_some(next)
     }
 
@@ -125,6 +147,12 @@ impl Choice {
             table.append(Chain::Pods(address, port), Rule::new(matches, Action::TranslateToPod(*pod)));
         }
     }
+}
+
+/// The Service's source ranges in the family of the address; `None` if it admits every client.
+fn admitted_sources(service: &Service, address: IpAddr) -> Option<Vec<IpNet>> {
+    let ranges = service.probing.source_ranges.iter().filter(|range| range.addr().is_ipv4() == address.is_ipv4());
+    service.has_source_ranges.then(|| ranges.map(IpNet::trunc).collect())
 }
 
 /// Keeps the choices up to date. A healthy cluster has none, and costs no work.

@@ -147,45 +147,69 @@ impl<'a> Pass<'a> {
         })
     }
 
+    /// Adds the targets of an address: through its primary node, and through the standby nodes that this speaker probes.
     fn add_address(&mut self, holding: &Holding<'_>, candidates: &[Candidate<'a>]) {
-        let decision = self.input.layer2.addresses.get(&holding.address);
-        let owner = decision.filter(|it| it.unanswered().is_none()).and_then(|it| it.owner.as_ref());
-        let serving = candidates.iter().filter(|it| holding.is_served_on(it.node.name));
-        let is_api_server = holding.is_api_server(&self.input.view.configuration.settings);
-        // Other checks already report a node that drains or is unhealthy.
-        let is_fit = |node: &NodeState<'_>| node.is_fit() && !(is_api_server && node.is_api_server_failing());
-        // Routers may prefer other nodes meanwhile; see [`crate::nodes::catch_up`].
-        let is_in_hold_down = |it: &Candidate<'_>| it.node.rank == Rank::Deferring(Deferral::HoldDown);
-        let is_steady = |it: &&Candidate<'_>| is_fit(&it.node) && !holding.is_terminating_on(it.node.name);
-        let score = |it: &Candidate<'_>| Probing::ticket(holding.address, it.node.name.as_str());
-        // Without preemption, the election names the real owner only if this speaker has heard its announcement.
-        let is_reported = |candidate: &&Candidate<'_>| holding.is_reported_on(candidate.node.name);
-        let stays = self.input.view.configuration.settings.addresses_stay;
-        let reported =
-            || serving.clone().filter(|candidate| stays || candidate.node.keeps_addresses()).find(is_reported);
-        let owner = owner.map(|elected| reported().map_or(elected, |it| it.node.name));
-        let announcing = serving.clone().filter(|it| owner.map_or(it.has_session, |owner| it.node.name == owner));
-        let is_only_path = |it: &Candidate<'_>| it.node.prospect(holding) == Prospect::OnlyPath;
-        let rank = |it: &&Candidate<'_>| (is_only_path(it), is_steady(it), !is_in_hold_down(it), score(it));
-        let Some(primary) = announcing.max_by_key(rank) else { return };
-        // A drained node still forwards, and other nodes send clients to the pods that remain on it.
-        let is_drained = |it: &&Candidate<'_>| it.node.rank == Rank::Deferring(Deferral::Draining);
-        let has_pod = |node| holding.services().any(|it| it.endpoints_for(holding.address).on(node));
-        let has_clients = |it: &&Candidate<'a>| has_pod(it.node.name) && !holding.is_terminating_on(it.node.name);
-        let drained = serving.clone().filter(is_drained);
-        let controls = Vec::from_iter(serving.clone().filter(is_steady).chain(drained));
+        let serving = Vec::from_iter(candidates.iter().filter(|candidate| holding.is_served_on(candidate.node.name)));
+        let Some(primary) = self.primary(holding, &serving) else { return };
+
+        // A drained node still forwards, so it is the control of last resort.
+        let steady = serving.iter().filter(|candidate| self.is_steady(holding, &candidate.node));
+        let drained = serving.iter().filter(|candidate| candidate.node.rank == Rank::Deferring(Deferral::Draining));
+        let controls = Vec::from_iter(steady.chain(drained).copied());
+
         for through in serving {
-            if through.node.name == primary.node.name {
+            if through.node.name == primary {
                 self.add(holding, Role::Primary, through, &controls);
-            } else if self.predecessors.contains_key(through.node.name)
-                && (is_steady(&through)
-                    || through.node.is_taken_out()
-                    || through.node.keeps_addresses()
-                    || (is_drained(&through) && has_clients(&through)))
-            {
+            } else if self.predecessors.contains_key(through.node.name) && self.is_standby(holding, &through.node) {
                 self.add(holding, Role::Standby, through, &controls);
             }
         }
+    }
+
+    /// The layer-2 owner, or else the routing node that most likely gets traffic.
+    fn primary(&self, holding: &Holding<'_>, serving: &[&Candidate<'a>]) -> Option<&'a NodeName> {
+        let decision =
+            self.input.layer2.addresses.get(&holding.address).filter(|decision| decision.unanswered().is_none());
+        if let Some(elected) = decision.and_then(|decision| decision.owner.as_ref()) {
+            // The Service's condition goes before the election wherever an owner can keep its address. The election then
+            // names the real owner only if this speaker has heard its announcement.
+            let addresses_stay = self.input.view.configuration.settings.addresses_stay;
+            let mut nodes = serving.iter().map(|candidate| candidate.node);
+            let reported = nodes
+                .clone()
+                .find(|node| (addresses_stay || node.keeps_addresses()) && holding.is_reported_on(node.name));
+            return reported.or_else(|| nodes.find(|node| node.name == elected)).map(|node| node.name);
+        }
+
+        let routing = serving.iter().filter(|candidate| candidate.has_session).map(|candidate| candidate.node);
+        let best = routing.max_by_key(|node| {
+            let is_only_path = node.prospect(holding) == Prospect::OnlyPath;
+            // Routers may prefer other nodes during a hold-down; see [`crate::nodes::catch_up`].
+            let is_in_hold_down = node.rank == Rank::Deferring(Deferral::HoldDown);
+            let ticket = Probing::ticket(holding.address, node.name.as_str());
+            (is_only_path, self.is_steady(holding, node), !is_in_hold_down, ticket)
+        });
+        best.map(|node| node.name)
+    }
+
+    /// Whether a node that is not the primary one gets probes. Other checks already report a node that is unfit, so it
+    /// gets them only if they can bring it back, or if it still has clients.
+    fn is_standby(&self, holding: &Holding<'_>, node: &NodeState<'_>) -> bool {
+        if self.is_steady(holding, node) || node.is_taken_out() || node.keeps_addresses() {
+            return true;
+        }
+
+        // Other nodes send clients to the pods that remain on a drained node.
+        node.rank == Rank::Deferring(Deferral::Draining)
+            && holding.services().any(|service| service.endpoints_for(holding.address).on(node.name))
+            && !holding.is_terminating_on(node.name)
+    }
+
+    /// Whether the address should work through the node, and keep doing so.
+    fn is_steady(&self, holding: &Holding<'_>, node: &NodeState<'_>) -> bool {
+        let lacks_server =
+            node.is_api_server_failing() && holding.is_api_server(&self.input.view.configuration.settings);
+        node.is_fit() && !lacks_server && !holding.is_terminating_on(node.name)
     }
 
     /// Adds the targets of an address through one node, if this speaker is one of its probers.

@@ -6,7 +6,6 @@ use resolved::paths::{Paths, Routers};
 use super::StaleSessions;
 use crate::cluster::{Cluster, connected};
 use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
-use crate::fitness::Cause;
 use crate::nodes::{NodeState, Rank};
 
 /// How many of the nodes that announce an address report it at once. The reports of the others may lag.
@@ -14,6 +13,15 @@ pub const LEADING_NODES: usize = 6;
 
 /// Another node with its path.
 type Other<'a, 'c> = (&'c NodeState<'a>, &'c Routers<'a>);
+
+/// The flaws of this node's route.
+struct OwnRoute {
+    endpoints: EndpointState,
+    /// Why this node would leave the address to others.
+    cause: Option<Withheld>,
+    /// The node has a fault, and does not merely drain.
+    is_broken: bool,
+}
 
 /// The other nodes that may announce an address.
 pub(super) struct Others<'a, 'c> {
@@ -40,39 +48,79 @@ impl<'a, 'c> Others<'a, 'c> {
     /// `cause` comes from this node's own checks, and membership only makes other nodes `stale`. So a death can restore
     /// a route, but a lost heartbeat withdraws none.
     pub(super) fn can_replace(&self, cause: Option<Withheld>, stale: &StaleSessions) -> bool {
-        let own = self.cluster.me.map(|me| (&self.cluster.nodes[me], &self.paths.bgp.nodes[me]));
-        let Some((me, Ok(routers))) = own else { return false };
-        let endpoints = |node: &NodeState<'_>| self.holding.endpoint_state(node.name, &self.cluster.view.arriving);
-        let (ours, steps_back) = (endpoints(me), cause.is_some());
-        if ours == EndpointState::Steady && !steps_back && self.cluster.view.taken_out.is_empty() {
+        let Some(position) = self.cluster.me else { return false };
+        let Ok(routers) = &self.paths.bgp.nodes[position] else { return false };
+        let me = &self.cluster.nodes[position];
+        let own = OwnRoute {
+            endpoints: self.endpoints(me),
+            cause,
+            is_broken: cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_))),
+        };
+
+        // A route without any flaw yields only to a taken-out node that is the only path to the pods.
+        let is_steady = own.endpoints == EndpointState::Steady;
+        if is_steady && cause.is_none() && self.cluster.view.taken_out.is_empty() {
             return false;
         }
-        let is_broken = cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_)));
-        // Without membership, this node would miss the shutdown of a drained node, and its own rules may still work.
-        let prefers_drained = is_broken
-            && (cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership());
-        let better = self.iter().filter(|(node, _)| match node.rank {
-            // Its endpoints still count, so that a closed gossip port does not disturb a rolling update.
-            _ if stale.contains(node.name) => endpoints(node) < ours,
-            Rank::Broken(Cause::NotForwarding) if node.prospect(self.holding) == Prospect::OnlyPath => true,
-            _ if node.is_fit() => (endpoints(node), false) < (ours, steps_back),
-            Rank::Deferring(_) if prefers_drained => endpoints(node) <= ours,
-            // A draining node may close its sessions at any moment, so it otherwise covers only the wait for kube-proxy.
-            Rank::Serving | Rank::Deferring(_) | Rank::Broken(_) | Rank::Dead(_) => {
-                ours == EndpointState::Arriving && endpoints(node) < ours
-            }
-        });
-        // A peer that selects none of these nodes, such as the router of another rack, learns the route from other routers.
-        let is_covered = |peer: &ConfiguredPeer| {
-            let is_same = |other: &ConfiguredPeer| other.config.name == peer.config.name;
-            better.clone().any(|(node, routers)| connected(node, routers, self.holding.address).any(is_same))
-                || !better.clone().any(|(_, routers)| routers.peers.iter().copied().any(is_same))
-        };
-        // A staged rollout spares one of several senders at a time, but it has to reset a single one.
+
+        let better = self.iter().filter(|(node, _)| self.is_better(node, &own, stale));
         let mut senders = better.clone().filter(|other| self.has_session(*other));
-        let stands_in = steps_back && !is_broken && ours == EndpointState::Steady;
-        senders.next().is_some_and(|(first, _)| !(stands_in && first.awaits_turn()) || senders.next().is_some())
-            && connected(me, routers, self.holding.address).all(is_covered)
+        let Some((first_sender, _)) = senders.next() else { return false };
+
+        // A drained node keeps its route if only one other node sends it, and that node waits for its turn in a staged
+        // rollout. The rollout will reset that node's session.
+        let is_only_drained = cause.is_some() && !own.is_broken && is_steady;
+        if is_only_drained && first_sender.awaits_turn() && senders.next().is_none() {
+            return false;
+        }
+
+        connected(me, routers, self.holding.address).all(|peer| self.keeps_route(peer, better.clone()))
+    }
+
+    fn is_better(&self, other: &NodeState<'_>, own: &OwnRoute, stale: &StaleSessions) -> bool {
+        let endpoints = self.endpoints(other);
+        let has_better_endpoints = endpoints < own.endpoints;
+        let has_equal_endpoints = endpoints == own.endpoints;
+
+        // A stale node wins only by its endpoints. They count so that a closed gossip port disturbs no rolling update.
+        if stale.contains(other.name) {
+            return has_better_endpoints;
+        }
+        if other.is_taken_out() && other.prospect(self.holding) == Prospect::OnlyPath {
+            return true;
+        }
+        if other.is_fit() {
+            return has_better_endpoints || (has_equal_endpoints && own.cause.is_some());
+        }
+
+        // A broken node yields to a drained one. Without membership it would miss that node's shutdown, so it then
+        // yields only if probes have shown that its own rules do not work.
+        let may_yield =
+            own.cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership();
+        if matches!(other.rank, Rank::Deferring(_)) && own.is_broken && may_yield {
+            return has_better_endpoints || has_equal_endpoints;
+        }
+
+        // Any other unfit node covers only this node's wait for kube-proxy, because its sessions may close at any moment.
+        own.endpoints == EndpointState::Arriving && has_better_endpoints
+    }
+
+    /// Whether a peer still has a route if only these nodes announce. A peer that selects none of them, such as the
+    /// router of another rack, learns the route from other routers.
+    fn keeps_route(&self, peer: &ConfiguredPeer, nodes: impl Iterator<Item = Other<'a, 'c>>) -> bool {
+        let is_same = |other: &ConfiguredPeer| other.config.name == peer.config.name;
+        let mut selects_any = false;
+        for (node, routers) in nodes {
+            if connected(node, routers, self.holding.address).any(is_same) {
+                return true;
+            }
+            selects_any |= routers.peers.iter().copied().any(is_same);
+        }
+        !selects_any
+    }
+
+    fn endpoints(&self, node: &NodeState<'_>) -> EndpointState {
+        self.holding.endpoint_state(node.name, &self.cluster.view.arriving)
     }
 
     /// Sorted by name.

@@ -6,6 +6,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use resolved::paths::Paths;
 use serde::{Deserialize, Serialize};
 
 use super::MAX_HOPS;
@@ -33,6 +34,10 @@ impl List {
 
     pub(super) fn contains(&self, node: &NodeName) -> bool {
         self.0.contains_key(node)
+    }
+
+    fn announces(&self, node: &NodeName) -> bool {
+        self.0.get(node) == Some(&None)
     }
 
     fn update<'a>(&self, announcing: impl Iterator<Item = &'a NodeName>, view: &View, now: Instant) -> Self {
@@ -80,40 +85,40 @@ pub struct SavedList {
 impl Lists {
     /// Adds the nodes that announce now, and shortens the lists that are too long.
     pub fn handle_cluster(&mut self, view: &View, layer2: &Announcements, now: Instant) {
-        let (addresses, cluster) = (self.changed(view, layer2, now), Cluster::new(view));
-        // A speaker can miss an owner, as before its node booted, so a small cluster lists every node.
-        let is_small = view.members.keys().filter(|node| **node != view.node).count() < CAPACITY;
-        let (all, first) = (view.members.keys().filter(|_| is_small), Arc::default());
-        if !std::mem::replace(&mut self.is_known, true) {
+        if !self.is_known {
+            self.is_known = true;
             self.uninformed_until = Some(now + RETENTION);
         }
-        let is_uninformed = self.uninformed_until > Some(now);
-        let draining = cluster.nodes.iter().filter(|it| it.is_draining());
-        let draining = draining.filter(|_| is_uninformed).map(|node| node.name);
-        let (entries, mut updated) = (self.entries.clone(), BTreeMap::new());
-        let mut list = |address: IpAddr| {
-            let holding = cluster.holding(address).filter(|holding| is_relayed(view, holding))?;
-            let paths = cluster.paths(&holding, cluster.pools.announcing(address).ok()?, holding.services());
-            let before = entries.get(&address).unwrap_or(&first);
-            let owner = layer2.addresses.get(&address).and_then(|it| it.owner.as_ref());
-            let local = Vec::from_iter(holding.local().map(|service| service.endpoints_for(address)));
-            // Most addresses have the same nodes, so the cost does not grow with the product of both.
-            let list = updated.entry((Arc::as_ptr(before), paths.class, owner, local)).or_insert_with(|| {
-                let candidates = cluster.routed(&holding, &paths).filter(|(node, _)| node.is_alive());
-                let routed = candidates.filter(|(node, routers)| connected(node, routers, address).next().is_some());
-                // Add the draining nodes only when this node takes the address. Otherwise a rolling reboot would put
-                // every node into every list.
-                let unseen =
-                    draining.clone().filter(|_| owner == Some(&view.node) && before.0.get(&view.node) != Some(&None));
-                Arc::new(before.update(
-                    routed.map(|(node, _)| node.name).chain(owner).chain(unseen).chain(all.clone()),
-                    view,
-                    now,
-                ))
+        let is_uninformed = self.uninformed_until.is_some_and(|until| now < until);
+
+        let cluster = Cluster::new(view);
+        let empty = Arc::default();
+        let mut lists = BTreeMap::new();
+        // Addresses with the same inputs share one result, so the cost does not grow with addresses times nodes.
+        let mut results = BTreeMap::new();
+        for address in self.changed(view, layer2, now) {
+            let holding = cluster.holding(address).filter(|holding| is_relayed(view, holding));
+            let (Some(holding), Ok(pool)) = (holding, cluster.pools.announcing(address)) else {
+                lists.insert(address, None);
+                continue;
+            };
+
+            let paths = cluster.paths(&holding, pool, holding.services());
+            let before = self.entries.get(&address).unwrap_or(&empty);
+            let owner = layer2.addresses.get(&address).and_then(|decision| decision.owner.as_ref());
+            let local_endpoints = Vec::from_iter(holding.local().map(|service| service.endpoints_for(address)));
+
+            let inputs = (Arc::as_ptr(before), paths.class, owner, local_endpoints);
+            let list = results.entry(inputs).or_insert_with(|| {
+                let mut nodes = routing_nodes(&cluster, &holding, &paths);
+                nodes.extend(owner);
+                let is_takeover = owner == Some(&view.node) && !before.announces(&view.node);
+                nodes.extend(possibly_missed(&cluster, is_uninformed && is_takeover));
+                Arc::new(before.update(nodes.into_iter(), view, now))
             });
-            Some(Arc::clone(list))
-        };
-        self.set(addresses.into_iter().map(|address| (address, list(address))).collect());
+            lists.insert(address, Some(Arc::clone(list)));
+        }
+        self.set(lists);
     }
 
     fn changed(&mut self, view: &View, layer2: &Announcements, now: Instant) -> Vec<IpAddr> {
@@ -192,6 +197,33 @@ impl Lists {
             lists.set(addresses.into_iter().map(|address| (address, Some(Arc::clone(&list)))).collect());
         }
         lists
+    }
+}
+
+/// The live nodes with a session that can send the address.
+fn routing_nodes<'a>(cluster: &Cluster<'a>, holding: &Holding<'_>, paths: &Paths<'a>) -> Vec<&'a NodeName> {
+    let mut nodes = Vec::new();
+    for (node, routers) in cluster.routed(holding, paths) {
+        if node.is_alive() && connected(node, routers, holding.address).next().is_some() {
+            nodes.push(node.name);
+        }
+    }
+    nodes
+}
+
+/// The nodes that may have had an address without this speaker seeing it, as before its node booted.
+///
+/// A small cluster has room for all. A larger one adds the draining nodes, but only when a new speaker takes the address.
+/// Otherwise a rolling reboot would put every node into every list.
+fn possibly_missed<'a>(cluster: &Cluster<'a>, is_uninformed_takeover: bool) -> Vec<&'a NodeName> {
+    let View { node, members, .. } = cluster.view;
+    let others = members.len() - usize::from(members.contains_key(node));
+    if others < CAPACITY {
+        members.keys().collect()
+    } else if is_uninformed_takeover {
+        cluster.nodes.iter().filter(|node| node.is_draining()).map(|node| node.name).collect()
+    } else {
+        Vec::new()
     }
 }
 

@@ -51,6 +51,8 @@ impl Request {
         is_promised: impl Fn(IpAddr) -> bool,
     ) -> Result<Self, Refusal> {
         let Some((key, named)) = annotated(facts).next() else { return Ok(self) };
+
+        // An unreadable list is an error only if nothing else explains why the Service holds several addresses.
         let holds_several = repeated_family(held).is_some();
         let depends_on_list = holds_several && self.addresses.is_empty() && self.pools.len() < 2;
         let named = match named {
@@ -58,19 +60,26 @@ impl Request {
             Err(refusal) if depends_on_list => return Err(refusal),
             Err(_) => return Ok(self),
         };
-        // `spec.loadBalancerIP` may repeat an entry of the list, which must not cost the Service the other entries.
+
+        // The list counts only for a Service that holds several addresses of a family, or gets one of them in an exchange.
         let names_several = repeated_family(&named).is_some();
         let is_in_use = holds_several || (names_several && named.iter().copied().any(is_promised));
-        let is_repeated = is_in_use
-            && read(&facts.annotations, annotation::LOAD_BALANCER_IPS).is_none()
-            && self.addresses.iter().all(|address| named.contains(address));
-        let counts = is_repeated || (is_in_use && names_several && self.addresses.is_empty());
-        if counts && !replaces_family(&named, held) {
-            (self.addresses, self.fallback) = (named, Some(key));
+
+        // The Service's own request wins, unless `spec.loadBalancerIP` only repeats an entry of the list. That must not
+        // cost the Service the other entries.
+        let has_own_list = read(&facts.annotations, annotation::LOAD_BALANCER_IPS).is_some();
+        let agrees_with_list = !has_own_list && self.addresses.iter().all(|address| named.contains(address));
+        let is_only_request = names_several && self.addresses.is_empty();
+
+        if is_in_use && (agrees_with_list || is_only_request) && !replaces_family(&named, held) {
+            self.addresses = named;
+            self.fallback = Some(key);
         } else if names_several && depends_on_list {
             // The list is ignored, and the Service keeps what it has.
-            (self.addresses, self.fallback) = (held.to_vec(), Some(key));
+            self.addresses = held.to_vec();
+            self.fallback = Some(key);
         }
+
         self.check_families().map(|()| self)
     }
 }
