@@ -380,9 +380,12 @@ pub struct MemberRecord {
     pub draining: bool,
     /// The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200.
     /// `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is
-    /// healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey.
+    /// healthy. A node with a `fault` also has `Sick`, which all releases obey.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
+    /// Why the node may not forward, if the cause is not its kube-proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<MemberFault>,
     /// Whether the node keeps the addresses that its rules still serve, although its kube-proxy has stopped answering.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_addresses: bool,
@@ -397,6 +400,27 @@ pub struct MemberRecord {
     /// The interfaces on which the node could answer ARP and NDP.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interfaces: Vec<MemberInterface>,
+}
+
+/// A fault of a node that does not lie in its kube-proxy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct MemberFault {
+    /// `Booting`: the node's network plugin or its pods have not started. `TakenOut`: `fastFailover.paths` has taken the
+    /// node out.
+    pub reason: String,
+    /// The real health of the node's kube-proxy.
+    #[serde(default)]
+    pub kube_proxy: KubeProxyHealth,
+}
+
+impl MemberFault {
+    /// A fault with this reason.
+    #[must_use]
+    pub fn new(reason: &str, kube_proxy: KubeProxyHealth) -> Self {
+        Self { reason: reason.to_owned(), kube_proxy }
+    }
 }
 
 /// The health of a node's kube-proxy.

@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use crate::eligibility::{PROGRAMMING_TIME, Withheld};
 use crate::incremental::AddressSet;
 pub use crate::view::Cause;
-use crate::view::{KubeProxy, NodeName, Services};
+use crate::view::{KubeProxy, NodeFault, NodeName, Services};
 
 mod own_endpoints;
 mod proxy_rules;
@@ -68,8 +68,10 @@ impl Cause {
 pub struct Verdict {
     /// Why the node is unfit; `None` if it is fit.
     pub cause: Option<Cause>,
-    /// The value for its record.
+    /// The health of its kube-proxy.
     pub kube_proxy: KubeProxy,
+    /// Any other fault that the other nodes learn only from its record.
+    pub fault: Option<NodeFault>,
 }
 
 /// The answer of a service proxy's health port.
@@ -112,7 +114,7 @@ pub struct Signals<'a> {
     pub taints: &'a [String],
     /// kube-proxy is healthy on another node. If it is nowhere, the cluster uses a replacement, or all nodes are alike.
     pub proxy_runs_elsewhere: bool,
-    /// The value in this node's record, if another speaker of this node is ready.
+    /// The health in this node's record, if another speaker of this node is ready and reports no other fault.
     pub predecessor: Option<KubeProxy>,
 }
 
@@ -275,10 +277,13 @@ impl Fitness {
             (self.state == State::Hung, Cause::ServiceProxyHangs),
         ];
         let cause = causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause));
-        Verdict {
-            cause,
-            kube_proxy: if is_booting || cause == Some(Cause::NotForwarding) { KubeProxy::Unhealthy } else { proxy },
-        }
+
+        let fault = if is_booting {
+            Some(NodeFault::Booting)
+        } else {
+            (cause == Some(Cause::NotForwarding)).then_some(NodeFault::TakenOut)
+        };
+        Verdict { cause, kube_proxy: proxy, fault }
     }
 }
 

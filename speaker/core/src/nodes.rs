@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use resolved::Family;
 
 use crate::eligibility::{Holding, Prospect};
-use crate::view::{Availability, Cause, KubeProxy, Liveness, MemberRecord, Node, NodeName, Sessions, View};
+use crate::view::{Availability, Cause, Liveness, MemberRecord, Node, NodeName, Sessions, View};
 
 pub mod availability;
 pub mod catch_up;
@@ -78,15 +78,14 @@ impl View {
             availability: member.map_or(&Availability::Ready, |it| &it.availability),
             sessions: self.sessions.get(name),
         };
-        // A record has one value for every fault, which all releases obey. Only the node itself knows which one it has.
-        let own_fault = self.own_fault.filter(|_| *name == self.node);
+        let reported_fault = state.record.and_then(MemberRecord::broken_by);
         state.rank = match member.map(|it| &it.liveness) {
             Some(Liveness::Dead) => Rank::Dead(Death::Down),
             Some(Liveness::Lost) => Rank::Dead(Death::Lost),
             None | Some(Liveness::Unreachable) => Rank::Dead(Death::NoSpeaker),
             _ if state.record.is_none() => Rank::Dead(Death::NoSpeaker),
             _ if self.taken_out.contains_key(name) => Rank::Broken(Cause::NotForwarding),
-            _ if state.reports_fault() => Rank::Broken(own_fault.unwrap_or(Cause::ServiceProxy)),
+            _ if let Some(cause) = reported_fault => Rank::Broken(cause),
             _ if state.is_network_unavailable() => Rank::Broken(Cause::Network),
             _ if state.is_draining() => Rank::Deferring(Deferral::Draining),
             _ if state.availability.defers_all() => Rank::Deferring(Deferral::HoldDown),
@@ -124,7 +123,7 @@ impl NodeState<'_> {
     /// Whether the node's record shows that it is broken. The election waits for that, because it must not depend on
     /// when each speaker hears from the API server.
     pub(crate) fn reports_fault(&self) -> bool {
-        self.record.is_some_and(|record| record.kube_proxy == KubeProxy::Unhealthy)
+        self.record.is_some_and(|record| record.broken_by().is_some())
     }
 
     /// See [`MemberRecord::keeps_addresses`].

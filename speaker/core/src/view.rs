@@ -30,7 +30,7 @@ pub use endpoints::{EndpointConditions, Endpoints};
 pub use few::Few;
 pub use interface_filter::{InterfaceFilter, InterfacePatternError};
 pub use med_counter::{MedCounter, MedState};
-pub use member::{Cause, Interface, KubeProxy, Liveness, Member, MemberRecord};
+pub use member::{Cause, Interface, KubeProxy, Liveness, Member, MemberRecord, NodeFault};
 pub use names::{InterfaceName, NodeName, SegmentId, ServiceName};
 pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use probing::{Port, Probing};

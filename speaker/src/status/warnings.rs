@@ -5,10 +5,11 @@ use std::net::IpAddr;
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
-use crds::speaker::{KubeProxyHealth, SpeakerStatus, Warning};
+use crds::speaker::{SpeakerStatus, Warning};
 use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::Outcome;
 
+use crate::cluster::observe;
 use crate::host::preflight::Finding;
 use crate::layer2::announcer::Decision;
 
@@ -29,7 +30,7 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
 /// another node. That is intended if it drains: kube-proxy also fails its check before a deletion.
 pub(super) fn of_fitness(unfit: Option<Cause>, status: &SpeakerStatus) -> Option<Warning> {
     let member = status.member.as_ref()?;
-    let published = (member.kube_proxy == KubeProxyHealth::Unhealthy).then_some(Cause::ServiceProxy);
+    let published = observe::record(member, None).broken_by();
     let fault = unfit.filter(|cause| *cause != Cause::Draining).or(published)?;
     let announces =
         status.announcing_count > Some(0) || status.bgp.as_ref().is_some_and(|bgp| bgp.announcing_count > 0);

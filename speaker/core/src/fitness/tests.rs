@@ -6,9 +6,10 @@ use super::*;
 use crate::testing::epoch;
 use crate::view::{Backends, PodSlice, Port, Probing, Service, ServiceName};
 
-const FIT: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Healthy });
-const WITHOUT_PROXY: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Unknown });
-const UNHEALTHY: Option<Verdict> = Some(Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy });
+const FIT: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Healthy, fault: None });
+const WITHOUT_PROXY: Option<Verdict> = Some(Verdict { cause: None, kube_proxy: KubeProxy::Unknown, fault: None });
+const UNHEALTHY: Option<Verdict> =
+    Some(Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy, fault: None });
 const LOADING: AgentPorts = AgentPorts { is_closed: true, is_open_elsewhere: Some(true), has_interface: false };
 
 struct Speaker<'a> {
@@ -106,7 +107,7 @@ fn five_failures_in_a_row_make_the_node_unfit_and_a_restart_of_the_proxy_does_no
 
 #[test]
 fn proxy_that_times_out_thirty_times_in_a_row_hangs_until_it_has_synced_again() {
-    let hung = Some(Verdict { cause: Some(Cause::ServiceProxyHangs), kube_proxy: KubeProxy::Unhealthy });
+    let hung = Some(Verdict { cause: Some(Cause::ServiceProxyHangs), kube_proxy: KubeProxy::Unhealthy, fault: None });
     let mut speaker = Speaker::working();
     assert_eq!([&[Timeout; 29][..], &[Good], &[Timeout; 29]].map(|checks| speaker.after(checks)), [FIT; 3]);
     assert_eq!([Timeout; 2].map(|check| speaker.after(&[check])), [hung; 2]);
@@ -124,8 +125,8 @@ fn stopped_proxy_counts_only_while_one_is_healthy_elsewhere() {
 #[test]
 fn node_waits_once_for_its_network_plugin_with_or_without_kube_proxy() {
     let taints = ["node.cilium.io/agent-not-ready".to_owned()];
-    let waiting = Some(Verdict { cause: Some(Cause::Network), kube_proxy: KubeProxy::Unhealthy });
     for (check, fit) in [(Good, FIT), (Refused, WITHOUT_PROXY)] {
+        let waiting = fit.map(|fit| Verdict { cause: Some(Cause::Network), fault: Some(NodeFault::Booting), ..fit });
         let mut speaker = Speaker::new(check == Good);
         for (taints, expected) in [(&taints[..], waiting), (&[], fit), (&taints, fit)] {
             speaker.signals.taints = taints;
@@ -162,17 +163,24 @@ fn node_without_cilium_stops_waiting_for_it() {
 fn drain_is_named_first_and_does_not_hide_a_fault_from_other_nodes() {
     let mut speaker = Speaker::working();
     speaker.signals.network_unavailable = true;
-    assert_eq!(speaker.after(&[]), Some(Verdict { cause: Some(Cause::Network), kube_proxy: KubeProxy::Healthy }));
+    assert_eq!(
+        speaker.after(&[]),
+        Some(Verdict { cause: Some(Cause::Network), kube_proxy: KubeProxy::Healthy, fault: None })
+    );
     speaker.signals.is_drained = true;
     assert_eq!(
         speaker.after(&[Bad; 5]),
-        Some(Verdict { cause: Some(Cause::Draining), kube_proxy: KubeProxy::Unhealthy })
+        Some(Verdict { cause: Some(Cause::Draining), kube_proxy: KubeProxy::Unhealthy, fault: None })
     );
 }
 
 #[test]
 fn node_that_is_taken_out_publishes_a_fault_until_it_returns() {
-    let out = Some(Verdict { cause: Some(Cause::NotForwarding), kube_proxy: KubeProxy::Unhealthy });
+    let out = Some(Verdict {
+        cause: Some(Cause::NotForwarding),
+        kube_proxy: KubeProxy::Healthy,
+        fault: Some(NodeFault::TakenOut),
+    });
     let mut speaker = Speaker::working();
     for (is_taken_out, expected) in [(true, out), (false, FIT), (true, out)] {
         speaker.signals.is_taken_out = is_taken_out;

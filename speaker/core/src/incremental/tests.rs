@@ -179,7 +179,7 @@ impl Speaker {
             speakers: &world.speakers(),
             membership: &MembershipState::Disabled("no key".into()),
             links: &Vec::from_iter(world.interfaces(0).into_iter().zip(2..).map(link)),
-            fitness: Verdict { cause: None, kube_proxy: KubeProxy::Healthy },
+            fitness: Verdict { cause: None, kube_proxy: KubeProxy::Healthy, fault: None },
             api_server_not_ready: false,
             is_ready: true,
         };

@@ -336,6 +336,7 @@ impl Announcer {
                 || fitness.cause == Some(Cause::Draining)
                 || self.availability.has_stepped_down(),
             kube_proxy: fitness.kube_proxy,
+            fault: fitness.fault,
             keeps_addresses: view.outdated.is_some(),
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,

@@ -8,7 +8,8 @@
 //!   4 keys           8 each
 //!   5 status         flags 1 (1: draining, 2: holding down, 4: reaches the API server,
 //!                    8: its own API server is not ready, 16: keeps addresses),
-//!                    kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy), flaps 1
+//!                    kube-proxy 1 (0: unknown, 1: healthy, 2: unhealthy or any other fault), flaps 1;
+//!                    with another fault: its kind 1 (1: booting, 2: taken out), the real health of kube-proxy 1
 //!   6 configuration  number 8, election rule 4
 //!   7 interface      flags 1 (1: carrier, 2: default route), MAC 6, name length 1, name,
 //!                    IPv4 count 1, each address 4 and prefix length 1; likewise IPv6, each 16 and 1
@@ -32,7 +33,7 @@ use super::bytes::{Reader, put_counted};
 use super::crypto::{BootId, KeyId, MAX_KEYS, VERSION};
 use super::message::{Incarnation, SegmentId};
 use crate::mac::Mac;
-use crate::view::{Interface, InterfaceName, KubeProxy, MedCounter, MemberRecord, NodeName, OwnPods};
+use crate::view::{Interface, InterfaceName, KubeProxy, MedCounter, MemberRecord, NodeFault, NodeName, OwnPods};
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -69,6 +70,8 @@ const HOLDING: u8 = 2;
 const ANSWERED: u8 = 4;
 const API_SERVER_NOT_READY: u8 = 8;
 const KEEPS_ADDRESSES: u8 = 16;
+const BOOTING: u8 = 1;
+const TAKEN_OUT: u8 = 2;
 const CARRIER: u8 = 1;
 const DEFAULT_ROUTE: u8 = 2;
 
@@ -220,11 +223,7 @@ impl Record {
             HoldDown::Free => (0, 0),
             HoldDown::Holding { flaps } => (HOLDING, flaps),
         };
-        let kube_proxy = match self.facts.kube_proxy {
-            KubeProxy::Unknown => 0,
-            KubeProxy::Healthy => 1,
-            KubeProxy::Unhealthy => 2,
-        };
+        let kube_proxy = health_byte(self.facts.kube_proxy_for_older_speakers());
         let revision = [self.incarnation.0, self.version, self.boot.number()].map(u64::to_be_bytes);
         let keys: Vec<[u8; 8]> = self.keys.iter().map(|id| id.0).collect();
         let configuration = self.facts.configuration.to_be_bytes();
@@ -239,7 +238,15 @@ impl Record {
             | flag(self.facts.api_server_not_ready, API_SERVER_NOT_READY)
             | flag(self.facts.keeps_addresses, KEEPS_ADDRESSES)
             | holding;
-        put_section(&mut out, STATUS, &[flags, kube_proxy, flaps]);
+        let mut status = vec![flags, kube_proxy, flaps];
+        if let Some(fault) = self.facts.fault {
+            let fault = match fault {
+                NodeFault::Booting => BOOTING,
+                NodeFault::TakenOut => TAKEN_OUT,
+            };
+            status.extend([fault, health_byte(self.facts.kube_proxy)]);
+        }
+        put_section(&mut out, STATUS, &status);
         put_section(&mut out, CONFIGURATION, &[configuration.as_slice(), &election_rule].concat());
         for (tag, segments) in [(CONFIRMED, &self.confirmed_on), (HELD, &self.held_on)] {
             let ids: Vec<[u8; 8]> = segments.iter().take(MAX_SEGMENTS).map(|id| id.0.to_be_bytes()).collect();
@@ -529,19 +536,43 @@ fn macs(contents: &[u8]) -> Option<BTreeSet<Mac>> {
     rest.is_empty().then(|| macs.iter().copied().map(Mac).collect())
 }
 
-fn status(bytes: &mut Reader<'_>) -> Option<(HoldDown, MemberRecord)> {
-    let flags = bytes.u8()?;
-    let kube_proxy = match bytes.u8()? {
+fn health_byte(health: KubeProxy) -> u8 {
+    match health {
+        KubeProxy::Unknown => 0,
+        KubeProxy::Healthy => 1,
+        KubeProxy::Unhealthy => 2,
+    }
+}
+
+fn health(byte: u8) -> KubeProxy {
+    match byte {
         1 => KubeProxy::Healthy,
         2 => KubeProxy::Unhealthy,
         // This includes values from a newer release. An unknown state never excludes a node.
         _unknown => KubeProxy::Unknown,
-    };
+    }
+}
+
+fn status(bytes: &mut Reader<'_>) -> Option<(HoldDown, MemberRecord)> {
+    let flags = bytes.u8()?;
+    let mut kube_proxy = health(bytes.u8()?);
     let flaps = bytes.u8()?;
+
+    // With a fault of a later release, the first health stands, so this release avoids the node too.
+    let fault = match bytes.u8() {
+        Some(BOOTING) => Some(NodeFault::Booting),
+        Some(TAKEN_OUT) => Some(NodeFault::TakenOut),
+        _ => None,
+    };
+    if fault.is_some() {
+        kube_proxy = bytes.u8().map_or(kube_proxy, health);
+    }
+
     let hold_down = if flags & HOLDING == 0 { HoldDown::Free } else { HoldDown::Holding { flaps } };
     let facts = MemberRecord {
         draining: flags & DRAINING != 0,
         kube_proxy,
+        fault,
         reaches_api_server: flags & ANSWERED != 0,
         api_server_not_ready: flags & API_SERVER_NOT_READY != 0,
         keeps_addresses: flags & KEEPS_ADDRESSES != 0,

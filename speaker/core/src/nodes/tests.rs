@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::view::Member;
+use crate::view::{KubeProxy, Member, NodeFault};
 
 #[test]
 fn worst_fact_about_a_node_decides_its_rank() {
@@ -9,23 +9,30 @@ fn worst_fact_about_a_node_decides_its_rank() {
         view.members.entry("b".into()).or_insert_with(|| Member::alive(MemberRecord::default()))
     }
     type Change = fn(&mut View);
-    let steps: [(Change, Rank); 10] = [
+    let steps: [(Change, Rank); 11] = [
         (|_| {}, Rank::Dead(Death::NoSpeaker)),
         (|view| _ = member(view), Rank::Serving),
         (|view| member(view).availability = Availability::HoldDown, Rank::Deferring(Deferral::HoldDown)),
         (|view| member(view).availability = Availability::Draining, Rank::Deferring(Deferral::Draining)),
         (|view| view.nodes.entry("b".into()).or_default().network_unavailable = true, Rank::Broken(Cause::Network)),
         (
+            |view| view.nodes.entry("b".into()).or_default().network_unavailable = false,
+            Rank::Deferring(Deferral::Draining),
+        ),
+        (
+            |view| Arc::make_mut(member(view).record.as_mut().unwrap()).fault = Some(NodeFault::Booting),
+            Rank::Broken(Cause::Network),
+        ),
+        (
             |view| Arc::make_mut(member(view).record.as_mut().unwrap()).kube_proxy = KubeProxy::Unhealthy,
             Rank::Broken(Cause::ServiceProxy),
         ),
-        (|view| view.own_fault = Some(Cause::ServiceProxyHangs), Rank::Broken(Cause::ServiceProxy)),
-        (|view| view.node = "b".into(), Rank::Broken(Cause::ServiceProxyHangs)),
         (
             |view| view.taken_out = Arc::new([("b".into(), resolved::OwnPods::Failing)].into()),
             Rank::Broken(Cause::NotForwarding),
         ),
-        (|view| member(view).liveness = Liveness::Lost, Rank::Dead(Death::Down)),
+        (|view| member(view).liveness = Liveness::Lost, Rank::Dead(Death::Lost)),
+        (|view| member(view).liveness = Liveness::Dead, Rank::Dead(Death::Down)),
     ];
     let mut view = View::default();
     for (change, rank) in steps {

@@ -167,7 +167,7 @@ fn signals<'a>(observed: &'a Observed, own_pod: &str) -> Signals<'a> {
         let Some(Some(record)) = speakers.published.get(&pod.node) else { continue };
         if pod.node != view.node {
             signals.proxy_runs_elsewhere |= record.kube_proxy == KubeProxy::Healthy;
-        } else if pod.pod.as_deref() != Some(own_pod) && !speakers.restored {
+        } else if pod.pod.as_deref() != Some(own_pod) && !speakers.restored && record.fault.is_none() {
             signals.predecessor = Some(record.kube_proxy);
         }
     }

@@ -72,6 +72,8 @@ pub struct MemberRecord {
     pub draining: bool,
     /// The health of its kube-proxy.
     pub kube_proxy: KubeProxy,
+    /// Why the node may not forward, whatever its kube-proxy does.
+    pub fault: Option<NodeFault>,
     /// Whether the node keeps some addresses although its kube-proxy is unhealthy ([`super::View::outdated`]). Only the
     /// node knows which, so the others probe before they take one.
     pub keeps_addresses: bool,
@@ -91,6 +93,21 @@ pub struct MemberRecord {
 }
 
 impl MemberRecord {
+    /// Why the node may not forward; `None` if its record shows no fault.
+    pub fn broken_by(&self) -> Option<Cause> {
+        match (self.kube_proxy, self.fault) {
+            (_, Some(NodeFault::TakenOut)) => Some(Cause::NotForwarding),
+            (KubeProxy::Unhealthy, _) => Some(Cause::ServiceProxy),
+            (_, Some(NodeFault::Booting)) => Some(Cause::Network),
+            (KubeProxy::Healthy | KubeProxy::Unknown, None) => None,
+        }
+    }
+
+    /// The health to publish for releases before 0.8.0, which avoid a node only if its kube-proxy is unhealthy.
+    pub fn kube_proxy_for_older_speakers(&self) -> KubeProxy {
+        if self.fault.is_some() { KubeProxy::Unhealthy } else { self.kube_proxy }
+    }
+
     /// All MAC addresses that identify the node.
     pub(crate) fn macs(&self) -> impl Iterator<Item = Mac> {
         self.macs_of(|_| true)
@@ -145,6 +162,15 @@ pub enum Cause {
     ServiceProxyHangs,
 }
 
+/// A fault that does not lie in a node's service proxy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeFault {
+    /// Its network plugin or its pods have not started.
+    Booting,
+    /// `fastFailover.paths` has taken it out.
+    TakenOut,
+}
+
 /// The health of a node's kube-proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum KubeProxy {
@@ -153,6 +179,6 @@ pub enum KubeProxy {
     Unknown,
     /// Its `healthz` answers 200.
     Healthy,
-    /// The node cannot forward: see [`crate::fitness`].
+    /// It fails, hangs or has not started: see [`crate::fitness`].
     Unhealthy,
 }

@@ -2,9 +2,9 @@
 //!
 //! The same node state always gives the same record: it contains no time, no pod name and no order of discovery.
 
-use crds::speaker::{KubeProxyHealth, MemberInterface, MemberRecord as Written};
+use crds::speaker::{KubeProxyHealth, MemberFault, MemberInterface, MemberRecord as Written};
 use speaker_core::layer2::election::ELECTION_RULE;
-use speaker_core::view::{Interface, InterfaceFilter, InterfaceName, KubeProxy, MemberRecord};
+use speaker_core::view::{Interface, InterfaceFilter, InterfaceName, KubeProxy, MemberRecord, NodeFault};
 
 use crate::host::links::Link;
 
@@ -21,11 +21,8 @@ pub(crate) fn own_record(links: &[Link], filter: &InterfaceFilter, own: &MemberR
     Written {
         rule: ELECTION_RULE,
         draining: own.draining,
-        kube_proxy: match own.kube_proxy {
-            KubeProxy::Unknown => KubeProxyHealth::Unknown,
-            KubeProxy::Healthy => KubeProxyHealth::Healthy,
-            KubeProxy::Unhealthy => KubeProxyHealth::Unhealthy,
-        },
+        kube_proxy: public_health(own.kube_proxy_for_older_speakers()),
+        fault: own.fault.map(|fault| MemberFault::new(reason(fault), public_health(own.kube_proxy))),
         api_server_not_ready: own.api_server_not_ready,
         keeps_addresses: own.keeps_addresses,
         own_pods: own.own_pods,
@@ -45,10 +42,12 @@ pub(crate) fn record(written: &Written, configuration: Option<u64>) -> MemberRec
             default_route: interface.default_route,
         })
     });
+    let (fault, health) = fault_and_health(written);
     MemberRecord {
         interfaces: interfaces.collect(),
         draining: written.draining,
-        kube_proxy: kube_proxy(written.kube_proxy),
+        kube_proxy: kube_proxy(health),
+        fault,
         // The status does not carry this flag. A node that is cut off can step down only through gossip.
         reaches_api_server: false,
         api_server_not_ready: written.api_server_not_ready,
@@ -69,6 +68,33 @@ pub(crate) fn interface(link: &Link) -> Interface {
         subnets: link.addresses.clone(),
         carrier: link.carrier,
         default_route: link.default_route,
+    }
+}
+
+/// With a fault of a later release, the health for older speakers stands, so this release avoids the node too.
+fn fault_and_health(written: &Written) -> (Option<NodeFault>, KubeProxyHealth) {
+    for known in [NodeFault::Booting, NodeFault::TakenOut] {
+        if let Some(fault) = &written.fault
+            && fault.reason == reason(known)
+        {
+            return (Some(known), fault.kube_proxy);
+        }
+    }
+    (None, written.kube_proxy)
+}
+
+const fn reason(fault: NodeFault) -> &'static str {
+    match fault {
+        NodeFault::Booting => "Booting",
+        NodeFault::TakenOut => "TakenOut",
+    }
+}
+
+fn public_health(health: KubeProxy) -> KubeProxyHealth {
+    match health {
+        KubeProxy::Unknown => KubeProxyHealth::Unknown,
+        KubeProxy::Healthy => KubeProxyHealth::Healthy,
+        KubeProxy::Unhealthy => KubeProxyHealth::Unhealthy,
     }
 }
 

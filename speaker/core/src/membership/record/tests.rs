@@ -45,6 +45,7 @@ fn record() -> Record {
             interfaces: vec![uplink, interface("br-lan", 2, &[])],
             draining: true,
             kube_proxy: KubeProxy::Unhealthy,
+            fault: None,
             reaches_api_server: false,
             api_server_not_ready: false,
             keeps_addresses: false,
@@ -265,4 +266,14 @@ fn records(payload: &[u8]) -> impl Iterator<Item = Result<Record, RecordError>> 
         };
         Some(Record::decode(record))
     })
+}
+
+#[test]
+fn booting_node_shows_an_unhealthy_kube_proxy_where_older_speakers_read_it() {
+    let mut booting = record();
+    booting.facts.kube_proxy = KubeProxy::Healthy;
+    booting.facts.fault = Some(NodeFault::Booting);
+
+    let section = [STATUS, 0, 5, DRAINING | HOLDING, 2, 3, BOOTING, 1];
+    assert!(bytes(&booting).windows(section.len()).any(|window| window == section));
 }

@@ -166,6 +166,7 @@ fn record(node: usize) -> MemberRecord {
         interfaces: vec![interface(node)],
         draining: false,
         kube_proxy: KubeProxy::Healthy,
+        fault: None,
         reaches_api_server: true,
         api_server_not_ready: false,
         keeps_addresses: false,

@@ -151,9 +151,9 @@ impl Speaker {
 
     fn observe(&mut self, site: &Site, now: Instant) {
         let fitness = if site.stopped_proxies.contains_key(&self.node) {
-            Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy }
+            Verdict { cause: Some(Cause::ServiceProxy), kube_proxy: KubeProxy::Unhealthy, fault: None }
         } else {
-            Verdict { cause: None, kube_proxy: KubeProxy::Healthy }
+            Verdict { cause: None, kube_proxy: KubeProxy::Healthy, fault: None }
         };
         let observation = Observation {
             view: site.view(&self.node),

@@ -69,3 +69,15 @@ fn the_gossip_record_holds_the_hosts_addresses_which_name_its_segment() {
 fn own(links: &[Link], filter: &InterfaceFilter) -> Written {
     own_record(links, filter, &MemberRecord { kube_proxy: KubeProxy::Healthy, ..MemberRecord::default() })
 }
+
+#[test]
+fn booting_or_taken_out_node_shows_a_sick_kube_proxy_only_to_older_speakers() {
+    for fault in [NodeFault::Booting, NodeFault::TakenOut] {
+        let own = MemberRecord { kube_proxy: KubeProxy::Healthy, fault: Some(fault), ..MemberRecord::default() };
+        let written = own_record(&[], &InterfaceFilter::default(), &own);
+        assert_eq!(written.kube_proxy, KubeProxyHealth::Unhealthy);
+
+        let read = record(&written, None);
+        assert_eq!((read.kube_proxy, read.fault), (KubeProxy::Healthy, Some(fault)));
+    }
+}

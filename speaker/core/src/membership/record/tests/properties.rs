@@ -49,6 +49,7 @@ fn any_record() -> impl Strategy<Value = Record> {
                 interfaces: facts.0,
                 draining: facts.1[0],
                 kube_proxy: facts.2,
+                fault: [NodeFault::Booting, NodeFault::TakenOut].get(facts.4 as usize % 3).copied(),
                 reaches_api_server: facts.1[1],
                 api_server_not_ready: facts.3 % 2 == 1,
                 keeps_addresses: facts.3 % 3 == 1,
