@@ -92,6 +92,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         taken_out,
         without_relay,
         sessions,
+        runs_kube_proxy,
         own_fault,
         outdated,
         node_addresses,
@@ -104,6 +105,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         && (node, nodes, members, taken_out) == (&seen.node, &seen.nodes, &seen.members, &seen.taken_out)
         && (sessions, own_fault, node_addresses) == (&seen.sessions, &seen.own_fault, &seen.node_addresses)
         && *without_relay == seen.without_relay
+        && *runs_kube_proxy == seen.runs_kube_proxy
         && outdated.is_some() == seen.outdated.is_some()
 }
 

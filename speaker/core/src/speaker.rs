@@ -291,6 +291,7 @@ impl Speaker {
         }
 
         let view = View {
+            runs_kube_proxy: health.runs_kube_proxy,
             outdated: health.outdated.clone(),
             arriving: health.arriving.clone(),
             departing: health.departing.clone(),

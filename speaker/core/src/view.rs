@@ -66,6 +66,8 @@ pub struct View {
     pub without_relay: BTreeMap<NodeName, Vec<IpNet>>,
     /// The BGP sessions of each speaker.
     pub sessions: BTreeMap<NodeName, Sessions>,
+    /// Whether kube-proxy forwards the Services of this cluster, and not a replacement.
+    pub runs_kube_proxy: bool,
     /// Why this node may not forward, by its own checks.
     pub own_fault: Option<Cause>,
     /// While a stopped service proxy is this node's only fault: the addresses that its rules may no longer serve. The

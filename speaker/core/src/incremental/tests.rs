@@ -218,7 +218,7 @@ impl Speaker {
             faults: &Default::default(),
             running: &Default::default(),
         };
-        let input = reachability::Input { view, layer2, reroutes: false, has_cilium: false, pods: &[], interfaces };
+        let input = reachability::Input { view, layer2, reroutes: false, pods: &[], interfaces };
         self.prober.handle_plan(planner.plan(&input), now);
         self.prober.handle_timeout(now);
         [

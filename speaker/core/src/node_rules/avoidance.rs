@@ -13,7 +13,7 @@ use ipnet::IpNet;
 use super::{Action, Chain, DataPath, Match, Rule, Table};
 use crate::incremental::Tracker;
 use crate::nodes::failures::FailedNodes;
-use crate::view::{KubeProxy, Port, PortName, Service, View};
+use crate::view::{Port, PortName, Service, View};
 
 /// How long kube-proxy may use a pod that has left its EndpointSlice. If its API server has died too, it gives up that
 /// connection after 45 s, and then lists again.
@@ -36,11 +36,7 @@ impl Obstacle {
     /// The obstacle on this node.
     #[must_use]
     pub fn of(view: &View, data_path: DataPath) -> Option<Self> {
-        // The record of an unfit node does not show whether it has kube-proxy, but those of the others do.
-        let mut records = view.members.values().filter_map(|member| member.record.as_ref());
-        let has_kube_proxy =
-            data_path != DataPath::Ebpf && records.any(|record| record.kube_proxy == KubeProxy::Healthy);
-        if has_kube_proxy { (data_path == DataPath::Ipvs).then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
+        if view.runs_kube_proxy { (data_path == DataPath::Ipvs).then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
     }
 }
 

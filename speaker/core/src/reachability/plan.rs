@@ -33,8 +33,6 @@ pub struct Input<'a> {
     pub layer2: &'a Announcements,
     /// Whether this node translates the destination of every frame that it sends, as Calico's eBPF mode does.
     pub reroutes: bool,
-    /// Whether this node runs Cilium, which can serve kube-proxy's health port in its place.
-    pub has_cilium: bool,
     /// The speakers' pods, which have their nodes' addresses.
     pub pods: &'a [SpeakerEndpoint],
     /// This node's interfaces, with its addresses.
@@ -53,7 +51,7 @@ pub struct Plan {
 /// Keeps the targets of one [`super::Prober`] up to date.
 #[derive(Debug, Default)]
 pub struct Planner {
-    tracker: Tracker<(bool, bool, Vec<SpeakerEndpoint>, Vec<Interface>)>,
+    tracker: Tracker<(bool, Vec<SpeakerEndpoint>, Vec<Interface>)>,
     layer2: SharedMap<IpAddr, AddressDecision>,
     predecessors: BTreeMap<NodeName, Sample>,
     paths: BTreeMap<(Mac, IpAddr), Arc<Path>>,
@@ -62,12 +60,12 @@ pub struct Planner {
 impl Planner {
     /// Computes the targets of the addresses that have changed since the last call.
     pub fn plan(&mut self, input: &Input<'_>) -> Plan {
-        let Input { view, layer2, reroutes, has_cilium, pods, interfaces } = *input;
+        let Input { view, layer2, reroutes, pods, interfaces } = *input;
         if view.configuration.settings.skips_probes {
             *self = Self::default();
             return Plan::default();
         }
-        let changes = self.tracker.changes(view, (reroutes, has_cilium, pods.to_vec(), interfaces.to_vec()));
+        let changes = self.tracker.changes(view, (reroutes, pods.to_vec(), interfaces.to_vec()));
         let changes = changes.and(self.layer2.follow(&layer2.addresses));
         if changes.is_full {
             (self.predecessors, self.paths) = Default::default();
@@ -109,8 +107,6 @@ fn tenant(service: &Service) -> u64 {
 
 struct Pass<'a> {
     input: &'a Input<'a>,
-    /// An unfit node's record does not show whether it has kube-proxy, but those of the others do.
-    uses_kube_proxy: bool,
     /// The speaker that probes a node in a subnet. A node that is alone there is its own.
     probers: BTreeMap<(&'a NodeName, IpNet), &'a NodeName>,
     /// The nodes that this speaker probes, each with its standby addresses.
@@ -133,9 +129,7 @@ impl<'a> Pass<'a> {
             *probers[&(*node, *subnet)] == input.view.node || (rings[subnet].len() == 3 && **node != input.view.node)
         };
         probers.keys().filter(is_ours).for_each(|(node, _)| _ = predecessors.entry((*node).clone()).or_default());
-        let uses_kube_proxy =
-            !input.has_cilium && input.view.live_nodes().any(|(_, it)| it.kube_proxy == KubeProxy::Healthy);
-        Self { input, uses_kube_proxy, probers, predecessors, paths, targets: Vec::new() }
+        Self { input, probers, predecessors, paths, targets: Vec::new() }
     }
 
     /// Records the standby targets from position `first` on. Returns whether a sample must be chosen again.
@@ -315,7 +309,7 @@ impl<'a> Pass<'a> {
     }
 
     fn has_kube_proxy(&self, node: &NodeState<'_>) -> bool {
-        self.uses_kube_proxy && node.record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
+        self.input.view.runs_kube_proxy && node.record.is_some_and(|record| record.kube_proxy != KubeProxy::Unknown)
     }
 
     /// The interface on which a node most likely gets the traffic for an address, and its subnet of that family.

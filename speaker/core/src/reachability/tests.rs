@@ -92,6 +92,7 @@ impl World {
         };
         let view = View {
             node: name(1),
+            runs_kube_proxy: true,
             configuration: Arc::new(configuration),
             services: (0..services).map(service).collect(),
             nodes: (1..=nodes).map(|node| (name(node), Node::default())).collect(),
@@ -160,7 +161,6 @@ impl World {
                     view: &self.view,
                     layer2: &layer2,
                     reroutes: self.reroutes,
-                    has_cilium: false,
                     pods,
                     interfaces,
                 }),

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::knowledge::{Assessment, Knowledge, Observed};
 use crate::eligibility::{Arrivals, Health, HealthCheck};
 use crate::fitness::{AgentPorts, Check, Fitness, ListedPods, Signals};
+use crate::node_rules::DataPath;
 use crate::view::KubeProxy;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -112,8 +113,12 @@ impl HealthMonitor {
         let verdict = self.fitness.handle_signals(&signals, now);
         self.request_own_check(observed, now);
 
+        // The cluster runs kube-proxy if its health port answers on any node. Cilium can serve that port in its place.
+        let verdict = verdict?;
+        let has_health_port = signals.proxy_runs_elsewhere || verdict.kube_proxy == KubeProxy::Healthy;
         Some(Assessment {
-            verdict: verdict?,
+            verdict,
+            runs_kube_proxy: has_health_port && observed.host.data_path != DataPath::Ebpf,
             outdated: self.fitness.outdated_addresses(&signals, &view.services),
             arriving: self.arrivals.nodes(),
             arriving_for_routes: self.arrivals.nodes_for_routes(&view.node),

@@ -65,14 +65,13 @@ pub struct Host {
     pub data_path: DataPath,
     /// See [`crate::reachability::Input::reroutes`].
     pub reroutes: bool,
-    /// Whether the node runs Cilium.
-    pub has_cilium: bool,
 }
 
 /// The result of the health checks. Layer 2 and BGP always act on the same one.
 #[derive(Debug, PartialEq)]
 pub(super) struct Assessment {
     pub(super) verdict: Verdict,
+    pub(super) runs_kube_proxy: bool,
     pub(super) outdated: Option<AddressSet>,
     pub(super) arriving: Arriving,
     pub(super) arriving_for_routes: Arriving,

@@ -54,7 +54,6 @@ impl Probing {
             view: &elected.view,
             layer2: &elected.announcements,
             reroutes: observed.host.reroutes,
-            has_cilium: observed.host.has_cilium,
             pods: &observed.speakers.endpoints,
             interfaces: &Vec::from_iter(links.map(|link| link.interface.clone())),
         });

@@ -15,7 +15,6 @@ pub(super) fn host(links: &[Link]) -> Host {
         rule_links: rule_links(links),
         data_path: data_path(links),
         reroutes: has_calico_ebpf(links),
-        has_cilium: has_cilium(links),
     }
 }
 
