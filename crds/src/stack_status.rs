@@ -44,6 +44,9 @@ pub struct LoadBalancerStackStatus {
     /// The first 200 nodes for which the condition `Degraded` reports `NodeDown`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes_down: Vec<String>,
+    /// `spec.nodeRules` has no effect, because the install does not allow the speakers the capability `NET_ADMIN`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_net_admin: bool,
 }
 
 /// The values that `kubectl get` shows.

@@ -1757,6 +1757,9 @@ spec:
                       type: object
                     type: array
                 type: object
+              lacksNetAdmin:
+                description: "`spec.nodeRules` has no effect, because the install does not allow the speakers the capability `NET_ADMIN`."
+                type: boolean
               lastHandledReconcileAt:
                 description: >-
                   The last value of the annotation `reconcile.fluxcd.io/requestedAt` that the

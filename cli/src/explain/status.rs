@@ -19,7 +19,7 @@ use operator_core::address::status::holdings::is_full;
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
-use operator_core::stack::status::degraded::NodesDown;
+use operator_core::stack::status::degraded::{NodesDown, reports_missing_net_admin};
 use operator_core::stack::status::report::is_current;
 use serde::{Deserialize as _, Serialize};
 
@@ -190,6 +190,7 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
         status.protections = protections::evaluate(&protections::Facts {
             content: &active.content,
             conditions: &status.conditions,
+            lacks_net_admin: reports_missing_net_admin(&reported),
             warnings: announcements.warnings(),
             speakers: status.nodes.len(),
             announcers: status.nodes.iter().filter(|node| may_announce(&node.name)).count(),

@@ -195,9 +195,7 @@ impl Reporter {
         };
         let mut report = report(stack, outcome, &observed_state);
         report.source = source;
-        if declares_nodes_down(cache) {
-            report.nodes_down = observed_state.nodes_down();
-        }
+        add_declared_fields(&mut report, &observed_state, cache);
         let observed = observe::observed(cache, &self.context.namespace);
         report.inventory = Inventory::read(stack.status.inventory.as_ref()).after(outcome.planned.as_ref(), &observed);
         let (wanted, look_again) = report::status(&stack.status, &report, &mut self.active.debounce, now);
@@ -408,12 +406,20 @@ impl Reporter {
     }
 }
 
-/// Whether the stack's CRD has `status.nodesDown`. The CRD may be older than the operator, and the API server would
-/// then refuse the whole status.
-fn declares_nodes_down(cache: &Cache) -> bool {
-    const FIRST_CRD_NUMBER: u64 = 9;
+/// Adds the fields of `Degraded` that the stack's CRD declares. The CRD may be older than the operator, and the API
+/// server would then refuse the whole status.
+fn add_declared_fields(report: &mut Report<'_>, observed: &ObservedState<'_>, cache: &Cache) {
+    const FIRST_WITH_NODES_DOWN: u64 = 9;
+    const FIRST_WITH_LACKS_NET_ADMIN: u64 = 11;
     let crd = cache.get(Watched::Definitions, "", &crds::schema::stack_crd_name());
-    crd.and_then(custom_resources::number).is_some_and(|number| number >= FIRST_CRD_NUMBER)
+    let number = crd.and_then(custom_resources::number).unwrap_or(0);
+
+    if number >= FIRST_WITH_NODES_DOWN {
+        report.nodes_down = observed.nodes_down();
+    }
+    if number >= FIRST_WITH_LACKS_NET_ADMIN {
+        report.lacks_net_admin = degraded::lacks_net_admin(observed);
+    }
 }
 
 fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
@@ -429,6 +435,7 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         holdings: None,
         speakers: None,
         nodes_down: Vec::new(),
+        lacks_net_admin: false,
         peers: Vec::new(),
         sessions: None,
         source: None,

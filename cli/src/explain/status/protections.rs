@@ -11,7 +11,6 @@ use crds::stack::Rollout;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use operator_core::address::status::warnings::Warning;
 use operator_core::dead_pods::Checks;
-use operator_core::stack::status::degraded;
 use serde::Serialize;
 
 use crate::cluster::platform::{Platform, Product};
@@ -22,6 +21,7 @@ pub(super) struct Facts<'a> {
     pub(super) content: &'a Content,
     /// The stack's conditions that need attention.
     pub(super) conditions: &'a [Condition],
+    pub(super) lacks_net_admin: bool,
     pub(super) warnings: &'a [Warning],
     /// The nodes with a speaker. One that is down counts, because the protections are then at work.
     pub(super) speakers: usize,
@@ -183,8 +183,11 @@ impl Facts<'_> {
             return Err((State::Unsupported, format!("{product}'s eBPF data path bypasses the node rules")));
         }
         require_switch(self.content.node_rules, "nodeRules: true", "Production")?;
-        let is_granted = !degraded::lacks_net_admin(self.conditions);
-        require(is_granted, State::PrivilegeMissing, "the install does not grant NET_ADMIN to the speakers")?;
+        require(
+            !self.lacks_net_admin,
+            State::PrivilegeMissing,
+            "the install does not grant NET_ADMIN to the speakers",
+        )?;
         // A warning with addresses concerns a gateway. The others do not name the protection whose rules are missing.
         let refused = self.warnings.iter().find(|it| has(it, NodeRulesNotApplied) && it.addresses.is_empty());
         refused.map_or(Ok(()), |it| Err((State::Unknown, it.problem())))

@@ -294,6 +294,23 @@ spec:
                       Whether the node is being drained. It keeps answering until other nodes have
                       taken over its addresses.
                     type: boolean
+                  fault:
+                    description: Why the node may not forward, if the cause is not its kube-proxy.
+                    properties:
+                      kubeProxy:
+                        default: Unknown
+                        description: The real health of the node's kube-proxy.
+                        enum:
+                        - Unknown
+                        - Healthy
+                        - Sick
+                        type: string
+                      reason:
+                        description: "`Booting`: the node's network plugin or its pods have not started. `TakenOut`: `fastFailover.paths` has taken the node out."
+                        type: string
+                    required:
+                    - reason
+                    type: object
                   interfaces:
                     description: The interfaces on which the node could answer ARP and NDP.
                     items:
@@ -330,7 +347,7 @@ spec:
                     type: boolean
                   kubeProxy:
                     default: Unknown
-                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy. A node that `fastFailover.paths` has taken out also has `Sick`, which all releases obey."
+                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy. A node with a `fault` also has `Sick`, which all releases obey."
                     enum:
                     - Unknown
                     - Healthy

@@ -39,7 +39,9 @@ impl Cluster {
 
     fn protections(&self) -> Vec<Protection> {
         let Self { content, conditions, warnings, speakers, excluded, platform } = self;
+        let status = crds::LoadBalancerStackStatus { conditions: conditions.clone(), ..Default::default() };
         evaluate(&Facts {
+            lacks_net_admin: operator_core::stack::status::degraded::reports_missing_net_admin(&status),
             content,
             conditions,
             warnings,

@@ -13,17 +13,14 @@ use crds::configuration::Content;
 use crds::resolve;
 use crds::stack_status::LoadBalancerStackStatus;
 use crds::status::LIST_CAP;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::collections::BTreeSet;
 
 const SUMMARY_PREFIX: &str = "; Degraded: ";
-/// [`lacks_net_admin`] reads these words back, also from an operator of another release.
-const NO_NET_ADMIN: &str = "the install does not allow the capability NET_ADMIN";
 
 /// Everything that makes the stack `Degraded`. The condition, `Ready`'s message and the metric show this list.
 #[must_use]
 pub fn warnings(observed: &ObservedState<'_>) -> Vec<Warning> {
-    // The message names only the first few warnings, and `lacks_net_admin` must find this one.
+    // The message names only the first few warnings, and the command line of 0.7.0 must find this one.
     let mut warnings = Vec::from_iter(missing_node_rules(observed));
     warnings.extend(observed.holdings.map(Holdings::degrading).unwrap_or_default());
     warnings.extend(stuck_rollout(observed.fleet));
@@ -99,9 +96,9 @@ fn missing_node_rules(observed: &ObservedState<'_>) -> Option<Warning> {
     }
     let (message, fix) = if content.node_rules {
         (
-            format!(
+            String::from(
                 "spec.nodeRules, which profile Production turns on to keep open connections, has no effect, \
-                 because {NO_NET_ADMIN}"
+                 because the install does not allow the capability NET_ADMIN",
             ),
             "add kustomize/components/node-rules, apply `lbstack manifests --node-rules`, or set stack.profile: \
              Production or stack.nodeRules in the chart's values; to do without, set spec.nodeRules: false",
@@ -113,10 +110,18 @@ fn missing_node_rules(observed: &ObservedState<'_>) -> Option<Warning> {
     Some(Warning { fix: Some(fix.to_owned()), ..Warning::new(AnnouncementReason::NodeRulesNotApplied, message) })
 }
 
-/// Whether the stack's conditions report that the install lacks the privilege for node rules.
+/// The value of `status.lacksNetAdmin`.
 #[must_use]
-pub fn lacks_net_admin(conditions: &[Condition]) -> bool {
-    condition::get(conditions, ConditionType::Degraded).is_some_and(|it| it.message.contains(NO_NET_ADMIN))
+pub fn lacks_net_admin(observed: &ObservedState<'_>) -> bool {
+    observed.configuration.is_some_and(|active| active.content.node_rules) && missing_node_rules(observed).is_some()
+}
+
+/// Reads `status.lacksNetAdmin`. Releases up to 0.7.0 stored that fact only in the message of `Degraded`.
+#[must_use]
+pub fn reports_missing_net_admin(status: &LoadBalancerStackStatus) -> bool {
+    const RELEASED_WORDS: &str = "the install does not allow the capability NET_ADMIN";
+    let degraded = condition::get(&status.conditions, ConditionType::Degraded);
+    status.lacks_net_admin || degraded.is_some_and(|degraded| degraded.message.contains(RELEASED_WORDS))
 }
 
 /// The stack's condition. It stays unchanged while the speakers' reports are unknown.

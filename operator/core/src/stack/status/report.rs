@@ -48,6 +48,8 @@ pub struct Report<'a> {
     pub speakers: Option<String>,
     /// The nodes of the warning `NodeDown`.
     pub nodes_down: Vec<String>,
+    /// Whether the install lacks the privilege for node rules.
+    pub lacks_net_admin: bool,
     /// The active peers.
     pub peers: Vec<PeerStatus>,
     /// The numbers of established and desired sessions, such as `2/2`.
@@ -84,6 +86,7 @@ pub fn status(
     }
     status.conditions = conditions(before, report, &kstatus, now.wall);
     if !report.condition_updates.contains(&(ConditionType::Degraded, ConditionUpdate::Unchanged)) {
+        status.lacks_net_admin = report.lacks_net_admin;
         status.nodes_down = report.nodes_down.iter().take(LIST_CAP).cloned().collect();
     }
     if let Some(token) = report.requested_at {

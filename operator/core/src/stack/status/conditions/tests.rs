@@ -325,7 +325,11 @@ fn missing_net_admin_names_the_profile_and_is_read_back() {
     };
     assert!(message.contains("profile Production") && message.contains("nodeRules: false"), "{message}");
     let condition = crds::condition::condition(ConditionType::Degraded, status, reason.as_str(), message);
-    assert!(degraded::lacks_net_admin(&[condition]));
+    assert!(degraded::lacks_net_admin(&world.observed_state()));
+    for (conditions, lacks_net_admin) in [(vec![condition], false), (Vec::new(), true)] {
+        let status = crds::LoadBalancerStackStatus { conditions, lacks_net_admin, ..Default::default() };
+        assert!(degraded::reports_missing_net_admin(&status));
+    }
 }
 
 #[test]

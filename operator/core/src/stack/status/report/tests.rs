@@ -37,6 +37,7 @@ fn report(stack_state: StackState) -> Report<'static> {
         configuration: None,
         holdings: None,
         nodes_down: Vec::new(),
+        lacks_net_admin: false,
         speakers: Some("3/3".to_owned()),
         peers: Vec::new(),
         sessions: None,
