@@ -16,7 +16,7 @@ use speaker_core::incremental::AddressSet;
 use speaker_core::membership::MembershipInput;
 use speaker_core::membership::crypto::{BootId, KEY_RETENTION, KeyId, Keyring};
 use speaker_core::membership::detector::STALL_THRESHOLD;
-use speaker_core::membership::gossip::{ClusterId, Seed};
+use speaker_core::membership::gossip::ClusterId;
 use speaker_core::membership::message::Incarnation;
 use speaker_core::membership::{Membership, MembershipSnapshot, Output, Start};
 use speaker_core::view::{MedCounter, MedState, NodeName};
@@ -242,23 +242,12 @@ impl Driver {
     }
 
     fn apply(&self, input: &MembershipInput, membership: &mut Membership) {
-        membership.handle_catch_up(input.catch_up_end);
-        membership.handle_facts(input.facts.clone(), input.segments.clone(), now());
-        membership.handle_outbid(self.med_counter(input), now());
-        membership.handle_seeds(&self.seeds(input), now());
+        membership.handle_input(input, self.channels.med_counter.counter(), now());
     }
 
     /// The MED counter, if `fastFailover.routes` is on.
     fn med_counter(&self, input: &MembershipInput) -> Option<MedCounter> {
         input.outbids.then(|| self.channels.med_counter.counter())
-    }
-
-    fn seeds(&self, input: &MembershipInput) -> Vec<Seed> {
-        let seed = |(node, address): &(NodeName, IpAddr)| Seed {
-            node: node.clone(),
-            address: SocketAddr::new(*address, self.port),
-        };
-        input.seeds.iter().map(seed).collect()
     }
 
     /// `previous` is the incarnation of the speaker that handed over.

@@ -27,6 +27,7 @@ mod groups;
 pub(crate) mod http;
 mod pace;
 pub(crate) mod reasons;
+pub(crate) mod schedule;
 mod undeclared;
 mod urgency;
 mod warnings;

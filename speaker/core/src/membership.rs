@@ -146,6 +146,19 @@ impl Membership {
         self.settle(now);
     }
 
+    /// Takes everything that the rest of the speaker gives. `med_counter` is the highest that the speaker knows.
+    pub fn handle_input(&mut self, input: &MembershipInput, med_counter: MedCounter, now: Instant) {
+        self.handle_catch_up(input.catch_up_end);
+        self.handle_facts(input.facts.clone(), input.segments.clone(), now);
+        self.handle_outbid(input.outbids.then_some(med_counter), now);
+
+        let seeds = input
+            .seeds
+            .iter()
+            .map(|(node, address)| Seed { node: node.clone(), address: (*address, self.port).into() });
+        self.handle_seeds(&Vec::from_iter(seeds), now);
+    }
+
     /// Replaces this node's facts and the segments on which it sends heartbeats.
     pub fn handle_facts(&mut self, facts: MemberRecord, segments: BTreeSet<SegmentId>, now: Instant) {
         if segments != self.segments {

@@ -32,7 +32,24 @@ pub(super) struct Report {
     pub(super) bfd: Option<watch::Receiver<bfd::Status>>,
 }
 
-pub(super) fn session_state(state: State) -> SessionState {
+impl SessionReport {
+    pub(crate) fn new(session: &Session, status: SessionStatus) -> Self {
+        Self { status, configuration: session.configuration(), awaits_turn: session.awaits_turn() }
+    }
+}
+
+/// The part of a status that the state machine knows by itself.
+pub(crate) fn status(session: &Session) -> SessionStatus {
+    SessionStatus {
+        peer: session.config().name.clone(),
+        state: session_state(session.state()),
+        prefixes_sent: i64::try_from(session.prefixes_sent()).unwrap_or(i64::MAX),
+        families: families(session),
+        ..SessionStatus::default()
+    }
+}
+
+fn session_state(state: State) -> SessionState {
     match state {
         State::Idle => SessionState::Idle,
         State::Connect => SessionState::Connect,
@@ -51,7 +68,7 @@ pub(super) fn bfd_state(state: Bfd) -> BFDState {
     }
 }
 
-pub(super) fn families(session: &Session) -> Vec<AddressFamily> {
+fn families(session: &Session) -> Vec<AddressFamily> {
     let all = [(Family::V4, AddressFamily::IPv4), (Family::V6, AddressFamily::IPv6)];
     all.into_iter().filter(|(family, _)| session.sends(*family)).map(|(_, public)| public).collect()
 }

@@ -268,11 +268,7 @@ impl Task {
         self.status = status.clone();
         let config = self.session.config();
         let report = Report {
-            session: SessionReport {
-                status,
-                configuration: self.session.configuration(),
-                awaits_turn: self.session.awaits_turn(),
-            },
+            session: SessionReport::new(&self.session, status),
             address: self.peer_address().map(|address| SocketAddr::new(address, config.port)),
             vrf: config.vrf.clone(),
             prefixes_wanted: self.session.prefixes_wanted(),
@@ -283,20 +279,17 @@ impl Task {
     }
 
     fn current_status(&self) -> SessionStatus {
-        let state = report::session_state(self.session.state());
+        let status = report::status(&self.session);
         let established = SessionState::Established;
-        let unchanged = (state == established) == (self.status.state == established);
+        let unchanged = (status.state == established) == (self.status.state == established);
         let bfd = self.bfd.as_ref().map(bfd::Subscription::status).unwrap_or_default();
         SessionStatus {
             peer: self.status.peer.clone(),
             address: self.peer_address().map(|address| address.to_string()),
-            state,
             since: if unchanged { self.status.since.clone() } else { whole_seconds_now() },
-            prefixes_sent: i64::try_from(self.session.prefixes_sent()).unwrap_or(i64::MAX),
             bfd: self.session.config().bfd.map(|_| report::bfd_state(bfd.state)),
-            families: report::families(&self.session),
             last_error: self.session.describe_problems(bfd.problem, bfd.not_up),
-            lacks_password: false,
+            ..status
         }
     }
 

@@ -25,7 +25,9 @@ pub(crate) use object::{
     ServiceFacts, endpoints_digest, established, has_warning, is_relay_off, network_grace, node, pods, ready_on,
     service, slice, speaker, speaker_endpoints, subnets_without_relay,
 };
-pub(crate) use record::{interface, own_record, record};
+#[cfg(test)]
+pub(crate) use record::interface;
+pub(crate) use record::{own_record, record};
 
 /// The input of the core's speaker.
 pub(crate) fn all(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> Observed {

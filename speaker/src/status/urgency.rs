@@ -86,7 +86,7 @@ fn has_new_accusation(stored: &SpeakerStatus, wanted: &SpeakerStatus) -> bool {
 }
 
 /// Whether the statuses differ in a fact that other speakers act on ([`observe::speaker`]).
-pub(super) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerStatus) -> bool {
+pub(crate) fn concerns_other_speakers(stored: &SpeakerStatus, wanted: &SpeakerStatus) -> bool {
     let established = |status: &SpeakerStatus| status.bgp.as_ref().map(observe::established).unwrap_or_default();
     let differs = |it| observe::has_warning(&stored.warnings, it) != observe::has_warning(&wanted.warnings, it);
     stored.member != wanted.member

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api_client::error::chain;
-use crds::announcement::AnnouncementReason;
 use crds::names::field_manager;
 use crds::speaker::SpeakerStatus;
 use k8s_openapi::jiff::Timestamp;
@@ -22,11 +21,9 @@ use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
 
-use super::pace::Pace;
-use super::urgency::{self, OwnAddresses};
-use super::{bgp, set_preflight, status, undeclared, warnings};
+use super::schedule::{Parts, Schedule, Timing, concerns_other_speakers};
+use super::{set_preflight, undeclared};
 use crate::bgp::advertiser::{Report, Reports};
-use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::{Identity, OwnSpeakers, PublishedSpeaker};
 use crate::host::preflight::Finding;
 use crate::layer2::announcer::Decision;
@@ -68,11 +65,7 @@ pub(crate) struct Writer {
     known: Option<Known>,
     /// The version that the watch last showed. It goes back when the datastore is restored.
     watched_version: Option<u64>,
-    /// The own addresses in the known state.
-    reported: OwnAddresses,
-    /// When the oldest change appeared that has not been written.
-    waiting_since: Option<Instant>,
-    pace: Pace,
+    schedule: Schedule,
     node_rules: node_rules::Outputs,
     probe_results: reachability::Results,
 }
@@ -100,9 +93,7 @@ impl Writer {
             gossip_port,
             known: None,
             watched_version: None,
-            reported: OwnAddresses::default(),
-            waiting_since: None,
-            pace: Pace::default(),
+            schedule: Schedule::default(),
             node_rules: node_rules::Outputs::default(),
             probe_results: watch::channel(None).1,
         }
@@ -189,31 +180,29 @@ impl Writer {
             self.known = Some(self.read(&decision.node).await?);
         }
         let Some(known) = &self.known else { return Ok(None) };
-        let mut wanted = status(decision, self.gossip_port, own.identity.generation, &known.status, Timestamp::now());
-        bgp::add(&mut wanted, report, decision.rank, &known.status);
-        wanted.warnings.extend(warnings::of_fitness(decision.unfit, &wanted));
-        let of_rules = self.node_rules.warnings.borrow_and_update().clone();
-        let kept = || warnings::kept(&known.status, &node_rules::WARNINGS).collect();
-        wanted.warnings.extend(of_rules.unwrap_or_else(kept));
-        wanted.open_connections = *self.node_rules.open_connections.borrow_and_update();
 
-        wanted.probes.clone_from(self.probe_results.borrow_and_update().as_ref().unwrap_or(&known.status.probes));
-        let (own_addresses, now) = (OwnAddresses::new(decision, report), Instant::now());
-        self.pace.handle_addresses(decision.announcements.addresses.len(), now);
-        let since = *self.waiting_since.get_or_insert(now);
-        let changes = urgency::of(&known.status, &wanted, own_addresses != self.reported);
-        match changes.into_iter().map(|urgency| self.pace.due(urgency, decision.rank, since)).min() {
-            Some(due) if due > now => return Ok(Some(due)),
-            Some(_) => {
-                self.pace.wrote(difference(&known.status, &wanted, decision.rank), now);
+        let parts = Parts {
+            decision,
+            bgp: report,
+            rule_warnings: self.node_rules.warnings.borrow_and_update().clone(),
+            probes: self.probe_results.borrow_and_update().clone(),
+            open_connections: *self.node_rules.open_connections.borrow_and_update(),
+            gossip_port: self.gossip_port,
+            generation: own.identity.generation,
+        };
+        let wanted = parts.status(&known.status, Timestamp::now());
+
+        match self.schedule.decide(&parts, &known.status, &wanted, Instant::now()) {
+            Timing::Later(due) => return Ok(Some(due)),
+            Timing::Now => {
                 let (interval, repeats) = repeats(decision, &known.status);
                 let write = || self.replace(&decision.node, known, wanted.clone());
                 self.known = Some(hedged(interval, repeats, write).await?);
                 self.metrics.writes.inc();
             }
-            None => {}
+            Timing::Never => {}
         }
-        (self.reported, self.waiting_since) = (own_addresses, None);
+        self.schedule.handle_stored(&parts);
         Ok(None)
     }
 
@@ -223,7 +212,7 @@ impl Writer {
 
     /// Writes a status, and hides the write from the other speakers if it changes nothing for them.
     async fn replace(&self, node: &NodeName, known: &Known, mut status: SpeakerStatus) -> Result<Known, WriteError> {
-        if known.identity.version.is_some() && !urgency::concerns_other_speakers(&known.status, &status) {
+        if known.identity.version.is_some() && !concerns_other_speakers(&known.status, &status) {
             // The claim holds only against the known version: in a rollout, a node has two speakers that write.
             status.report_only = true;
             match self.apply(node, &status, known.identity.version).await {
@@ -265,22 +254,6 @@ fn repeats(decision: &Decision, stored: &SpeakerStatus) -> (Duration, u32) {
         (false, true) => REPORTER_REPEATS,
         (false, false) => OTHER_REPEATS,
     }
-}
-
-/// By how many addresses the lists of two statuses differ, going by their counts.
-fn difference(old: &SpeakerStatus, new: &SpeakerStatus, rank: Rank) -> u64 {
-    let routed = |status: &SpeakerStatus| status.bgp.as_ref().map(|bgp| bgp.announcing_count);
-    let unannounced = |status: &SpeakerStatus| {
-        let is_cluster_wide = |reason: &str| AnnouncementReason::parse(reason).is_some_and(|it| it.is_cluster_wide());
-        let counts = status.withheld_reasons.iter().filter(|it| is_cluster_wide(&it.reason));
-        rank.is_reporter().then(|| counts.map(|it| it.count).sum::<i64>())
-    };
-    let counts = [
-        (old.announcing_count, new.announcing_count),
-        (unannounced(old), unannounced(new)),
-        (routed(old), routed(new)),
-    ];
-    counts.into_iter().map(|(old, new)| old.unwrap_or_default().abs_diff(new.unwrap_or_default())).sum()
 }
 
 impl Known {

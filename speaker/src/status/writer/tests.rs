@@ -9,7 +9,9 @@ use speaker_core::layer2::election::{AddressDecision, Outcome};
 use tower_test::mock;
 
 use super::*;
+use crate::cluster::rank::Rank;
 use crate::cluster::snapshot::PublishedSpeaker;
+use crate::status::urgency;
 use crate::testing::{link, record_of};
 
 type Request = (String, Value);
