@@ -4,7 +4,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-PACKAGES := resolved crds operator-core operator speaker-core speaker runtime api-client pauses gitops lbstack e2e
+PACKAGES := resolved crds operator-core operator speaker-core speaker runtime api-client pauses gitops lbstack e2e steps sim
 CARGO := cargo
 LOCKED ?= --locked
 # The image's binary is statically linked for the host architecture.
@@ -22,7 +22,7 @@ binaries = $(if $(BINARIES),"$(BINARIES)",$$(release/build $(or $(ARCHES),$(1)))
 AREA ?=
 # The parts of that area, and further arguments: make bench AREA=layer2 PART="drains crashes --quick"
 PART ?=
-# How long `make chaos` runs, and how long `make sim` runs 500 nodes on a lossy network.
+# How long `make chaos` and `make sim` search, and how long `make sim-membership` runs 500 nodes on a lossy network.
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
@@ -51,7 +51,7 @@ MANIFEST_CHECKS := manifests installers kustomize
 STEPS := setup [ $(LINTERS) tools ci-tools ] clippy test crds-fresh debug-image wait [ $(MANIFEST_CHECKS) lab-tests ] demo wait
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim soak
+.PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim sim-membership soak
 .PHONY: cached ci-build ci-lint ci-test ci-lab test-programs
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
@@ -261,20 +261,25 @@ test-arm64: setup tools cross-tools image debug-image ## Build for arm64; run va
 
 chaos: image debug-image ## Check docs/concepts/guarantees.md under random operations and faults: MINUTES=10 SEED=N SHAPE=NAME, or REPLAY='STEP...'
 	@rm -f target/lab/chaos-*.log
-	@$(if $(LBSTACK_IMAGE),,$(RELEASE_IMAGE)) LBSTACK_CHAOS_MINUTES=$(MINUTES) LBSTACK_SEED=$(SEED) LBSTACK_CHAOS_SHAPE=$(SHAPE) LBSTACK_CHAOS_STEPS='$(REPLAY)' \
+	@$(if $(LBSTACK_IMAGE),,$(RELEASE_IMAGE)) LBSTACK_CHAOS_MINUTES=$(MINUTES) LBSTACK_SEED=$(SEED) LBSTACK_CHAOS_SHAPE='$(SHAPE)' LBSTACK_CHAOS_STEPS='$(REPLAY)' \
 	  $(LAB_TESTS) chaos:: && status=0 || status=$$?; grep -a '^chaos: ' target/lab/chaos-*.log && exit $$status
 
 fuzz: ## Fuzz every parser of network input, 10 s each
 	@tests/e2e/tools/setup c++:build-essential
 	@.ci/fuzz
 
-sim: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
+sim: ## Check the guarantees in simulated clusters; needs no root: MINUTES=1 SEED=N SHAPE=NAME, or REPLAY='STEP...'
+	@$(CARGO) run $(LOCKED) --profile sim -p sim -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
+	  $(if $(SHAPE),--shape '$(SHAPE)') $(if $(REPLAY),--replay '$(REPLAY)')
+
+sim-membership: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
 	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)
 
 soak: setup ## Search for rare failures with fuzzing, random sequences and simulations; takes hours. ROUNDS=20
 	@.ci/fuzz $$((30 * $(ROUNDS)))
 	@LBSTACK_RANDOM=1 LBSTACK_SEQUENCES=$$((2000 * $(ROUNDS))) $(CARGO) test $(LOCKED) --release -p operator-core --test addresses
-	@$(MAKE) sim MINUTES=10
+	@$(MAKE) sim-membership MINUTES=10
+	@$(MAKE) sim MINUTES=$$((3 * $(ROUNDS)))
 
 ##@ Benchmarks
 

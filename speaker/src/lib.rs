@@ -24,6 +24,8 @@ mod med_counter;
 mod membership;
 mod metrics;
 mod node_rules;
+#[cfg(feature = "offline")]
+pub mod offline;
 mod protocols;
 mod reachability;
 mod status;

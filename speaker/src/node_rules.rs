@@ -27,7 +27,7 @@ mod netlink;
 mod owned_table;
 mod self_test;
 mod tcp;
-mod warnings;
+pub(crate) mod warnings;
 mod writer;
 
 pub(crate) use drain::Drain;

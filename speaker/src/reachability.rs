@@ -100,7 +100,7 @@ impl Task {
     }
 }
 
-fn results(report: &Report) -> Vec<ProbeResult> {
+pub(crate) fn results(report: &Report) -> Vec<ProbeResult> {
     let results = report.iter().map(|(finding, addresses)| {
         let mut result = ProbeResult::new(finding.node.as_str(), finding.port, reason(finding.outcome), addresses);
         (result.suspects_pod, result.pinned) = (finding.suspects_pod, finding.is_pinned);

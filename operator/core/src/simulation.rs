@@ -6,7 +6,7 @@
 use self::assumed::Assumed;
 use crate::address::allocator::driver::Driver;
 use crate::address::input::view::NodeView;
-use crate::address::{Allocation, Allocator, Blocker, Ledger, ServiceFacts, ServiceKey};
+use crate::address::{Allocation, Allocator, Blocker, Holdings, Ledger, ServiceFacts, ServiceKey};
 use crate::stack::children::api_server::service_facts;
 use crate::stack::configuration::active::next;
 use crate::stack::configuration::{Evaluation, Settings, StackPresence, empty_configuration, evaluate};
@@ -158,6 +158,12 @@ impl Simulation {
             services: self.outcomes(),
             node_addresses: self.allocator.holdings().node_addresses,
         }
+    }
+
+    /// Who holds which address.
+    #[must_use]
+    pub fn holdings(&self) -> Holdings {
+        self.allocator.holdings()
     }
 
     /// A Service as it is now.

@@ -1,4 +1,4 @@
-//! Simulates complete speakers on a virtual network and prints a table: `make sim`, or
+//! Simulates complete speakers on a virtual network and prints a table: `make sim-membership`, or
 //! `cargo run --release -p speaker-core --example sim [MINUTES]`.
 //!
 //! Each row is one scenario. `MINUTES` (default 2) is how long 500 nodes run at 20 % packet loss. If a row misses a

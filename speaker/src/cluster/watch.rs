@@ -32,6 +32,8 @@ pub(crate) mod api_server;
 mod cluster;
 mod interned;
 mod listed;
+#[cfg(feature = "offline")]
+pub(crate) mod offline;
 mod other_speakers;
 pub(crate) mod passwords;
 mod progress;

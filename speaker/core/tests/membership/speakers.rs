@@ -47,7 +47,7 @@ fn five_hundred_nodes_send_at_most_60_packets_and_12_kb_a_second() {
     }
 }
 
-/// `make sim MINUTES=10` runs the same for longer.
+/// `make sim-membership MINUTES=10` runs the same for longer.
 #[test]
 #[ignore = "slow without optimization; `make test-long` runs it"]
 fn five_hundred_nodes_at_20_percent_loss_move_no_address_and_give_none_two_owners() {

@@ -1,0 +1,243 @@
+//! Checks docs/concepts/guarantees.md. The judge reads the models and the published status, and calls no decision.
+
+pub(crate) mod comparison;
+pub(crate) mod healing;
+mod new_connections;
+mod open_connections;
+mod status;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use steps::{Fault, Injection, Operation, Step};
+
+use crate::layout::{Profile, Protections};
+use crate::model::clients::Connection;
+use crate::model::node::{self, NodeId};
+use crate::model::{Cluster, Service, TICK, router, trace};
+use crate::world::World;
+use new_connections::Allowance;
+
+/// A promise that a scenario has broken.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// The kind of promise.
+    pub check: Check,
+    /// What happened.
+    pub message: String,
+}
+
+/// A kind of promise.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Check {
+    /// New connections fail only within the limits of a fault.
+    NewConnections,
+    /// An open connection survives, or gets its reset in time.
+    OpenConnections,
+    /// The conditions of a Service agree with its clients.
+    Status,
+    /// Everything works again after the repair, and every warning clears.
+    Healing,
+    /// No client does better without the protections.
+    NoHarm,
+    /// Nothing panics.
+    Panic,
+}
+
+impl Finding {
+    pub(crate) fn new(check: Check, message: String) -> Self {
+        Self { check, message }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.check, self.message)
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ScheduledFault {
+    pub(crate) injection: Injection,
+    pub(crate) victim: Option<NodeId>,
+    pub(crate) from: Instant,
+    pub(crate) until: Instant,
+}
+
+/// What a step does to the cluster.
+#[derive(Debug, Clone, Copy)]
+struct Events {
+    profile: Profile,
+    operation: Option<Operation>,
+    /// The step replaces the speakers, and no third node can tell a new one of an earlier death.
+    forgets_deaths: bool,
+    stopped_node: Option<NodeId>,
+    overloaded_node: Option<NodeId>,
+    fault: Option<ScheduledFault>,
+}
+
+/// What the clients of one Service have seen in a step.
+#[derive(Debug, Clone, Default)]
+struct Experience {
+    /// The time for which new connections failed, weighted by their share.
+    lost: Duration,
+    /// The part of that in which its packets entered the faulty or overloaded node.
+    lost_at_fault: Duration,
+    /// The nodes that its packets entered and those that had its pods, just before the fault.
+    exposure: [Vec<NodeId>; 2],
+    /// Each list of nodes that its packets have entered.
+    entries: BTreeSet<Vec<NodeId>>,
+}
+
+/// The result of one step.
+pub(crate) struct Outcome {
+    pub(crate) finding: Option<Finding>,
+    events: Option<Events>,
+    services: Vec<Service>,
+    experiences: Vec<Experience>,
+    connections: Vec<Connection>,
+}
+
+pub(crate) struct Judge {
+    pub(crate) faults: Vec<ScheduledFault>,
+    /// The nodes with a fault or an overload.
+    troubled_nodes: Vec<NodeId>,
+    started_at: Instant,
+    /// `None` if only the healing is checked.
+    events: Option<Events>,
+    finding: Option<Finding>,
+
+    /// One entry for each Service.
+    experiences: Vec<Experience>,
+    allowances: Vec<Allowance>,
+    conditions: Vec<status::Agreement>,
+    traced: Vec<String>,
+}
+
+impl Judge {
+    pub(crate) fn for_cold_start(cluster: &Cluster) -> Self {
+        let services = cluster.services.len();
+        Self {
+            faults: Vec::new(),
+            troubled_nodes: Vec::new(),
+            started_at: cluster.now,
+            events: None,
+            finding: None,
+            experiences: vec![Experience::default(); services],
+            allowances: vec![Allowance::new(cluster.now); services],
+            conditions: vec![status::Agreement::default(); services],
+            traced: vec![String::new(); services],
+        }
+    }
+
+    pub(crate) fn for_step(cluster: &Cluster, step: &Step, places: &[NodeId], protections: Protections) -> Self {
+        let node = |place: steps::Place| places[usize::from(place)];
+        let schedule = |injection: &Injection| {
+            let from = cluster.now + injection.delay;
+            let length = if injection.fault == Fault::RouterRestart {
+                router::RESTART_TIME
+            } else {
+                injection.length_on(cluster.layout.size)
+            };
+            ScheduledFault {
+                injection: *injection,
+                victim: injection.fault.victim().map(node),
+                from,
+                until: from + length,
+            }
+        };
+
+        let mut judge = Self { faults: step.faults.iter().map(schedule).collect(), ..Self::for_cold_start(cluster) };
+        let overloaded_node =
+            if let Some(Operation::Overload(place)) = step.operation { Some(node(place)) } else { None };
+        judge.troubled_nodes = judge.faults.iter().filter_map(|fault| fault.victim).chain(overloaded_node).collect();
+        if step.has_guarantees() && protections == Protections::On {
+            let forgets_deaths = places.len() == 2 && step.operation.is_some_and(Operation::replaces_speakers);
+            judge.events = Some(Events {
+                forgets_deaths,
+                profile: cluster.layout.profile,
+                operation: step.operation,
+                stopped_node: step.stopped_node().map(node),
+                overloaded_node,
+                fault: judge.faults.first().copied(),
+            });
+        }
+        judge.note_exposure(cluster);
+        judge
+    }
+
+    /// When the last fault ends.
+    pub(crate) fn repaired_at(&self) -> Instant {
+        self.faults.iter().map(|fault| fault.until).fold(self.started_at, Instant::max)
+    }
+
+    /// Takes the state after a tick.
+    pub(crate) fn observe(&mut self, world: &World, paths_have_changed: bool) {
+        let cluster = &world.cluster;
+        if paths_have_changed && self.faults.first().is_some_and(|fault| cluster.now <= fault.from) {
+            self.note_exposure(cluster);
+        }
+
+        for (number, &failing) in world.clients.failing.iter().enumerate() {
+            if failing > 0.0 {
+                let experience = &mut self.experiences[number];
+                experience.lost += TICK.mul_f64(failing);
+                if cluster.entry_nodes(&cluster.services[number]).iter().any(|node| self.troubled_nodes.contains(node))
+                {
+                    experience.lost_at_fault += TICK.mul_f64(failing);
+                }
+            }
+            if paths_have_changed {
+                self.experiences[number].entries.insert(cluster.entry_nodes(&cluster.services[number]));
+            }
+            if cluster.is_traced {
+                self.trace_clients(cluster, number, failing);
+            }
+
+            let (Some(events), None) = (&self.events, &self.finding) else { continue };
+            let broken = self.allowances[number].check(world, number, events, paths_have_changed);
+            self.finding = broken.or_else(|| self.conditions[number].check(world, number, events, paths_have_changed));
+            if let Some(finding) = &self.finding {
+                trace!(cluster, "FINDING {finding}");
+            }
+        }
+    }
+
+    /// `unhealed` is the reason why the step could not end.
+    pub(crate) fn finish(&mut self, world: &World, unhealed: Option<Finding>) -> Outcome {
+        let connections = world.clients.connections.clone();
+        let check = |connection: &Connection| {
+            open_connections::check(
+                connection,
+                &self.experiences[connection.service],
+                self.events.as_ref()?,
+                &world.cluster,
+            )
+        };
+        Outcome {
+            finding: self.finding.take().or(unhealed).or_else(|| connections.iter().find_map(check)),
+            events: self.events,
+            services: world.cluster.services.clone(),
+            experiences: self.experiences.clone(),
+            connections,
+        }
+    }
+
+    fn note_exposure(&mut self, cluster: &Cluster) {
+        for (service, experience) in cluster.services.iter().zip(&mut self.experiences) {
+            let ready = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_ready());
+            experience.exposure = [cluster.entry_nodes(service), ready.map(|endpoint| endpoint.node).collect()];
+        }
+    }
+
+    fn trace_clients(&mut self, cluster: &Cluster, number: usize, failing: f64) {
+        let service = &cluster.services[number];
+        let nodes = String::from_iter(cluster.entry_nodes(service).into_iter().map(node::name));
+        let line = format!("CLIENTS of {} enter [{nodes}], and {:.0} % fail", service.name, 100.0 * failing);
+        if self.traced[number] != line {
+            trace!(cluster, "{line}");
+            self.traced[number] = line;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Compares a step with the same step in a cluster without the protections.
+//!
+//! An address may have another owner there, which the fault spares by luck. So only those Services count whose packets
+//! entered the same nodes in both runs, and whose pods were on the same nodes.
+
+use std::time::Duration;
+
+use steps::limits::FAILOVER;
+
+use super::open_connections::{Promise, promise};
+use super::{Check, Finding, Outcome};
+use crate::layout::Profile;
+use crate::model::clients::{Connection, State};
+use crate::model::pod::Workload;
+
+pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
+    let events = protected.events.as_ref()?;
+    for (number, (with, without)) in protected.experiences.iter().zip(&control.experiences).enumerate() {
+        if with.exposure != without.exposure {
+            continue;
+        }
+
+        // Preemption can lead an address away from a fault by chance. The timers of two runs differ by up to a failover.
+        let service = &protected.services[number];
+        let luck =
+            if service.is_routed { Duration::ZERO } else { with.lost_at_fault.saturating_sub(without.lost_at_fault) };
+        if with.lost > without.lost + luck + FAILOVER {
+            let name = &service.name;
+            let message =
+                format!("{name} fails for {:.1?}, and without the protections for {:.1?}", with.lost, without.lost);
+            return Some(Finding::new(Check::NoHarm, message));
+        }
+
+        // Without the node rules, any move may break a connection. That is harm only if the move was not needed.
+        let had_to_move = without.entries.len() > 1 || !without.lost.is_zero();
+        if (had_to_move && events.profile != Profile::Production) || service.workload == Workload::ApiServer {
+            continue;
+        }
+
+        for connection in protected.connections.iter().filter(|connection| connection.service == number) {
+            let is_broken = matches!(connection.state, State::Reset { .. } | State::TimedOut);
+            let survives_without =
+                control.connections.iter().any(|other| is_same(connection, other) && other.state == State::Open);
+            // The guarantees state which resets are meant to help the client.
+            if is_broken && survives_without && promise(connection, with, events) == Promise::Survives {
+                let message =
+                    format!("{} survives only without the protections", connection.describe(&protected.services));
+                return Some(Finding::new(Check::NoHarm, message));
+            }
+        }
+    }
+    None
+}
+
+fn is_same(one: &Connection, other: &Connection) -> bool {
+    let way = |connection: &Connection| {
+        (connection.service, connection.first_node, connection.listener.node, connection.is_idle)
+    };
+    way(one) == way(other)
+}

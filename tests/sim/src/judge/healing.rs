@@ -1,0 +1,74 @@
+//! What a healthy cluster looks like.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use crds::speaker::SessionState;
+
+use crate::model::node;
+use crate::world::World;
+
+/// After the repair, every warning clears within this time.
+pub(crate) const LIMIT: Duration = Duration::from_secs(400);
+
+/// The first thing that is wrong.
+pub(crate) fn problem(world: &World) -> Option<String> {
+    let cluster = &world.cluster;
+    let api = &cluster.api;
+    let (Some(leader), Some(_)) = (world.operators.leader(cluster.now), world.controllers.leads_since) else {
+        return Some("the control plane has no leader".to_owned());
+    };
+    if !Rc::ptr_eq(&leader.accepted, &api.stack) {
+        return Some("the stack is held back".to_owned());
+    }
+    if let Some(node) = api.taken_out.nodes.iter().find(|name| api.nodes.contains_key(&node::named(name))) {
+        return Some(format!("node {node} stays taken out"));
+    }
+    if let Some(workload) = cluster.unsettled_workload() {
+        return Some(format!("the pods of {workload:?} do not become ready"));
+    }
+
+    if cluster.nodes.iter().filter_map(|node| node.proxy.as_ref()).any(|proxy| !proxy.watch.is_connected(cluster.now)) {
+        return Some("a kube-proxy has not reconnected".to_owned());
+    }
+
+    for (id, status) in &api.speakers {
+        let is_draining = status.member.as_ref().is_none_or(|record| record.draining);
+        let mut sessions = status.bgp.iter().flat_map(|bgp| &bgp.sessions);
+        let problem = if let Some(warning) = status.warnings.first() {
+            &warning.reason
+        } else if status.configuration != Some(api.configuration.number) {
+            "an old configuration"
+        } else if is_draining != api.nodes[id].is_cordoned {
+            "a drain that its Node does not show"
+        } else if !is_draining && cluster.router.avoids(*id) {
+            "GRACEFUL_SHUTDOWN"
+        } else if sessions.any(|session| session.state != SessionState::Established) {
+            "a session that is down"
+        } else if status
+            .dead_nodes
+            .iter()
+            .chain(&status.lost_nodes)
+            .any(|name| api.nodes.contains_key(&node::named(name)))
+        {
+            "a dead node"
+        } else {
+            continue;
+        };
+        return Some(format!("the speaker of {} reports {problem}", node::name(*id)));
+    }
+
+    for ((service, conditions), failing) in cluster.services.iter().zip(&api.conditions).zip(&world.clients.failing) {
+        if *failing > 0.0 {
+            return Some(format!("connections to {} still fail", service.name));
+        }
+        for condition in [&conditions.announced, &conditions.reachable] {
+            let reason = condition.as_ref().map_or("no condition", |condition| &condition.reason);
+            let is_clean = matches!(reason, "Announced" | "Answered") || (reason == "NoProber" && api.nodes.len() == 1);
+            if !is_clean {
+                return Some(format!("{} has {reason}", service.name));
+            }
+        }
+    }
+    leader.holdings.warnings.first().map(|warning| format!("the stack has the warning {}", warning.reason))
+}

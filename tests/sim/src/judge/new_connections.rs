@@ -1,0 +1,196 @@
+//! Decides when the new connections to a Service may fail. Each rule is one of docs/reference/guarantees.md.
+
+use std::time::{Duration, Instant};
+
+use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, RECONNECT};
+use steps::{Fault, Operation};
+
+use super::{Check, Events, Finding, ScheduledFault};
+use crate::layout::Profile;
+use crate::model::api::Reach;
+use crate::model::node::{self, NodeId};
+use crate::model::pod::{Endpoint, Pod, Workload};
+use crate::model::{Cluster, Service, router};
+use crate::world::World;
+
+/// The watches of a speaker report no failure during a cut of this length.
+const UNNOTICED_CUT: Duration = Duration::from_secs(8);
+/// The longest backoff of a BGP session.
+const SESSION_RETRY: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone)]
+pub(super) struct Allowance {
+    may_fail_until: Instant,
+    /// Whether the Service's pods leave lbstack no way to serve all clients.
+    lacks_pods: bool,
+    /// The fewest nodes that could have served the Service in this step.
+    possible_nodes: usize,
+}
+
+impl Allowance {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { may_fail_until: now, lacks_pods: false, possible_nodes: usize::MAX }
+    }
+
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        number: usize,
+        events: &Events,
+        paths_have_changed: bool,
+    ) -> Option<Finding> {
+        let cluster = &world.cluster;
+        let service = &cluster.services[number];
+        if paths_have_changed {
+            self.lacks_pods = lacks_pods(cluster, service, events);
+            self.possible_nodes = self.possible_nodes.min(possible_nodes(cluster, service));
+        }
+
+        if self.lacks_pods {
+            self.allow_until(cluster.now + CATCH_UP);
+        }
+        if let Some(time) = self.recovery_from_commit(cluster, service, events) {
+            self.allow_until(cluster.now + time);
+        }
+
+        if events.fault.and_then(|fault| fault.victim).is_some_and(|victim| cluster.nodes[victim].hides_flush()) {
+            self.allow_until(cluster.now + limits::take_out(self.possible_nodes + 1));
+        }
+
+        let failing = world.clients.failing[number];
+        if failing == 0.0 || cluster.now <= self.may_fail_until {
+            return None;
+        }
+        if self.proxy_may_lag(cluster, service, events) {
+            self.allow_until(cluster.now + FAILOVER);
+            return None;
+        }
+        if let Some(fault) = events.fault
+            && (fault.from..=self.end_of_outage(world, service, events, fault)).contains(&cluster.now)
+        {
+            return None;
+        }
+        Some(Finding::new(Check::NewConnections, format!("{:.0} % of those to {} fail", 100.0 * failing, service.name)))
+    }
+
+    fn allow_until(&mut self, time: Instant) {
+        self.may_fail_until = self.may_fail_until.max(time);
+    }
+
+    /// Whether clients enter a node whose kube-proxy has missed a change, and lbstack cannot know that or has no choice.
+    fn proxy_may_lag(&self, cluster: &Cluster, service: &Service, events: &Events) -> bool {
+        let Some(fault) = events.fault.filter(|fault| fault.from <= cluster.now) else { return false };
+        let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
+        match fault.injection.fault {
+            Fault::SlowApi | Fault::FrozenApi => lagging.next().is_some() && cluster.now <= fault.until + CATCH_UP,
+            Fault::Unplug(_) if fault.until <= cluster.now => {
+                let is_unnoticed = fault.injection.length <= UNNOTICED_CUT
+                    || !cluster.layout.has_membership()
+                    || events.operation.is_some_and(Operation::replaces_speakers);
+                (is_unnoticed || self.possible_nodes == 0) && lagging.any(|node| Some(node) == fault.victim)
+            }
+            _ => false,
+        }
+    }
+
+    /// If a commit may cut the clients off now: for how long after its end it may still do so.
+    fn recovery_from_commit(&self, cluster: &Cluster, service: &Service, events: &Events) -> Option<Duration> {
+        let is_mistake = match events.operation {
+            Some(Operation::Mistake(_)) => true,
+            Some(Operation::Commit(_)) => false,
+            _ => return None,
+        };
+
+        // Only the guard holds a mistake back. A staged rollout needs a second session that has the correct settings.
+        let is_unguarded = is_mistake && events.profile == Profile::None;
+        let loses_sessions =
+            is_mistake && events.fault.is_some_and(|fault| fault.injection.fault == Fault::RouterRestart);
+        let resets_last_route = service.is_routed && (self.possible_nodes < 2 || loses_sessions);
+
+        let api = &cluster.api;
+        let is_applied =
+            api.is_stack_approved && api.turns.nodes.is_empty() && api.turns.configuration == api.configuration.number;
+        ((is_unguarded || resets_last_route) && !is_applied).then_some(RECONNECT)
+    }
+
+    /// The limit of a fault.
+    fn end_of_outage(&self, world: &World, service: &Service, events: &Events, fault: ScheduledFault) -> Instant {
+        let cluster = &world.cluster;
+        let layout = &cluster.layout;
+        let has_cordon = cluster.api.nodes.values().any(|node| node.is_cordoned);
+        let has_other_operator = cluster.pods_of(Workload::Operator).any(|pod| Some(pod.node) != fault.victim);
+        match fault.injection.fault {
+            Fault::PowerCut(_) | Fault::Unplug(_) if events.forgets_deaths => fault.until + SESSION_RETRY + CATCH_UP,
+            Fault::PowerCut(_) | Fault::Unplug(_) if service.is_routed && self.possible_nodes == 0 => {
+                fault.until + SESSION_RETRY + CATCH_UP
+            }
+            Fault::PowerCut(_) | Fault::Unplug(_)
+                if service.is_routed && !layout.has_bfd && (!layout.outbids || has_cordon) =>
+            {
+                (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
+            }
+            Fault::PowerCut(_) | Fault::Unplug(_) if !layout.has_membership() && has_cordon => fault.until + RECONNECT,
+            Fault::PowerCut(_) | Fault::Unplug(_) => fault.from + FAILOVER,
+            Fault::Firewall(_) | Fault::Flush(_) if events.profile == Profile::None || !has_other_operator => {
+                fault.until
+            }
+            Fault::Firewall(_) | Fault::Flush(_) => {
+                fault.until.min(fault.from + limits::take_out(self.possible_nodes + 1))
+            }
+            Fault::OtherAnnouncer(_) if !service.is_routed => fault.until + ABANDONED,
+            Fault::RouterRestart if service.is_routed => fault.until + RECONNECT,
+            Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
+        }
+    }
+}
+
+/// Whether no listed pod works, or Kubernetes lists one that does not and that lbstack does not promise to avoid.
+fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
+    let listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
+    let has_ready = listed.clone().any(Endpoint::is_ready);
+    let mut used = listed.clone().filter(|endpoint| endpoint.is_ready() || !has_ready);
+    if !used.any(|endpoint| works(cluster, service, endpoint)) {
+        return true;
+    }
+
+    let victim = events.fault.and_then(|fault| fault.victim);
+    listed.filter(|endpoint| !works(cluster, service, endpoint)).any(|endpoint| {
+        let pod = cluster.pods.get(&endpoint.pod);
+        let is_overloaded = pod.is_some_and(Pod::is_overloaded);
+        let has_exited_unseen = pod.is_none_or(|pod| pod.is_deleted)
+            && service.workload != Workload::ApiServer
+            && (!endpoint.is_terminating || cluster.api_on_segment() != Reach::Answers);
+        let has_booted = events.fault.is_some_and(|fault| cluster.nodes[endpoint.node].booted_at > Some(fault.from));
+        let needs_node_rule =
+            Some(endpoint.node) == victim && (!service.is_local || has_booted) && events.profile != Profile::Production;
+        let skips_boot_checks = has_booted && events.operation.is_some_and(Operation::replaces_speakers);
+        is_overloaded || has_exited_unseen || needs_node_rule || skips_boot_checks
+    })
+}
+
+/// Whether some node could pass a client to this pod.
+fn works(cluster: &Cluster, service: &Service, endpoint: &Endpoint) -> bool {
+    let node = &cluster.nodes[endpoint.node];
+    let listener = cluster.listener((endpoint.address, service.workload.target_port()).into());
+    let is_overloaded = cluster.pods.get(&endpoint.pod).is_some_and(Pod::is_overloaded);
+    let is_cut_off = !node.is_connected() || (node.drops_forwarded && node::with_address(endpoint.address).is_none());
+    let needs_own_node = service.is_local || cluster.api.nodes.len() == 1;
+    listener.is_some() && !is_overloaded && !is_cut_off && (!needs_own_node || translates(cluster, endpoint.node))
+}
+
+fn translates(cluster: &Cluster, node: NodeId) -> bool {
+    let node = &cluster.nodes[node];
+    node.is_connected()
+        && !node.is_flushed
+        && !node.is_shutting_down
+        && node.proxy.as_ref().is_some_and(|proxy| proxy.programmed.is_some())
+}
+
+/// The number of nodes through which the Service works.
+fn possible_nodes(cluster: &Cluster, service: &Service) -> usize {
+    let has_pod =
+        |node: NodeId| cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready());
+    let forwarding =
+        cluster.api.nodes.keys().filter(|node| translates(cluster, **node) && !cluster.nodes[**node].drops_forwarded);
+    forwarding.filter(|node| !service.is_local || has_pod(**node)).count()
+}

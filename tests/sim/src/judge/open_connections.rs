@@ -1,0 +1,96 @@
+//! Checks what the profile `Production` promises for an open connection.
+
+use std::time::{Duration, Instant};
+
+use steps::{Fault, Operation};
+
+use super::{Check, Events, Experience, Finding};
+use crate::layout::Profile;
+use crate::model::Cluster;
+use crate::model::clients::{Connection, GIVE_UP, State};
+use crate::model::pod::Workload;
+
+/// A connection to a dead node's pod gets its reset within this time of the fault, if its Service has another pod.
+const RESET_LIMIT: Duration = Duration::from_secs(20);
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Promise {
+    Survives,
+    /// No segment waits for a response beyond this time.
+    AnsweredBy(Instant),
+    /// It may get a reset, but its client does not have to give it up.
+    DoesNotHang,
+}
+
+pub(super) fn check(
+    connection: &Connection,
+    experience: &Experience,
+    events: &Events,
+    cluster: &Cluster,
+) -> Option<Finding> {
+    // The relay leaves the API server's address out, because its clients should reconnect.
+    if events.profile != Profile::Production || cluster.services[connection.service].workload == Workload::ApiServer {
+        return None;
+    }
+
+    // A new speaker knows nothing of a failure before its start.
+    let has_lost_pod = events.fault.is_some_and(|fault| {
+        matches!(fault.injection.fault, Fault::PowerCut(_)) && fault.victim == Some(connection.listener.node)
+    });
+    if has_lost_pod && events.operation.is_some_and(Operation::replaces_speakers) {
+        return None;
+    }
+
+    let pod_remains = connection.listener.pod.is_some_and(|pod| cluster.pods.contains_key(&pod));
+    let promise = if pod_remains { promise(connection, experience, events) } else { Promise::DoesNotHang };
+    // Without BFD, the router may send a client's segments to the dead node until the hold time ends.
+    let is_rerouted = !cluster.services[connection.service].is_routed || cluster.layout.has_bfd;
+    // The time starts again for a new speaker, and for the only survivor when a rebooted node joins it.
+    let may_restart = events.operation.is_some_and(Operation::replaces_speakers)
+        || (events.stopped_node.is_some() && cluster.layout.size.nodes == 3);
+    let problem = match (promise, connection.state) {
+        (_, State::TimedOut) if experience.lost >= GIVE_UP => return None,
+        (Promise::AnsweredBy(_), State::Open | State::Closed | State::Reset { .. }) if !is_rerouted || may_restart => {
+            return None;
+        }
+        (_, State::TimedOut) => "hangs",
+        (Promise::Survives, State::Reset { .. }) => "is reset",
+        (Promise::AnsweredBy(limit), _) if connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to) => {
+            "gets its reset late"
+        }
+        _ => return None,
+    };
+    Some(Finding::new(Check::OpenConnections, format!("{} {problem}", connection.describe(&cluster.services))))
+}
+
+pub(super) fn promise(connection: &Connection, experience: &Experience, events: &Events) -> Promise {
+    let pod_node = connection.listener.node;
+    let needs = |node| node == connection.first_node || node == pod_node;
+    if events.stopped_node.is_some_and(needs) {
+        return Promise::DoesNotHang;
+    }
+    let Some(fault) = events.fault.filter(|fault| fault.victim.is_some_and(needs)) else { return Promise::Survives };
+
+    let [_, pod_nodes] = &experience.exposure;
+    let is_last_pod = pod_nodes.iter().all(|node| *node == pod_node || Some(*node) == events.overloaded_node);
+    let first_node_works = fault.victim != Some(connection.first_node);
+    let injection = fault.injection;
+    match injection.fault {
+        Fault::Flush(_) if first_node_works => Promise::Survives,
+        Fault::OtherAnnouncer(_) | Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => Promise::Survives,
+        _ if fault.victim != Some(pod_node) => Promise::DoesNotHang,
+        // The pod ignores SYNs after its node is back, so it looks gone.
+        _ if fault.victim == events.overloaded_node => Promise::DoesNotHang,
+        Fault::Unplug(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => Promise::Survives,
+        // A pod that is not ready is nobody's last pod, and a pod that recovers is a second one.
+        _ if events.overloaded_node.is_some_and(|node| pod_nodes.contains(&node)) && is_last_pod => {
+            Promise::DoesNotHang
+        }
+        Fault::Unplug(_) if is_last_pod && !injection.is_long() => Promise::Survives,
+        Fault::Firewall(_) if first_node_works && is_last_pod => Promise::Survives,
+        Fault::Unplug(_) | Fault::PowerCut(_) if !is_last_pod && first_node_works => {
+            Promise::AnsweredBy(fault.from + RESET_LIMIT)
+        }
+        Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Firewall(_) | Fault::Flush(_) => Promise::DoesNotHang,
+    }
+}

@@ -1,0 +1,75 @@
+//! Checks that a Service's conditions `Announced` and `Reachable` agree with its clients.
+
+use std::time::{Duration, Instant};
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use steps::{Fault, limits};
+
+use super::{Check, Events, Finding};
+use crate::model::controllers::NODE_GRACE_PERIOD;
+use crate::world::World;
+
+const ANNOUNCED_LIMIT: Duration = Duration::from_secs(10);
+const REACHABLE_LIMIT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Agreement {
+    /// Whether the clients' packets enter a node that runs.
+    has_entry: bool,
+    announced_wrong_since: Option<Instant>,
+    reachable_wrong_since: Option<Instant>,
+}
+
+impl Agreement {
+    pub(super) fn check(
+        &mut self,
+        world: &World,
+        number: usize,
+        events: &Events,
+        paths_have_changed: bool,
+    ) -> Option<Finding> {
+        let cluster = &world.cluster;
+        let service = &cluster.services[number];
+        if paths_have_changed {
+            self.has_entry = cluster.entry_nodes(service).iter().any(|node| cluster.nodes[*node].is_connected());
+        }
+        if !limits_run(world, events) {
+            self.announced_wrong_since = None;
+            self.reachable_wrong_since = None;
+            return None;
+        }
+
+        let failing = world.clients.failing[number];
+        let conditions = &cluster.api.conditions[number];
+        let checks = [
+            (&conditions.announced, !self.has_entry, &mut self.announced_wrong_since, ANNOUNCED_LIMIT),
+            (&conditions.reachable, failing == 1.0, &mut self.reachable_wrong_since, REACHABLE_LIMIT),
+        ];
+        for (condition, is_down, wrong_since, limit) in checks {
+            let Some(Condition { type_, status, reason, .. }) = condition else { continue };
+            let is_wrong = if status == "True" { is_down } else { status == "False" && failing == 0.0 };
+            if !is_wrong {
+                *wrong_since = None;
+            } else if *wrong_since.get_or_insert(cluster.now) + limit < cluster.now {
+                let message = format!("{} has {type_}={status} ({reason}), which its clients contradict", service.name);
+                return Some(Finding::new(Check::Status, message));
+            }
+        }
+        None
+    }
+}
+
+/// The limits need the API server and both leaders. The conditions say nothing about another load balancer's answers.
+fn limits_run(world: &World, events: &Events) -> bool {
+    let cluster = &world.cluster;
+    let is_hidden = events.fault.is_some_and(|fault| match fault.injection.fault {
+        Fault::Firewall(_) | Fault::Flush(_) => (fault.from..fault.from + limits::PROBING).contains(&cluster.now),
+        Fault::OtherAnnouncer(_) => (fault.from..fault.until).contains(&cluster.now),
+        Fault::PowerCut(_) | Fault::Unplug(_) => {
+            let needs_kubernetes = events.forgets_deaths || !cluster.layout.has_membership();
+            needs_kubernetes && (fault.from..fault.from + NODE_GRACE_PERIOD).contains(&cluster.now)
+        }
+        Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => false,
+    });
+    !is_hidden && world.has_control_plane()
+}

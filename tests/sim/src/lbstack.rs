@@ -1,0 +1,11 @@
+//! Runs the shipped decisions against the models. These modules stand in for the product's threads, tasks and sockets.
+
+mod checks;
+pub(crate) mod gossip;
+mod layer2;
+mod marker;
+pub(crate) mod operator;
+mod session;
+mod shutdown;
+pub(crate) mod speaker;
+pub(crate) mod watches;

@@ -1,0 +1,28 @@
+//! A whole cluster in one thread, from a seed. docs/development/simulation.md says how to use it.
+//!
+//! | module | job |
+//! |---|---|
+//! | `layout`, `scenario` | the cluster and the steps that a seed chooses |
+//! | `model` | Kubernetes, the nodes, the segment, the router and the clients |
+//! | `lbstack` | runs the shipped speakers and the operator's core against those models |
+//! | `world`, `network` | advances their time |
+//! | `run` | carries out operations and faults |
+//! | `judge` | checks the guarantees |
+//! | `shrink` | reduces a failing scenario |
+
+mod judge;
+mod layout;
+mod lbstack;
+mod model;
+mod network;
+mod run;
+mod scenario;
+mod shrink;
+mod world;
+
+pub use judge::{Check, Finding};
+pub use layout::Layout;
+pub use scenario::{Options, Scenario};
+pub use shrink::shrink;
+
+type Random = rand::rngs::Xoshiro256PlusPlus;

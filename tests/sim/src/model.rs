@@ -1,0 +1,112 @@
+//! Small models of everything around lbstack. They call none of the product's decisions.
+
+pub(crate) mod api;
+pub(crate) mod arp;
+pub(crate) mod clients;
+pub(crate) mod controllers;
+pub(crate) mod forwarding;
+mod kubelet;
+mod nftables;
+pub(crate) mod node;
+pub(crate) mod objects;
+pub(crate) mod pod;
+pub(crate) mod router;
+mod service_proxy;
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use crate::layout::Layout;
+use api::Api;
+use node::{Node, NodeId};
+use pod::{Pod, PodId, Workload};
+use router::Router;
+
+/// The interval in which Kubernetes and the clients act. Speakers act at their exact times.
+pub(crate) const TICK: Duration = Duration::from_millis(100);
+
+/// The machines, the network and the objects of a cluster.
+pub(crate) struct Cluster {
+    pub(crate) layout: Layout,
+    pub(crate) services: Vec<Service>,
+    /// A removed node stays here, without power.
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) pods: BTreeMap<PodId, Pod>,
+    pub(crate) api: Api,
+    pub(crate) router: Router,
+    pub(crate) neighbors: arp::Neighbors,
+
+    pub(crate) now: Instant,
+    pub(crate) epoch: Instant,
+    /// Periodic work counts from here, so that it is alike with and without the protections.
+    pub(crate) step_began: Instant,
+    /// Changes with each step.
+    pub(crate) seed: u64,
+    /// Counts the changes that may lead a packet another way.
+    pub(crate) path_version: u64,
+    pub(crate) is_traced: bool,
+}
+
+/// A Service with its address.
+#[derive(Debug, Clone)]
+pub(crate) struct Service {
+    pub(crate) namespace: &'static str,
+    pub(crate) name: String,
+    pub(crate) socket: SocketAddr,
+    pub(crate) workload: Workload,
+    pub(crate) is_routed: bool,
+    pub(crate) is_local: bool,
+}
+
+/// Prints an event of a replay.
+macro_rules! trace {
+    ($cluster:expr, $($message:tt)*) => {
+        if $cluster.is_traced {
+            println!("{:9.3} {}", ($cluster.now - $cluster.epoch).as_secs_f64(), format_args!($($message)*));
+        }
+    };
+}
+pub(crate) use trace;
+
+impl Cluster {
+    /// A number below `limit` that depends only on the step and on `key`. The runs with and without the protections
+    /// therefore place and start their pods alike.
+    pub(crate) fn choose(&self, key: impl Hash, limit: u64) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one((self.seed, key)) % limit
+    }
+
+    /// A node, for a change that packets notice.
+    pub(crate) fn change_node(&mut self, node: NodeId) -> &mut Node {
+        self.path_version += 1;
+        &mut self.nodes[node]
+    }
+
+    pub(crate) fn pods_of(&self, workload: Workload) -> impl Iterator<Item = &Pod> + Clone {
+        self.pods.values().filter(move |pod| pod.workload == workload)
+    }
+
+    pub(crate) fn cut_power(&mut self, node: NodeId) {
+        self.change_node(node).lose_power();
+        for pod in self.pods.values_mut().filter(|pod| pod.node == node) {
+            pod.container = None;
+        }
+    }
+
+    pub(crate) fn boot(&mut self, node: NodeId) {
+        self.change_node(node).booted_at = Some(self.now);
+    }
+
+    /// Runs the programs on each node, and the router's timers.
+    pub(crate) fn tick(&mut self) {
+        self.update_api_servers();
+        for node in 0..self.nodes.len() {
+            self.run_kubelet(node);
+            self.run_service_proxy(node);
+        }
+        if self.router.expire_sessions(&self.nodes, self.now) {
+            self.path_version += 1;
+        }
+    }
+}

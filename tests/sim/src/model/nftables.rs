@@ -1,0 +1,94 @@
+//! Runs a TCP segment through the tables that the speakers have written.
+
+use std::net::{IpAddr, SocketAddr};
+
+use speaker_core::node_rules::{Action, Chain, Match, Table};
+use speaker_core::view::Port;
+
+use super::node::Node;
+
+/// A segment for which the node has no conntrack entry.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Packet {
+    pub(crate) source: SocketAddr,
+    pub(crate) destination: SocketAddr,
+    pub(crate) is_syn: bool,
+    pub(crate) ttl: u8,
+}
+
+/// The action that ends a chain.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Decision {
+    Drop,
+    Reset,
+    PassTo(IpAddr),
+    /// One of these at random.
+    Translate(Vec<SocketAddr>),
+}
+
+impl Node {
+    /// Whether lbstack's own rules still lead some clients to pods, although those of kube-proxy are gone.
+    pub(crate) fn hides_flush(&self) -> bool {
+        let mut chains = self.tables.values().flatten().flat_map(|table| table.chains.keys());
+        self.is_flushed && chains.any(|chain| matches!(chain, Chain::Pods(..)))
+    }
+
+    /// Returns `None` if every table accepts the packet.
+    pub(crate) fn run_hook(&self, chain: &Chain, packet: &mut Packet) -> Option<Decision> {
+        self.tables.values().flatten().find_map(|table| run_chain(table, chain, packet))
+    }
+}
+
+fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decision> {
+    let mut pods = Vec::new();
+    for rule in table.chains.get(chain)? {
+        if !rule.matches.iter().all(|condition| holds(condition, table, packet)) {
+            continue;
+        }
+
+        let decision = match rule.action {
+            Action::Drop | Action::PortUnreachable | Action::HostUnreachable => Some(Decision::Drop),
+            Action::Reset => Some(Decision::Reset),
+            Action::Translate(address) => Some(Decision::Translate(vec![(address, packet.destination.port()).into()])),
+            Action::Refuse => run_chain(table, &Chain::Refuse, packet),
+            Action::Relay => run_chain(table, &Chain::Relay, packet),
+            Action::PickPod(address, port) => run_chain(table, &Chain::Pods(address, port), packet),
+            Action::PassTo(neighbor) => {
+                packet.ttl -= 1;
+                Some(Decision::PassTo(neighbor))
+            }
+            Action::TranslateToPod(pod) => {
+                pods.push(pod);
+                None
+            }
+            Action::SetHopLimit(_, ttl) => {
+                packet.ttl = ttl;
+                None
+            }
+            Action::LimitSegmentSize(_) | Action::SendTo(..) | Action::Untrack => None,
+        };
+        if decision.is_some() {
+            return decision;
+        }
+    }
+    (!pods.is_empty()).then_some(Decision::Translate(pods))
+}
+
+/// A random condition always holds, so that [`run_chain`] collects every pod that it could pick.
+fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
+    let destination = packet.destination.ip();
+    match condition {
+        Match::Destination(address) => *address == destination,
+        Match::DestinationIn(set) => table.sets[set].contains(&destination),
+        Match::DestinationNotIn(set) => !table.sets[set].contains(&destination),
+        Match::Port(port) => *port == Port::Tcp(packet.destination.port()),
+        Match::SourcePort(port) => *port == packet.source.port(),
+        Match::Source(range) => range.contains(&packet.source.ip()),
+        Match::TcpSyn => packet.is_syn,
+        Match::TcpWithoutSyn => !packet.is_syn,
+        Match::HopLimitIn(_, range) => range.contains(&packet.ttl),
+        Match::HopLimitNotIn(_, range) => !range.contains(&packet.ttl),
+        Match::Tcp | Match::New | Match::DestinationRemote | Match::ArrivedOn(_) | Match::OneIn(_) => true,
+        Match::Udp | Match::Invalid | Match::EchoRequest(_) | Match::TooBig(_) | Match::FrameFrom(..) => false,
+    }
+}

@@ -1,0 +1,156 @@
+//! A BGP router with ECMP (RFC 4271), which avoids paths with GRACEFUL_SHUTDOWN (RFC 8326). BFD is only a timeout.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::{Duration, Instant};
+
+use super::node::{Node, NodeId};
+
+pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 2);
+pub(crate) const HOLD_TIME: Duration = Duration::from_secs(90);
+pub(crate) const BFD_DETECTION_TIME: Duration = Duration::from_millis(900);
+pub(crate) const RESTART_TIME: Duration = Duration::from_secs(3);
+
+const OPEN: u8 = 1;
+const UPDATE: u8 = 2;
+const KEEPALIVE: u8 = 4;
+const HEADER_LENGTH: usize = 19;
+/// AS 64501, the hold time and the router ID, then the capabilities for IPv4 unicast and for 4-byte AS numbers.
+const OPEN_BODY: [u8; 24] =
+    [4, 0xfb, 0xf5, 0, 90, 192, 168, 33, 2, 14, 2, 12, 1, 4, 0, 1, 0, 1, 65, 4, 0, 0, 0xfb, 0xf5];
+
+const MULTI_EXIT_DISC: u8 = 4;
+const COMMUNITIES: u8 = 8;
+const EXTENDED_LENGTH: u8 = 0x10;
+const GRACEFUL_SHUTDOWN: [u8; 4] = [0xff, 0xff, 0, 0];
+
+pub(crate) struct Router {
+    pub(crate) is_running: bool,
+    /// How long the session of a silent node lasts.
+    timeout: Duration,
+    neighbors: BTreeMap<NodeId, Neighbor>,
+}
+
+struct Neighbor {
+    connected_at: Instant,
+    heard_at: Instant,
+    routes: BTreeMap<IpAddr, Preference>,
+}
+
+/// The lowest value is the best path.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    is_shutting_down: bool,
+    med: u32,
+}
+
+impl Router {
+    pub(crate) fn new(has_bfd: bool) -> Self {
+        Self {
+            is_running: true,
+            timeout: if has_bfd { BFD_DETECTION_TIME } else { HOLD_TIME },
+            neighbors: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn best_paths(&self, address: IpAddr) -> Vec<NodeId> {
+        let paths = self.neighbors.iter().filter_map(|(node, neighbor)| Some((neighbor.routes.get(&address)?, *node)));
+        let best = paths.clone().map(|(preference, _)| preference).min();
+        paths.filter(|(preference, _)| Some(*preference) == best).map(|(_, node)| node).collect()
+    }
+
+    /// Whether a route of this node has GRACEFUL_SHUTDOWN.
+    pub(crate) fn avoids(&self, node: NodeId) -> bool {
+        self.neighbors.get(&node).is_some_and(|neighbor| neighbor.routes.values().any(|route| route.is_shutting_down))
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.is_running = false;
+        self.neighbors.clear();
+    }
+
+    /// A new connection replaces the node's old one.
+    pub(crate) fn accept(&mut self, node: NodeId, now: Instant) {
+        self.neighbors.insert(node, Neighbor { connected_at: now, heard_at: now, routes: BTreeMap::new() });
+    }
+
+    pub(crate) fn close(&mut self, node: NodeId) {
+        self.neighbors.remove(&node);
+    }
+
+    pub(crate) fn has_connection(&self, node: NodeId) -> bool {
+        self.neighbors.contains_key(&node)
+    }
+
+    /// Returns whether a session has ended.
+    pub(super) fn expire_sessions(&mut self, nodes: &[Node], now: Instant) -> bool {
+        let sessions = self.neighbors.len();
+        self.neighbors.retain(|id, neighbor| {
+            let has_rebooted = nodes[*id].booted_at.is_some_and(|boot| neighbor.connected_at < boot);
+            if nodes[*id].is_connected() && !has_rebooted {
+                neighbor.heard_at = now;
+            }
+            now < neighbor.heard_at + self.timeout
+        });
+        self.neighbors.len() < sessions
+    }
+
+    /// Takes whole messages, and returns the reply. That always ends with a KEEPALIVE, so the router needs no timer.
+    pub(crate) fn receive(&mut self, node: NodeId, mut bytes: &[u8]) -> Vec<u8> {
+        let mut reply = Vec::new();
+        while let Some(neighbor) = self.neighbors.get_mut(&node)
+            && !bytes.is_empty()
+        {
+            let (received, rest) = bytes.split_at(number(&bytes[16..18]) as usize);
+            match received[18] {
+                OPEN => reply.extend(message(OPEN, &OPEN_BODY)),
+                UPDATE => neighbor.handle_update(&received[HEADER_LENGTH..]),
+                _ => {}
+            }
+            bytes = rest;
+        }
+        reply.extend(message(KEEPALIVE, &[]));
+        reply
+    }
+}
+
+impl Neighbor {
+    fn handle_update(&mut self, body: &[u8]) {
+        let (withdrawn, rest) = split_counted(body, 2);
+        let (mut attributes, announced) = split_counted(rest, 2);
+
+        let mut preference = Preference::default();
+        while let [flags, kind, rest @ ..] = attributes {
+            let (value, rest) = split_counted(rest, if flags & EXTENDED_LENGTH == 0 { 1 } else { 2 });
+            match *kind {
+                MULTI_EXIT_DISC => preference.med = number(value),
+                COMMUNITIES => preference.is_shutting_down = value.as_chunks().0.contains(&GRACEFUL_SHUTDOWN),
+                _ => {}
+            }
+            attributes = rest;
+        }
+
+        for address in host_routes(withdrawn) {
+            self.routes.remove(&address);
+        }
+        self.routes.extend(host_routes(announced).map(|address| (address, preference)));
+    }
+}
+
+fn message(kind: u8, body: &[u8]) -> Vec<u8> {
+    [&[0xff; 16][..], &[0, (HEADER_LENGTH + body.len()) as u8, kind], body].concat()
+}
+
+fn number(bytes: &[u8]) -> u32 {
+    bytes.iter().fold(0, |number, byte| number << 8 | u32::from(*byte))
+}
+
+/// Splits off a field that starts with its length in `width` bytes.
+fn split_counted(bytes: &[u8], width: usize) -> (&[u8], &[u8]) {
+    let (length, rest) = bytes.split_at(width);
+    rest.split_at(number(length) as usize)
+}
+
+fn host_routes(prefixes: &[u8]) -> impl Iterator<Item = IpAddr> {
+    prefixes.as_chunks::<5>().0.iter().map(|[_length, address @ ..]| IpAddr::from(*address))
+}
