@@ -11,6 +11,7 @@ mod comparison;
 pub mod firewall;
 pub mod forwarding;
 pub mod outage;
+pub mod overload;
 pub mod status;
 
 use std::sync::Arc;

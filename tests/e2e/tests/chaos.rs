@@ -7,8 +7,6 @@ mod operations;
 mod pods;
 mod promise;
 mod servers;
-mod shape;
-mod step;
 mod world;
 
 use std::sync::LazyLock;
@@ -19,12 +17,13 @@ use anyhow::{Context, Result, anyhow, ensure};
 use e2e::faults::status;
 use e2e::harness::Suite;
 use e2e::lab::Lab;
+use e2e::network::MAX_NODES;
 use jiff::Timestamp;
+use steps::{Shape, Size, Step};
 
 use clients::Clients;
+use faults::Effects;
 use promise::Events;
-use shape::Shape;
-use step::Step;
 use world::{World, lock};
 
 /// The variable with the length of the run. The suite exists only if it is set.
@@ -35,8 +34,8 @@ pub(crate) const SUITE: Suite = Suite {
     areas: &[("production", &[("long::guarantees_hold", run)])],
     lab: || {
         // The test itself reports a wrong variable.
-        let shape = Settings::read().map_or(Shape::Workers, |settings| settings.shape);
-        crate::failed_nodes::shape(shape.nodes(), shape.servers().into())
+        let size = Settings::read().map_or(Shape::Workers.size(), |settings| settings.size);
+        crate::failed_nodes::shape(size.nodes, size.servers.into())
     },
 };
 
@@ -45,7 +44,9 @@ static NEW_SEED: LazyLock<u64> = LazyLock::new(|| Timestamp::now().subsec_micros
 
 struct Settings {
     seed: u64,
-    shape: Shape,
+    /// As `SHAPE` names it.
+    shape: String,
+    size: Size,
     replay: Vec<Step>,
     length: Duration,
 }
@@ -56,21 +57,24 @@ impl Settings {
         let replay = env::var("LBSTACK_CHAOS_STEPS").unwrap_or_default();
         let replay: Vec<Step> = replay.split_whitespace().map(str::parse).collect::<Result<_>>()?;
         let length = Duration::from_mins(if replay.is_empty() { number(MINUTES)?.unwrap_or(10) } else { 0 });
-        let name = env::var("LBSTACK_CHAOS_SHAPE").unwrap_or_default();
-        let named: Option<Shape> = step::parse(&name).with_context(|| format!("SHAPE={name}"))?;
-        let shape = named.unwrap_or(if replay.is_empty() { Shape::of_seed(seed) } else { Shape::Workers });
-        Ok(Self { seed, shape, replay, length })
+
+        let default = if replay.is_empty() { Shape::of_seed(seed) } else { Shape::Workers };
+        let named = env::var("LBSTACK_CHAOS_SHAPE").ok().filter(|name| !name.is_empty());
+        let shape = named.unwrap_or_else(|| steps::word(default));
+        let size = shape.parse().with_context(|| format!("SHAPE={shape}"))?;
+        Ok(Self { seed, shape, size, replay, length })
     }
 }
 
 fn run(lab: &Lab) -> Result<()> {
-    let Settings { seed, shape, replay, length } = Settings::read()?;
-    let name = step::word(shape);
-    eprintln!("chaos: SHAPE={name} SEED={seed}");
-    let (world, began) = (World::start(lab, shape)?, Instant::now());
-    for step in replay.into_iter().chain(step::random(seed, shape).take_while(|_| began.elapsed() < length)) {
-        world.begin(step);
-        if let Err(error) = take(&world, step) {
+    let Settings { seed, shape, size, replay, length } = Settings::read()?;
+    eprintln!("chaos: SHAPE='{shape}' SEED={seed}");
+    let (world, began) = (World::start(lab, size)?, Instant::now());
+    let random = steps::random(seed, size, MAX_NODES - size.nodes).take_while(|_| began.elapsed() < length);
+    for step in replay.into_iter().chain(random) {
+        world.begin(&step);
+        let taken = if step.has_guarantees() { take(&world, &step) } else { take_without_clients(&world, &step) };
+        if let Err(error) = taken {
             world.report([format!("the run cannot continue: {error:#}")]);
             break;
         }
@@ -79,7 +83,7 @@ fn run(lab: &Lab) -> Result<()> {
     eprintln!("chaos: {} steps in {} s, with {} findings", steps.len(), began.elapsed().as_secs(), findings.len());
     ensure!(
         findings.is_empty(),
-        "{}\n{}\nThe seed is {seed}. To replay: make chaos SHAPE={name} REPLAY='{}'",
+        "{}\n{}\nThe seed is {seed}. To replay: make chaos SHAPE='{shape}' REPLAY='{}'",
         world.timeline(),
         findings.join("\n"),
         steps.join(" ")
@@ -93,24 +97,42 @@ fn number(variable: &str) -> Result<Option<u64>> {
 }
 
 /// Reports the step's findings. An error means that the cluster is not fit for another step.
-fn take(world: &World<'_>, step: Step) -> Result<()> {
+fn take(world: &World<'_>, step: &Step) -> Result<()> {
     let (mark, clients) = (world.lab.observers().begin()?, Clients::start(world, step)?);
     let stopped_node = step.stopped_node().map(|place| world.node(place));
-    let work = || {
-        let effects = thread::scope(|scope| {
-            let fault = scope.spawn(|| faults::run(world, step));
-            let operation = step.operation.map_or(Ok(()), |operation| operations::run(world, operation));
-            let effects = fault.join().map_err(|_| anyhow!("the fault panicked"))?;
-            operation.and(effects)
-        })?;
-        world.wait_healthy()?;
-        operations::spread_operators(world, step.operation).map(|()| effects)
-    };
+    let began = Timestamp::now();
+    let work = || carry_out(world, step);
     let ((effects, history), seen) = clients.during(|| pods::History::record(world, work))?;
     history.delete_excused_flows(world, &effects)?;
-    let events = Events { step, stopped_node, failed_node: effects.failed_node.clone() };
-    seen.report(world, &history.outages(effects), &events)?;
+    let events = Events { fault: step.fault(), stopped_node, failed_node: effects.failed_node.clone() };
+    let mut outages = history.outages(effects);
+    outages.extend(operations::outage(step.operation, began));
+    seen.report(world, &outages, &events)?;
     world.report(status::take_failures(step.to_string()));
     world.report(world.lab.verify(mark).err().map(|error| format!("{error:#}")));
     Ok(())
+}
+
+/// After several faults at once, the only promise is that the cluster heals.
+fn take_without_clients(world: &World<'_>, step: &Step) -> Result<()> {
+    let _unknown = status::unknown("several faults overlap");
+    carry_out(world, step).map(drop)
+}
+
+/// Runs the operation beside the faults, and waits until the cluster is healthy. Returns the effects of the last fault.
+fn carry_out(world: &World<'_>, step: &Step) -> Result<Effects> {
+    let effects = thread::scope(|scope| {
+        let threads = step.faults.iter().map(|fault| scope.spawn(|| faults::run(world, *fault, step.operation)));
+        let threads = Vec::from_iter(threads);
+        step.operation.map_or(Ok(()), |operation| operations::run(world, operation))?;
+
+        let mut effects = Effects::default();
+        for thread in threads {
+            effects = thread.join().map_err(|_| anyhow!("the fault panicked"))??;
+        }
+        anyhow::Ok(effects)
+    })?;
+    world.wait_healthy()?;
+    operations::spread_operators(world, step.operation)?;
+    Ok(effects)
 }

@@ -1,12 +1,11 @@
 //! No protection breaks traffic that would have worked without it. `install::metallb` covers another announcer.
 
-use std::net::{SocketAddr, TcpStream};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use e2e::faults::firewall::Firewall;
-use e2e::faults::{Fault, status};
+use e2e::faults::{Fault, overload, status};
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::connections::{Counts, RESET_LIMIT, State, TOLERATED_ABSENCE};
@@ -102,21 +101,13 @@ fn overloaded_pod(lab: &Lab) -> Result<()> {
     cluster.give_to("a", &[address])?;
     let mut held = cluster.open_with_pod_on("b", address)?;
     let pod = cluster.platform.pod_on((APP, APP), "b")?;
-    let pod_address = lab.get_json(&["pod", "-n", APP, &pod])?["status"]["podIP"].take();
-    let pod_address = SocketAddr::new(pod_address.as_str().context("the pod has no address")?.parse()?, 9898);
 
     let _unknown = status::unknown("a pod is stopped");
     lab.node("c")?.power_off()?;
-    let node = lab.node("b")?;
-    let server = lab.pod_processes(APP, &pod, "podinfo")?.pop().context("the pod has no process")?;
-    server.signal(Signal::SIGSTOP)?;
-    let is_queue_full = node.netns()?.within(move || {
-        Ok((0..10_000).any(|_| TcpStream::connect_timeout(&pod_address, Duration::from_millis(500)).is_err()))
+    overload::during(lab, (APP, &pod), || {
+        held.request("/version");
+        sleep(RESET_LIMIT);
     })?;
-    ensure!(is_queue_full, "the stopped pod still accepts connections");
-    held.request("/version");
-    sleep(RESET_LIMIT);
-    server.signal(Signal::SIGCONT)?;
 
     let _all = held.wait_responses(DEFAULT_TIMEOUT);
     expect(lab, "the pods of healthy nodes", held.counts(|open| open.node != "c"), State::Working)?;

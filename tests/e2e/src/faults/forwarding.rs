@@ -14,10 +14,12 @@ pub enum ForwardingFault {
     TurnedOff,
     /// kube-proxy's rules are gone, including those of the API server's ClusterIP.
     RulesFlushed,
+    /// The same while kube-proxy runs, and reports that it is healthy. The fault ends early if a Service changes.
+    FirewallReloaded,
 }
 
 impl ForwardingFault {
-    /// Every fault.
+    /// Every fault that lasts until its repair.
     pub const ALL: [Self; 3] = [Self::Firewall, Self::TurnedOff, Self::RulesFlushed];
 
     /// Starts the fault.
@@ -33,6 +35,9 @@ impl ForwardingFault {
             Self::RulesFlushed => {
                 // kube-proxy would restore its rules when any Service changes.
                 lab.signal_on(&node, "kube-proxy", Signal::SIGSTOP)?;
+                Self::FirewallReloaded.inject(lab, node.name())
+            }
+            Self::FirewallReloaded => {
                 // With a neighbor entry for an address's previous owner, the node would pass its clients on to that node.
                 node.netns()?.run("ip", &["neighbor", "flush", "dev", "eth0"])?;
                 node.netns()?.run("nft", &["flush ruleset"]).map(drop)
@@ -49,7 +54,7 @@ impl ForwardingFault {
         match self {
             Self::Firewall => node.netns()?.run("nft", &["delete table inet closed"]).map(drop),
             Self::TurnedOff => node.netns()?.set(&[("net.ipv4.ip_forward", "1")]),
-            Self::RulesFlushed => lab.signal_on(&node, "kube-proxy", Signal::SIGKILL),
+            Self::RulesFlushed | Self::FirewallReloaded => lab.signal_on(&node, "kube-proxy", Signal::SIGKILL),
         }
     }
 }

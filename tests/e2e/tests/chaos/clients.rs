@@ -10,10 +10,10 @@ use e2e::observers::connections::{Connections, RESPONSE_LIMIT};
 use e2e::observers::probe::Probe;
 use e2e::observers::probe::report::{Attempt, Report};
 use jiff::Timestamp;
+use steps::Step;
 
 use super::faults::{Outage, hang_limit};
 use super::promise::{Events, Path, Promise};
-use super::step::Step;
 use super::world::{Target, World, clock};
 
 const SHORT_INTERVAL: Duration = Duration::from_millis(200);
@@ -25,7 +25,7 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_hours(1)];
 
 pub(super) struct Clients<'w, 'lab> {
     world: &'w World<'lab>,
-    step: Step,
+    step: &'w Step,
     short: Vec<Probe>,
     long: Vec<Long>,
 }
@@ -60,7 +60,7 @@ struct History {
 }
 
 impl<'w, 'lab> Clients<'w, 'lab> {
-    pub(super) fn start(world: &'w World<'lab>, step: Step) -> Result<Self> {
+    pub(super) fn start(world: &'w World<'lab>, step: &'w Step) -> Result<Self> {
         let url = |target: &Target| format!("http://{}/", SocketAddr::new(target.address, 80));
         let short = world.targets.iter().map(|it| Probe::start(&it.client, &url(it), SHORT_INTERVAL));
         let (short, long) = (short.collect::<Result<_>>()?, open(world, step));
@@ -82,7 +82,7 @@ impl<'w, 'lab> Clients<'w, 'lab> {
 }
 
 /// Leaves out a connection that does not open, because the short ones show that outage.
-fn open(world: &World<'_>, step: Step) -> Vec<Long> {
+fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
     let opened: Vec<_> = thread::scope(|scope| {
         let open =
             |target: &Target, pause| Some((Connections::open(&target.client, &[target.address], 1).ok()?, pause));

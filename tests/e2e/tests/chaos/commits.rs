@@ -1,13 +1,13 @@
 //! Commits edits of the stack, which Flux applies.
 
 use std::thread::sleep;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use e2e::platform::{DIRECTORY, KUSTOMIZATION, condition};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use steps::edits::{self, UNNOTICED};
 
 use super::world::{World, eventually, lock};
 use changes::{Edit, Kind};
@@ -16,8 +16,6 @@ use changes::{Edit, Kind};
 #[path = "../../../mistakes/changes.rs"]
 mod changes;
 
-/// How long a mistake stays in git. A stopped rollout shows within this time.
-const UNNOTICED: Duration = Duration::from_secs(15);
 /// The fields that decide what is announced. Most others are the switches that the guarantees need.
 const ANNOUNCEMENTS: [&str; 8] = [
     ".pools",
@@ -34,20 +32,31 @@ const UNGUARDED: [&str; 3] = ["gateways", "aggregationLength", "bfd"];
 
 pub(super) fn correct(world: &World<'_>, edit: u16) -> Result<()> {
     let mut stack = lock(&world.stack);
-    // The first resets every session, the second replaces every route, and the third every speaker.
-    let (object, field, value) = match edit % 3 {
-        0 => ("/spec/bgpPeers/0", "holdTime", json!(format!("{}s", 30 + edit % 1000))),
-        1 => ("/spec/bgpAdvertisements/0", "communities", json!([format!("64500:{edit}")])),
-        _ => ("/spec/speakers", "tolerations", json!([{"key": format!("taint-{edit}"), "operator": "Exists"}])),
-    };
-    let message = format!("{object}/{field} = {value}");
-    stack.pointer_mut(object).context(object)?[field] = value;
-    deliver(world, &message, &stack)
+    let edit = edits::correct(edit);
+    *stack = edit.apply(&stack);
+    deliver(world, &edit.to_string(), &stack)
 }
 
-/// Half of the mistakes change a field that is set, although most fields are absent.
 pub(super) fn mistaken(world: &World<'_>, edit: u16) -> Result<()> {
-    let (stack, schema) = (lock(&world.stack), json!(crds::schema::of("LoadBalancerStack").context("no schema")?));
+    let stack = lock(&world.stack);
+    let (message, wrong) = match edits::common_mistake(edit) {
+        Some(mistake) => (mistake.to_string(), mistake.apply(&stack)),
+        None => generate_mistake(&stack, edit)?,
+    };
+    push(world, &message, &wrong)?;
+    sleep(UNNOTICED);
+
+    let live = eventually("the stack", || world.platform.stack())?;
+    let outcome =
+        if live["spec"] == stack["spec"] { "was not applied".to_owned() } else { condition(&live, "Ready").1 };
+    world.note(format_args!("the mistake's result: {outcome}"));
+    deliver(world, "revert", &stack)
+}
+
+/// Returns a description, and the edited stack. Half of the mistakes change a field that is set, although most fields
+/// are absent.
+fn generate_mistake(stack: &Value, edit: u16) -> Result<(String, Value)> {
+    let schema = json!(crds::schema::of("LoadBalancerStack").context("no schema")?);
     let is_candidate = |it: &Edit| {
         (it.kind == Kind::Add) == edit.is_multiple_of(2)
             && ANNOUNCEMENTS.iter().any(|field| it.field.starts_with(field))
@@ -57,13 +66,7 @@ pub(super) fn mistaken(world: &World<'_>, edit: u16) -> Result<()> {
     all.retain(|change| change.0.iter().all(is_candidate));
     let (change, mut wrong) = (&all[usize::from(edit / 2) % all.len()], stack.clone());
     wrong["spec"] = change.apply(&stack["spec"]);
-    push(world, &change.to_string(), &wrong)?;
-    sleep(UNNOTICED);
-    let live = eventually("the stack", || world.platform.stack())?;
-    let outcome =
-        if live["spec"] == stack["spec"] { "was not applied".to_owned() } else { condition(&live, "Ready").1 };
-    world.note(format_args!("the mistake's result: {outcome}"));
-    deliver(world, "revert", &stack)
+    Ok((change.to_string(), wrong))
 }
 
 /// Applies a correct commit, and approves it if `requireApproval` asks for that.

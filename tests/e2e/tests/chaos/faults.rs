@@ -9,30 +9,16 @@ use e2e::faults::{self, status};
 use e2e::observers::checker::Span;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
+use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, PROBING, RECONNECT};
+use steps::{Fault, Injection, Operation, Step};
 
 use super::operations::{boot, wait_ready};
 use super::servers;
-use super::shape::Shape;
-use super::step::{Fault, Length, Operation, Step};
-use super::world::{OPERATORS, Target, World, lock};
+use super::world::{OPERATORS, Target, World, eventually, lock};
 use crate::production::router_configuration;
 
-/// A dead node's addresses and routes move, and its pods are avoided, within this time.
-const FAILOVER: Duration = Duration::from_secs(2);
 /// BFD comes up within this time of a new session. FRR reports a session's age in whole seconds.
 const BFD_START: Duration = Duration::from_secs(4);
-/// The service proxies catch up within this time after the API server is back, or a pod is ready.
-pub(super) const CATCH_UP: Duration = Duration::from_secs(5);
-/// A node that does not forward is taken out within this time, even if it ran the operator's leader.
-const TAKE_OUT: Duration = Duration::from_secs(30);
-/// The same if the prober has no third node to compare with.
-const TAKE_OUT_OF_TWO: Duration = Duration::from_secs(120);
-/// Only probes find such a node, so the time limits of the status start this much later.
-const PROBING: Duration = Duration::from_secs(20);
-/// The routes are back within this time after a router's short restart.
-const RECONNECT: Duration = Duration::from_secs(15);
-/// A firewall outlasts its limit by this time, to show that clients are served without its node.
-const BEYOND_LIMIT: Duration = Duration::from_secs(5);
 
 /// A time in which new connections to some targets may fail.
 pub(super) struct Outage {
@@ -51,36 +37,34 @@ pub(super) struct Effects {
     pub(super) api_outage: Option<Span>,
 }
 
-pub(super) fn run(world: &World<'_>, step: Step) -> Result<Effects> {
-    let Some((fault, delay)) = step.fault else { return Ok(Effects::default()) };
-    sleep(delay);
-    let length = step.length;
-    let effects = match fault {
-        Fault::PowerCut(place) => death(world, &world.node(place), |node| power_cut(world, node, length)),
-        Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, length)),
-        Fault::Firewall(place) => firewall(world, &world.node(place), length),
-        Fault::SlowApi => pause_api_servers(world, Duration::from_millis(900)).map(|()| Effects::default()),
-        Fault::FrozenApi => pause_api_servers(world, Length::Usual.duration())
+pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Operation>) -> Result<Effects> {
+    sleep(injection.delay);
+    let length = injection.length;
+    let effects = match injection.fault {
+        Fault::PowerCut(place) => death(world, &world.node(place), |node| power_cut(world, node, injection)),
+        Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, injection)),
+        Fault::Firewall(place) | Fault::Flush(place) => stop_forwarding(world, &world.node(place), injection),
+        Fault::OtherAnnouncer(place) => announce_from(world, &world.node(place), length),
+        Fault::SlowApi => pause_api_servers(world, Duration::from_millis(900), length).map(|()| Effects::default()),
+        Fault::FrozenApi => pause_api_servers(world, length, length)
             .map(|()| Effects { api_outage: last_api_outage(world), ..Effects::default() }),
-        Fault::RouterRestart => restart_router(world, step).map(|outages| Effects { outages, ..Effects::default() }),
+        Fault::RouterRestart => {
+            restart_router(world, operation).map(|outages| Effects { outages, ..Effects::default() })
+        }
     };
     world.note("the fault has ended");
     effects
 }
 
 /// How long a request on an open connection may wait. TCP's backoff can double the longest outage.
-pub(super) fn hang_limit(world: &World<'_>, step: Step, target: &Target, pod_node: &str) -> Duration {
-    let has_lost_only_pod = target.is_single && step.victim().is_some_and(|place| world.node(place) == pod_node);
-    let outage = match step.fault {
-        _ if step.length == Length::Long && has_lost_only_pod => Length::Long.duration(),
-        Some((Fault::Firewall(_), _)) => take_out_limit(world.shape),
-        _ => TAKE_OUT,
+pub(super) fn hang_limit(world: &World<'_>, step: &Step, target: &Target, pod_node: &str) -> Duration {
+    let hits_pod = |fault: Fault| fault.victim().is_some_and(|place| world.node(place) == pod_node);
+    let outage = match step.fault() {
+        Some(injection) if injection.is_long() && target.is_single && hits_pod(injection.fault) => injection.length,
+        Some(injection) if injection.fault.stops_forwarding() => limits::take_out(world.size.nodes.into()),
+        _ => limits::take_out(3),
     };
-    2 * (outage + BEYOND_LIMIT)
-}
-
-fn take_out_limit(shape: Shape) -> Duration {
-    if shape == Shape::TwoNodes { TAKE_OUT_OF_TWO } else { TAKE_OUT }
+    2 * (outage + CATCH_UP)
 }
 
 fn last_api_outage(world: &World<'_>) -> Option<Span> {
@@ -119,52 +103,61 @@ fn hold_time_without_bfd(world: &World<'_>, node: &str) -> Result<Option<Duratio
     Ok(timer("bgpTimerUpMsec").filter(|age| *age <= FAILOVER + BFD_START).and(timer("bgpTimerHoldTimeMsecs")))
 }
 
-fn power_cut(world: &World<'_>, node: &str, length: Length) -> Result<()> {
+fn power_cut(world: &World<'_>, node: &str, injection: Injection) -> Result<()> {
     world.note(format_args!("node {node} loses power"));
     world.lab.node(node)?.power_off()?;
-    stay_dead(node, length);
+    stay_dead(node, injection);
     boot(world, node)
 }
 
-fn unplug(world: &World<'_>, node: &str, length: Length) -> Result<()> {
+fn unplug(world: &World<'_>, node: &str, injection: Injection) -> Result<()> {
     world.note(format_args!("node {node} is unplugged"));
     let fault = faults::Fault::Unplugged.inject(&world.platform, node)?;
     servers::disconnect_etcd(world, node)?;
-    stay_dead(node, length);
+    stay_dead(node, injection);
     drop(fault);
     Ok(())
 }
 
 /// Has the status compared again once Kubernetes has noticed the death.
-fn stay_dead(node: &str, length: Length) {
-    sleep(length.duration() / 2);
-    match length {
+fn stay_dead(node: &str, injection: Injection) {
+    sleep(injection.length / 2);
+    if injection.is_short() {
         // After a fault, the repair would wait for the comparison.
-        Length::Short(_) => status::changed(format!("the short outage of {node}")),
-        Length::Usual => {}
-        Length::Long => status::injected(format!("the grace period of {node}")),
+        status::changed(format!("the short outage of {node}"));
+    } else if injection.is_long() {
+        status::injected(format!("the grace period of {node}"));
     }
-    sleep(length.duration() / 2);
+    sleep(injection.length / 2);
 }
 
-fn firewall(world: &World<'_>, node: &str, length: Length) -> Result<Effects> {
+fn stop_forwarding(world: &World<'_>, node: &str, injection: Injection) -> Result<Effects> {
     if !world.lab.node(node)?.has_api_server() && world.pods(OPERATORS)?.values().all(|it| it == node) {
         eprintln!("chaos: no firewall on node {node}: the guarantee needs an operator on another node");
         return Ok(Effects::default());
     }
-    let unknown = status::unknown("no probe has found the firewall yet");
-    let (from, limit) = (Timestamp::now(), take_out_limit(world.shape));
-    world.note(format_args!("node {node} drops forwarded packets"));
-    ForwardingFault::Firewall.inject(world.lab, node)?;
-    if let Length::Short(duration) = length {
-        sleep(duration);
+    let unknown = status::unknown("no probe has found the fault yet");
+    let (from, limit) = (Timestamp::now(), limits::take_out(world.size.nodes.into()));
+    let is_flush = matches!(injection.fault, Fault::Flush(_));
+    let fault = if is_flush { ForwardingFault::FirewallReloaded } else { ForwardingFault::Firewall };
+    world.note(format_args!("node {node} stops forwarding: {fault:?}"));
+    fault.inject(world.lab, node)?;
+    if injection.is_short() {
+        sleep(injection.length);
     } else {
         sleep(PROBING);
         drop(unknown);
         status::injected(format!("a firewall on {node}"));
-        sleep(length.duration().max(limit + BEYOND_LIMIT).saturating_sub(PROBING));
+        sleep(injection.length_on(world.size).saturating_sub(PROBING));
     }
-    ForwardingFault::Firewall.repair(world.lab, node)?;
+
+    fault.repair(world.lab, node)?;
+    let netns = world.lab.node(node)?.netns()?;
+    if is_flush {
+        eventually("kube-proxy's rules", || {
+            netns.run("nft", &["list table ip kube-proxy; list table ip6 kube-proxy"])
+        })?;
+    }
     let to = Timestamp::now();
     Ok(Effects {
         outages: vec![Outage { from, to: to.min(from + limit), affects: |_| true, is_partial: false }],
@@ -173,13 +166,36 @@ fn firewall(world: &World<'_>, node: &str, length: Length) -> Result<Effects> {
     })
 }
 
+/// A local route makes the node's kernel answer ARP, although no interface has the address.
+fn announce_from(world: &World<'_>, node: &str, length: Duration) -> Result<Effects> {
+    let _unknown = status::unknown("another load balancer answers");
+    let (netns, from) = (world.lab.node(node)?.netns()?, Timestamp::now());
+    let affects = |target: &Target| !target.is_routed && target.address.is_ipv4();
+    let addresses = world.targets.iter().filter(|target| affects(target)).map(|target| target.address.to_string());
+
+    world.note(format_args!("another load balancer announces on node {node}"));
+    for address in addresses.clone() {
+        netns.run("ip", &["route", "add", "local", &address, "dev", "lo"])?;
+        netns.run("arping", &["-U", "-c1", "-I", "eth0", &address])?;
+    }
+    sleep(length);
+    for address in addresses {
+        netns.run("ip", &["route", "delete", "local", &address, "dev", "lo"])?;
+    }
+
+    let to = Timestamp::now() + ABANDONED;
+    // Two hosts may answer for one address meanwhile, as in a partition.
+    world.lab.observers().declare(|declared| declared.partitions.push(Span { from, to }));
+    Ok(Effects { outages: vec![Outage { from, to, affects, is_partial: false }], ..Effects::default() })
+}
+
 /// The API servers run for 100 ms after each pause.
-fn pause_api_servers(world: &World<'_>, pause: Duration) -> Result<()> {
+fn pause_api_servers(world: &World<'_>, pause: Duration, length: Duration) -> Result<()> {
     let _unknown = status::unknown("the API server does not answer in time");
     let (own, nodes, began) = (world.lab.control_plane().api_server(), world.lab.api_server_nodes(), Instant::now());
     let signal = |signal: Signal| nodes.iter().try_for_each(|node| node.signal_api_server(signal));
     world.note(format_args!("every API server pauses for {pause:?} at a time"));
-    while began.elapsed() < Length::Usual.duration() {
+    while began.elapsed() < length {
         let paused = own.pause().and(signal(Signal::SIGSTOP));
         sleep(pause);
         paused.and(signal(Signal::SIGCONT)).and(own.resume())?;
@@ -188,12 +204,12 @@ fn pause_api_servers(world: &World<'_>, pause: Duration) -> Result<()> {
     Ok(())
 }
 
-fn restart_router(world: &World<'_>, step: Step) -> Result<Vec<Outage>> {
+fn restart_router(world: &World<'_>, operation: Option<Operation>) -> Result<Vec<Outage>> {
     let (mut router, from) = (lock(&world.router), Timestamp::now());
     world.note("the router restarts");
     *router = Some(router.take().context("no router")?.restart(&router_configuration())?);
     let mut to = Timestamp::now() + RECONNECT;
-    if matches!(step.operation, Some(Operation::Mistake(_))) {
+    if matches!(operation, Some(Operation::Mistake(_))) {
         // Only running sessions have the last correct settings. The lock is free again after the revert.
         drop(lock(&world.stack));
         to = Timestamp::now() + RECONNECT;

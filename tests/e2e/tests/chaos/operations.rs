@@ -1,12 +1,17 @@
-//! Carries out an operation as the manual describes it. None of them may fail a new connection.
+//! Carries out an operation as the manual describes it. Only an overload may fail a new connection.
+
+use std::thread::sleep;
 
 use anyhow::{Result, ensure};
 use e2e::cluster::node::NodeOptions;
-use e2e::faults::status;
+use e2e::faults::{overload, status};
 use e2e::platform::NAMESPACE;
+use jiff::Timestamp;
 use nix::sys::signal::Signal;
+use steps::limits::CATCH_UP;
+use steps::{OVERLOAD_LENGTH, Operation, Place};
 
-use super::step::{Operation, Place};
+use super::faults::Outage;
 use super::world::{APP, OPERATORS, World, eventually, lock};
 use super::{commits, servers};
 
@@ -27,9 +32,26 @@ pub(super) fn run(world: &World<'_>, operation: Operation) -> Result<()> {
         Operation::RollSpeakers => roll_out(world, NAMESPACE, "daemonset/lbstack-speaker"),
         Operation::RollOperator => roll_out(world, NAMESPACE, "deployment/lbstack-operator"),
         Operation::RollApplication => roll_out(world, APP, &format!("deployment/{APP}")),
+        Operation::Overload(place) => overload_pod(world, &world.node(place)),
         Operation::Commit(edit) => commits::correct(world, edit),
         Operation::Mistake(edit) => commits::mistaken(world, edit),
     }
+}
+
+/// An overloaded pod fails its share of the new connections, until its readiness probe takes it out of the Service.
+pub(super) fn outage(operation: Option<Operation>, from: Timestamp) -> Option<Outage> {
+    let to = from + OVERLOAD_LENGTH + CATCH_UP;
+    let outage = Outage { from, to, affects: |target| !target.is_single, is_partial: true };
+    matches!(operation, Some(Operation::Overload(_))).then_some(outage)
+}
+
+fn overload_pod(world: &World<'_>, node: &str) -> Result<()> {
+    let pods = world.pods(&format!("app={APP}"))?;
+    let Some((pod, _)) = pods.iter().find(|(_, pod_node)| *pod_node == node) else { return Ok(()) };
+
+    let _unknown = status::unknown("a pod is stopped");
+    world.note(format_args!("the pod on node {node} is overloaded"));
+    overload::during(world.lab, (APP, pod), || sleep(OVERLOAD_LENGTH))
 }
 
 /// A drain on two nodes leaves both operators on one, so the recipe for maintenance deletes one of their pods.

@@ -9,8 +9,9 @@ use e2e::observers::checker::Span;
 use e2e::platform::condition;
 use jiff::Timestamp;
 use serde_json::Value;
+use steps::limits::CATCH_UP;
 
-use super::faults::{CATCH_UP, Effects, Outage};
+use super::faults::{Effects, Outage};
 use super::world::{APP, SINGLE, Target, World, eventually};
 use crate::bgp::cluster::items;
 

@@ -3,8 +3,7 @@
 use e2e::observers::checker::Span;
 use e2e::observers::connections::RESET_LIMIT;
 use jiff::Timestamp;
-
-use super::step::{Fault, Length, Step};
+use steps::{Fault, Injection};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Promise {
@@ -26,7 +25,7 @@ pub(super) struct Path {
 
 /// What happened to the nodes in a step.
 pub(super) struct Events {
-    pub(super) step: Step,
+    pub(super) fault: Option<Injection>,
     pub(super) stopped_node: Option<String>,
     pub(super) failed_node: Option<(String, Span)>,
 }
@@ -37,7 +36,7 @@ impl Events {
         if !pod_remains || self.stopped_node.as_ref().is_some_and(needs) {
             return Promise::DoesNotHang;
         }
-        let (Some((fault, _)), Some((victim, span))) = (self.step.fault, &self.failed_node) else {
+        let (Some(injection), Some((victim, span))) = (self.fault, &self.failed_node) else {
             return Promise::Survives;
         };
         if *victim != path.pod_node {
@@ -45,14 +44,15 @@ impl Events {
         }
 
         let first_node_works = *victim != path.first_node;
-        let is_short = matches!(self.step.length, Length::Short(_));
-        match fault {
-            Fault::Unplug(_) if path.is_last_pod && self.step.length != Length::Long => Promise::Survives,
+        let is_short = injection.is_short();
+        match injection.fault {
+            Fault::Unplug(_) if path.is_last_pod && !injection.is_long() => Promise::Survives,
             Fault::Unplug(_) if first_node_works && is_short => Promise::Survives,
+            Fault::Flush(_) if first_node_works => Promise::Survives,
             Fault::Firewall(_) if first_node_works && (is_short || path.is_last_pod) => Promise::Survives,
             Fault::Unplug(_) | Fault::PowerCut(_) if !path.is_last_pod => Promise::AnsweredBy(span.from + RESET_LIMIT),
-            Fault::PowerCut(_) | Fault::Unplug(_) | Fault::Firewall(_) => Promise::DoesNotHang,
-            Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => Promise::Survives,
+            Fault::PowerCut(_) | Fault::Unplug(_) | Fault::Firewall(_) | Fault::Flush(_) => Promise::DoesNotHang,
+            Fault::OtherAnnouncer(_) | Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => Promise::Survives,
         }
     }
 }

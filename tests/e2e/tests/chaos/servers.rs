@@ -48,7 +48,7 @@ pub(super) fn while_down<T>(world: &World<'_>, name: &str, outage: impl FnOnce()
 fn count_down_servers(world: &World<'_>, change: i8) -> Result<()> {
     let (mut servers, own) = (lock(&world.servers), world.lab.control_plane().api_server());
     servers.down = servers.down.saturating_add_signed(change);
-    if 2 * servers.down >= world.shape.servers() {
+    if 2 * servers.down >= world.size.servers {
         servers.without_quorum = Some(status::unknown("the control plane is down"));
         world.note("the control plane goes down");
         own.pause()?;
@@ -62,7 +62,7 @@ fn count_down_servers(world: &World<'_>, change: i8) -> Result<()> {
 /// Keeps the lab's server from sending a third of its requests to an unplugged member of etcd. The node restarts the
 /// member, which serves no client until it has rejoined.
 pub(super) fn disconnect_etcd(world: &World<'_>, name: &str) -> Result<()> {
-    if world.shape.servers() > 1 {
+    if world.size.servers > 1 {
         world.lab.signal_on(&*world.lab.node(name)?, "etcd", Signal::SIGKILL)?;
     }
     Ok(())
@@ -70,7 +70,7 @@ pub(super) fn disconnect_etcd(world: &World<'_>, name: &str) -> Result<()> {
 
 /// Checks that a controller manager and a scheduler lead. Otherwise an evicted pod would stay in its EndpointSlices.
 pub(super) fn ensure_leaders(world: &World<'_>) -> Result<()> {
-    for program in ELECTED.into_iter().filter(|_| world.shape.servers() > 0) {
+    for program in ELECTED.into_iter().filter(|_| world.size.servers > 0) {
         let lease = world.lab.get_json(&["lease", "-n", "kube-system", program])?;
         let renewed: Timestamp = lease["spec"]["renewTime"].as_str().context("the Lease has no holder")?.parse()?;
         ensure!(Timestamp::now().duration_since(renewed) <= LEASE_AGE, "no {program} has led since {renewed}");

@@ -20,11 +20,10 @@ use e2e::platform::{NAMESPACE, Platform, condition, workload};
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use steps::{Place, Size, Step};
 
 use super::pods::is_ready;
 use super::servers::{self, Servers};
-use super::shape::Shape;
-use super::step::{Place, Step};
 use crate::bgp::cluster::items;
 use crate::production::{install_by_flux, router_configuration, stack};
 
@@ -50,7 +49,7 @@ pub(super) struct Target {
 
 pub(super) struct World<'lab> {
     pub(super) lab: &'lab Lab,
-    pub(super) shape: Shape,
+    pub(super) size: Size,
     pub(super) platform: Platform<'lab>,
     pub(super) targets: Vec<Target>,
     /// `None` during a restart.
@@ -84,13 +83,13 @@ pub(super) fn eventually<T>(what: &str, mut check: impl FnMut() -> Result<T>) ->
 }
 
 impl<'lab> World<'lab> {
-    pub(super) fn start(lab: &'lab Lab, shape: Shape) -> Result<Self> {
+    pub(super) fn start(lab: &'lab Lab, size: Size) -> Result<Self> {
         set_pod_weight(lab.site(), POD_WEIGHT)?;
         let (platform, stack) = (Platform::new(lab)?, stack()?);
         let mut router = Router::<Frr>::start(lab, 2, &router_configuration())?;
         let behind_router = router.add_client()?;
         install_by_flux(&platform, &stack)?;
-        let (replicated, single) = (application(APP, shape.replicas()), application(SINGLE, 1));
+        let (replicated, single) = (application(APP, size.replicas()), application(SINGLE, 1));
         lab.apply(&workload::manifest(&[workload::namespace(APP), replicated, single]))?;
         let mut targets = Vec::new();
         for (pool, client) in [("lan", lab.client()), ("routed", behind_router)] {
@@ -100,7 +99,7 @@ impl<'lab> World<'lab> {
         }
         let world = Self {
             lab,
-            shape,
+            size,
             platform,
             targets,
             router: Mutex::new(Some(router)),
@@ -126,7 +125,7 @@ impl<'lab> World<'lab> {
         lock(&self.timeline).push(line);
     }
 
-    pub(super) fn begin(&self, step: Step) {
+    pub(super) fn begin(&self, step: &Step) {
         lock(&self.steps).push(step.to_string());
         self.note(self.current_step());
     }
@@ -170,7 +169,7 @@ impl<'lab> World<'lab> {
         eventually("every warning to clear", || {
             let nodes = self.lab.all_nodes();
             servers::ensure_leaders(self)?;
-            self.ensure_pods(APP, usize::from(self.shape.replicas()) + 1)?;
+            self.ensure_pods(APP, usize::from(self.size.replicas()) + 1)?;
             // A speaker on each node, and two operators.
             self.ensure_pods(NAMESPACE, nodes.len() + 2)?;
             let stack = self.platform.wait_settled(Duration::ZERO)?;
