@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use resolved::OwnPods;
 
 use super::evidence::{Evidence, QUICK};
-use super::target::{Key, Outcome, Pods};
+use super::target::{Key, Outcome, Pods, ProbeResult};
 use super::witness::{Leg, Witness};
 
 /// The size of the sample.
@@ -117,23 +117,26 @@ impl Blame {
         &mut self,
         (key, evidence): (&Key, &Evidence),
         leg: Option<Leg>,
-        result: Outcome,
+        result: ProbeResult,
         now: Instant,
     ) {
         let is_comparing = matches!(self, Self::Comparing(_));
         let (Self::Comparing(case) | Self::Blamed(case)) = self else { return };
         let has_arrived = leg != Some(Leg::Control) && evidence.target.has_received(result);
         if let (Some(leg), Some(witness)) = (leg, case.witnesses.iter_mut().find(|it| it.key == *key)) {
-            witness.handle_result(leg, if has_arrived { Outcome::Answered } else { result });
+            witness.handle_result(leg, if has_arrived { Outcome::Answered } else { result.outcome });
         }
         case.tests_own_pods |= evidence.tests_own_pods() && evidence.is_failing();
         if has_arrived {
             let forwards = evidence.target.pods == Pods::Elsewhere || case.witnesses.iter().any(Witness::clears_node);
             // A witness that fails through the control too must not keep a repaired node out.
             let is_stale = case.control_answers_until.is_some_and(|until| until <= now);
-            case.witnesses.iter_mut().for_each(Witness::handle_answer_through_node);
+            // The API server and other pods on the host's network speak only for their own Services.
+            for witness in case.witnesses.iter_mut().filter(|witness| !result.is_from_host || witness.key == *key) {
+                witness.handle_answer_through_node();
+            }
             self.retain(|_| !forwards && !is_stale, now);
-        } else if result == Outcome::Answered {
+        } else if result.outcome == Outcome::Answered {
             case.control_answers_until = Some(now + ANSWER_LIFETIME);
         } else if is_comparing
             && now >= case.since + MIN_DURATION

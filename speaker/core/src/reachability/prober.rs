@@ -9,7 +9,7 @@ use super::blame::Blame;
 use super::evidence::{Evidence, Queue};
 use super::packet::{Kind, SEQUENCE_TAG, Segment, is_forwarded};
 use super::plan::Plan;
-use super::target::{Key, Outcome, Path, Role};
+use super::target::{Key, Outcome, Path, ProbeResult, Role};
 use super::witness::Leg;
 use crate::Mac;
 use crate::view::{NodeName, OwnPods, Port};
@@ -163,8 +163,11 @@ impl Prober {
         let Some(probe) = self.pending.iter().position(is_answered).and_then(|it| self.pending.remove(it)) else {
             return;
         };
+
+        // An eBPF proxy may pass on a pod's reply without lowering its hop limit.
+        let is_from_host = probe.path.has_kube_proxy && !is_forwarded(packet);
         if reply.kind == Kind::Refusal {
-            return self.record(&probe, Outcome::Refused, now);
+            return self.record(&probe, ProbeResult { outcome: Outcome::Refused, is_from_host }, now);
         }
         let reset = Segment { source: reply.destination, kind: Kind::Reset, ..probe.syn };
         self.outputs.push_back(Output::Send(Arc::clone(&probe.path), reset));
@@ -176,7 +179,8 @@ impl Prober {
         if let Some(blame) = self.blames.get_mut(&probe.path).filter(|_| !is_detour && is_forwarded(packet)) {
             blame.handle_pods_answer(now);
         }
-        self.record(&probe, if is_detour { Outcome::AnsweredElsewhere } else { Outcome::Answered }, now);
+        let outcome = if is_detour { Outcome::AnsweredElsewhere } else { Outcome::Answered };
+        self.record(&probe, ProbeResult { outcome, is_from_host }, now);
     }
 
     /// Forgets a probe that could not be sent, which says nothing about its target.
@@ -187,7 +191,7 @@ impl Prober {
     /// Expires probes, and sends the next probe and the next report if they are due.
     pub fn handle_timeout(&mut self, now: Instant) {
         while let Some(probe) = self.pending.pop_front_if(|probe| probe.expires <= now) {
-            self.record(&probe, Outcome::NoAnswer, now);
+            self.record(&probe, ProbeResult { outcome: Outcome::NoAnswer, is_from_host: false }, now);
         }
         if self.next_slot <= now {
             // An idle prober looks again after half the shortest interval of an established target.
@@ -215,34 +219,34 @@ impl Prober {
         (&self.targets, &self.schedule)
     }
 
-    fn record(&mut self, probe: &Pending, answer: Outcome, now: Instant) {
+    fn record(&mut self, probe: &Pending, result: ProbeResult, now: Instant) {
         let Some(evidence) = self.targets.get(&probe.key) else { return };
         if evidence.target.role != Role::Kubelet {
             let mut kubelets = self.kubelets.iter().filter_map(|key| self.targets.get_key_value(key));
             let is_node_down = kubelets.any(|(key, it)| key.node == probe.path.node && it.has_just_gone_silent());
-            if answer != Outcome::Answered && (is_node_down || evidence.is_excused(now)) {
+            if result.outcome != Outcome::Answered && (is_node_down || evidence.is_excused(now)) {
                 return;
             }
-            self.weigh(&probe.key, probe.leg, answer, now);
+            self.weigh(&probe.key, probe.leg, result, now);
         }
         if probe.leg.is_none() {
-            self.change(&probe.key, |evidence| evidence.handle_answer(answer));
+            self.change(&probe.key, |evidence| evidence.handle_answer(result.outcome));
         }
     }
 
     /// Passes a result to the blame of the target's path.
-    fn weigh(&mut self, key: &Key, leg: Option<Leg>, answer: Outcome, now: Instant) {
+    fn weigh(&mut self, key: &Key, leg: Option<Leg>, result: ProbeResult, now: Instant) {
         let Some(evidence) = self.targets.get(key) else { return };
         let Ok(path) = &evidence.target.path else { return };
         let blame = self.blames.entry(Arc::clone(path)).or_insert(Blame::new(now));
         let was_blamed = blame.example(now).is_some();
-        if leg.is_none() && !evidence.target.has_received(answer) && blame.is_raised_by(evidence, now) {
+        if leg.is_none() && !evidence.target.has_received(result) && blame.is_raised_by(evidence, now) {
             let others = self.targets.iter().filter(|it| it.0 != key && is_on(it.1, path));
             *blame = Blame::compare((key, evidence), others.map(|(key, it)| (key, &**it)), now);
             // Clients wait for the comparison, so it does not wait for the rest of a batch's second.
             self.next_slot = self.next_slot.min(now + SLOT);
         } else {
-            blame.handle_result((key, evidence), leg, answer, now);
+            blame.handle_result((key, evidence), leg, result, now);
         }
         self.has_changed |= was_blamed;
         if !was_blamed && blame.example(now).is_some() {

@@ -59,10 +59,23 @@ impl Target {
         (self.role, self.path.clone(), self.control.clone(), self.is_pinned, self.is_node_out)
     }
 
-    /// Whether a pod has received a probe with this result. A refusal shows that only for a pod on the node.
-    pub(super) fn has_received(&self, result: Outcome) -> bool {
-        result == Outcome::Answered || (result == Outcome::Refused && self.pods == Pods::OnNode)
+    /// Whether a pod has received a probe. A refusal shows that only if the node has forwarded it from one of its own
+    /// pods, because a node without the service proxy's rules refuses every probe itself.
+    pub(super) fn has_received(&self, result: ProbeResult) -> bool {
+        match result.outcome {
+            Outcome::Answered => true,
+            Outcome::Refused => self.pods == Pods::OnNode && !result.is_from_host,
+            _ => false,
+        }
     }
+}
+
+/// The result of one probe.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ProbeResult {
+    pub(super) outcome: Outcome,
+    /// The reply came from the node's own network stack, so it does not show that the node forwards.
+    pub(super) is_from_host: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -381,6 +381,26 @@ fn reset_from_the_node_or_answer_from_its_host_network_shows_no_working_pod() {
 }
 
 #[test]
+fn node_that_refuses_its_only_local_service_itself_is_blamed() {
+    let mut world = World::new(3, 1);
+    world.service().traffic_policy = TrafficPolicy::Local;
+    world.on_host = Some(address(0));
+    world.run(30, |node, _| Some((if node == 2 { Kind::Refusal } else { Kind::SynAck }, node)));
+    assert_eq!(world.blamed, [2].into());
+}
+
+#[test]
+fn answer_from_the_host_network_does_not_clear_a_node_that_forwards_nothing() {
+    let mut world = World::new(3, 2);
+    for service in &mut world.services {
+        Arc::make_mut(service).traffic_policy = TrafficPolicy::Local;
+    }
+    world.on_host = Some(address(0));
+    world.run(30, |node, syn| open_if(node != 2 || syn.destination.ip() == address(0), node));
+    assert_eq!(world.accused(), [2].into());
+}
+
+#[test]
 fn pod_that_starts_on_a_blamed_node_shows_that_its_own_pods_answer() {
     let mut world = World::with_pods(&[&[1], &[3]]);
     world.run_with_cut(20, 2);

@@ -28,7 +28,7 @@ pub(super) enum Leg {
 /// What must hold through the node for a witness to accuse it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Proof {
-    /// No Service answers. This one could fail only through this node because of its own pods.
+    /// The node forwards no answer of any Service. Otherwise the cause may lie in this Service's pods on that node.
     SilentNode,
     /// This Service never answers. With pods on only two nodes, the one that is cut off may get the most answers.
     NoAnswer,
