@@ -166,6 +166,15 @@ impl Blame {
         }
     }
 
+    /// Starts again if a witness has gained a control. The other speakers then stop reporting their answers, so the
+    /// operator could never finish a case that has none.
+    pub(super) fn handle_controls(&mut self, has_control: impl Fn(&Key) -> bool, now: Instant) {
+        let (Self::Comparing(case) | Self::Blamed(case)) = self else { return };
+        if case.suspect().is_some_and(|suspect| !suspect.has_control && has_control(&suspect.key)) {
+            *self = Self::new(now);
+        }
+    }
+
     /// The next probe, if one is due.
     pub(super) fn poll_probe(&mut self, now: Instant) -> Option<(Key, Leg)> {
         let is_blamed = matches!(self, Self::Blamed(_));

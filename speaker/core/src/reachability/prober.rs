@@ -145,6 +145,7 @@ impl Prober {
         if has_changed {
             self.blames.retain(|path, blame| {
                 blame.retain(|key| targets.get(key).is_some_and(|evidence| is_on(evidence, path)), now);
+                blame.handle_controls(|key| targets.get(key).is_some_and(|it| it.target.control.is_some()), now);
                 targets.values().any(|evidence| evidence.target.path.as_ref() == Ok(path))
             });
         }
