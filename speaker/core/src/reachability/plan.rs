@@ -181,7 +181,7 @@ impl<'a> Pass<'a> {
             // Routers may prefer other nodes during a hold-down; see [`crate::nodes::catch_up`].
             let is_in_hold_down = node.rank == Rank::Deferring(Deferral::HoldDown);
             let ticket = Probing::ticket(holding.address, node.name.as_str());
-            (is_only_path, self.is_steady(holding, node), !is_in_hold_down, ticket)
+            (is_only_path, self.is_steady(holding, node), !node.reports_fault(), !is_in_hold_down, ticket)
         });
         best.map(|node| node.name)
     }
