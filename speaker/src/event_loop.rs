@@ -1,6 +1,6 @@
 //! The task that runs the core's [`Speaker`]: it passes every input in, and every output on to its module.
 //!
-//! The task itself touches no socket and waits for no result, so nothing but a running stage can delay a takeover.
+//! The task itself touches no socket and waits for no result.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -107,11 +107,11 @@ impl EventLoop {
     pub(crate) async fn run(&mut self) -> Result<Infallible, ThreadEnded> {
         loop {
             self.read_input().await?;
-            self.run_stage();
+            self.advance();
         }
     }
 
-    /// Stops the responders. The routes and the rules stay up to date for as long as the caller runs the loop.
+    /// Stops the responders. The routes still follow the cluster, and the rules keep the last election.
     pub(crate) fn stop_layer2(&mut self) {
         self.outputs.layer2 = None;
         self.handle(Input::Layer2Stopped);
@@ -162,18 +162,31 @@ impl EventLoop {
         Ok(())
     }
 
-    fn run_stage(&mut self) {
+    fn advance(&mut self) {
+        // An election must see the latest cluster. The stage `Health` then runs before it, without a pause in which
+        // further snapshots could postpone it again.
+        if self.speaker.is_election_due(now()) && self.inputs.snapshots.has_changed().unwrap_or(false) {
+            self.read_cluster(Trigger::Cluster);
+        }
+        if self.run_stage() == Some(Stage::Health) && self.speaker.is_election_due(now()) {
+            self.change.get_or_insert((Trigger::Cluster, Instant::now()));
+            self.run_stage();
+        }
+    }
+
+    fn run_stage(&mut self) -> Option<Stage> {
         let started = Instant::now();
         let stage = self.speaker.advance(started.into_std());
         while let Some(output) = self.speaker.poll_output() {
             self.carry_out(output, started);
         }
 
-        let Some(stage) = stage else { return };
+        let stage = stage?;
         if stage == Stage::Election {
             self.change = None;
         }
         self.speaker.handle_cost(stage, started.elapsed(), now());
+        Some(stage)
     }
 
     /// A send fails only if its task has panicked, which ends the process.

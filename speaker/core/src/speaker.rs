@@ -219,6 +219,11 @@ impl Speaker {
         self.announcer.throttled_until()
     }
 
+    /// Whether an election is about to run. The caller should pass a waiting snapshot first, despite the throttle.
+    pub fn is_election_due(&self, now: Instant) -> bool {
+        self.agenda.is_due(Stage::Election, now)
+    }
+
     /// Runs the timers that are due. Call [`Speaker::advance`] afterwards.
     pub fn handle_timeout(&mut self, now: Instant) {
         let is_due = |timeout: Option<Instant>| timeout.is_some_and(|timeout| timeout <= now);

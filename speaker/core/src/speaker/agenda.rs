@@ -74,6 +74,10 @@ impl Agenda {
         self.0[stage as usize].is_held = false;
     }
 
+    pub(super) fn is_due(&self, stage: Stage, now: Instant) -> bool {
+        self.0[stage as usize].due_at().is_some_and(|due| due <= now)
+    }
+
     pub(super) fn take_due(&mut self, now: Instant) -> Option<Stage> {
         for (stage, entry) in Stage::ALL.into_iter().zip(&mut self.0) {
             if entry.due_at().is_some_and(|due| due <= now) {
