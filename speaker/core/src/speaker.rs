@@ -109,7 +109,7 @@ impl Speaker {
                 if self.find_failures(now) {
                     // Clients wait for the rules that avoid a failed node.
                     self.agenda.pause(Stage::Rules, now);
-                    self.agenda.request_all([Stage::Routes, Stage::Rules], now);
+                    self.agenda.request_all([Stage::Routes, Stage::Rules, Stage::Resets], now);
                 }
                 self.agenda.request(Stage::Failures, self.failures.poll_timeout());
             }
@@ -123,10 +123,9 @@ impl Speaker {
                     self.write_rules(update);
                     self.agenda.request(Stage::Rules, self.rules.poll_timeout());
                 }
-                if self.rules.is_privileged() {
-                    self.agenda.request(Stage::Resets, now);
-                }
+                self.agenda.request(Stage::Resets, now);
             }
+            Stage::Resets if !self.rules.is_privileged() => {}
             Stage::Resets => {
                 let request = self.resets.start_round(&self.known, &self.rules.lists, now);
                 self.outputs.extend(request.map(Output::Resets));
