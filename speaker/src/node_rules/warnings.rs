@@ -23,7 +23,7 @@ pub(crate) const WARNINGS: [AnnouncementReason; 5] = [
     AnnouncementReason::RelayBlocked,
 ];
 
-/// Words the limits of each update.
+/// Builds the warnings about rules that this node lacks.
 #[derive(Default)]
 pub(crate) struct LimitWarnings {
     return_paths: Memo<(Announcements, Vec<policy::Link>, Rules), Vec<Warning>>,

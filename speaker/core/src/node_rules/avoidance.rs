@@ -96,7 +96,7 @@ impl Choice {
             }
         }
 
-        // No failure is best, and otherwise the least certain one.
+        // Use the pods of working nodes, or else those whose node's failure is least certain.
         let best = ready.values().min();
         for (&pod, failure) in &ready {
             if Some(failure) != best {

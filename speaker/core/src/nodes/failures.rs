@@ -39,7 +39,7 @@ pub enum Failure {
 /// The other nodes that have failed.
 pub type FailedNodes = BTreeMap<NodeName, Failure>;
 
-/// What this node may expect of the others.
+/// The other nodes that have failed, still run, or may have lost their sessions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outages {
     /// The nodes whose pods may not answer.
