@@ -49,6 +49,8 @@ pub(super) struct Witness {
     pub(super) can_accuse: bool,
     pub(super) has_control: bool,
     pub(super) was_answering: bool,
+    was_failing: bool,
+    has_pods_elsewhere: bool,
     /// How it first failed through the node.
     pub(super) failure: Option<Outcome>,
     /// Whether its probes go to pods on the node and to pods elsewhere, at random.
@@ -69,6 +71,8 @@ impl Witness {
             can_accuse: target.can_accuse,
             has_control,
             was_answering: evidence.outcome() == Some(Outcome::Answered),
+            was_failing: evidence.is_failing(),
+            has_pods_elsewhere: target.endpoints.nodes().iter().any(|node| *node != key.node),
             failure: None,
             is_spread: target.pods == Pods::Spread && !target.is_pinned,
             proof: match target.pods {
@@ -122,7 +126,8 @@ impl Witness {
     pub(super) fn suspicion(&self) -> impl Ord + use<> {
         let Self { main, control, .. } = self;
         let lead = i64::from(control.answers) - i64::from(main.answers);
-        let is_likely_to_answer_elsewhere = (self.was_answering, self.proof != Proof::SilentNode);
+        let is_likely_to_answer_elsewhere =
+            (!self.was_failing, self.has_pods_elsewhere, self.proof != Proof::SilentNode, self.was_answering);
         (
             self.has_control,
             main.answers == 0 && lead > 0,
