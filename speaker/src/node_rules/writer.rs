@@ -12,7 +12,7 @@ use speaker_core::node_rules::avoidance::StaleFlows;
 use speaker_core::node_rules::relay::Lists;
 use speaker_core::node_rules::relay::self_test::Plan;
 use speaker_core::speaker::Input;
-use speaker_core::speaker::rules::Update;
+use speaker_core::speaker::rules::{THROTTLE, Update};
 use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::Instant;
@@ -63,9 +63,15 @@ impl Writer {
             self.lists.send_replace(update.lists.clone());
             self.write(&update).await;
             delete_flows(std::mem::take(&mut update.stale_flows));
+
+            let started = Instant::now();
             if let Some(warnings) = limit_warnings.of(&update) {
                 self.report(warnings);
                 ready.set();
+            }
+            // Without the privilege, the warnings are the only cost, and no client waits for the next update.
+            if self.tables.is_none() {
+                tokio::time::sleep(THROTTLE.after(started.elapsed())).await;
             }
 
             let plan = self.possible_tests(update.relay.self_test.clone());

@@ -17,7 +17,7 @@ use crate::node_rules::{DataPath, Input, Link, NodeRules, Rules};
 use crate::view::{NodeName, View};
 
 /// Keeps thousands of new Services cheap. The rules that avoid a failed node do not wait for it.
-pub(super) const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
+pub const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
 /// How long a starting speaker waits for its relay before it announces. The kernel makes those rules wait for
 /// kube-proxy's, and no other node may be announcing meanwhile.
 pub(super) const RELAY_TIMEOUT: Duration = Duration::from_secs(5);
