@@ -94,6 +94,7 @@ struct Experience {
 pub(crate) struct Outcome {
     pub(crate) finding: Option<Finding>,
     events: Option<Events>,
+    operation_time: Duration,
     services: Vec<Service>,
     experiences: Vec<Experience>,
     connections: Vec<Connection>,
@@ -104,6 +105,7 @@ pub(crate) struct Judge {
     /// The nodes with a fault or an overload.
     troubled_nodes: Vec<NodeId>,
     started_at: Instant,
+    operation_time: Duration,
     /// `None` if only the healing is checked.
     events: Option<Events>,
     finding: Option<Finding>,
@@ -122,6 +124,7 @@ impl Judge {
             faults: Vec::new(),
             troubled_nodes: Vec::new(),
             started_at: cluster.now,
+            operation_time: Duration::ZERO,
             events: None,
             finding: None,
             experiences: vec![Experience::default(); services],
@@ -172,6 +175,10 @@ impl Judge {
         self.faults.iter().map(|fault| fault.until).fold(self.started_at, Instant::max)
     }
 
+    pub(crate) fn handle_operation_end(&mut self, now: Instant) {
+        self.operation_time = now - self.started_at;
+    }
+
     /// Takes the state after a tick.
     pub(crate) fn observe(&mut self, world: &World, paths_have_changed: bool) {
         let cluster = &world.cluster;
@@ -218,6 +225,7 @@ impl Judge {
         Outcome {
             finding: self.finding.take().or(unhealed).or_else(|| connections.iter().find_map(check)),
             events: self.events,
+            operation_time: self.operation_time,
             services: world.cluster.services.clone(),
             experiences: self.experiences.clone(),
             connections,

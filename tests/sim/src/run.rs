@@ -61,6 +61,7 @@ impl Run {
     fn take(&mut self, step: &Step) -> Result<(), Finding> {
         if let Some(operation) = step.operation {
             self.operate(operation)?;
+            self.judge.handle_operation_end(self.world.cluster.now);
         }
         self.wait(self.judge.repaired_at().saturating_duration_since(self.world.cluster.now));
         self.wait_until_healthy()?;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use steps::limits::FAILOVER;
+use steps::limits::{CATCH_UP, FAILOVER};
 
 use super::open_connections::{Promise, promise};
 use super::{Check, Finding, Outcome};
@@ -15,6 +15,11 @@ use crate::model::pod::Workload;
 
 pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
     let events = protected.events.as_ref()?;
+    // A drain waits while its node has the last route, and the earlier uncordon of the other run would help its clients.
+    if protected.operation_time > control.operation_time + CATCH_UP {
+        return None;
+    }
+
     for (number, (with, without)) in protected.experiences.iter().zip(&control.experiences).enumerate() {
         if with.exposure != without.exposure {
             continue;
