@@ -38,6 +38,11 @@ fn node_without_kube_proxys_rules_is_taken_out_by_one_local_service() {
 }
 
 #[test]
+fn api_servers_answers_hide_no_firewall() {
+    replay(1, "nodes:3 servers:3 production api-server lan-local:3", "+firewall:2");
+}
+
+#[test]
 fn single_pod_on_the_broken_one_of_two_nodes_hides_no_fault() {
     replay(3353, "nodes:2 servers:1 production lan-cluster:1 lan-local:2", "+firewall:0@11467");
 }
