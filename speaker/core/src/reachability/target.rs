@@ -62,11 +62,8 @@ impl Target {
     /// Whether a pod has received a probe. A refusal shows that only if the node has forwarded it from one of its own
     /// pods, because a node without the service proxy's rules refuses every probe itself.
     pub(super) fn has_received(&self, result: ProbeResult) -> bool {
-        match result.outcome {
-            Outcome::Answered => true,
-            Outcome::Refused => self.pods == Pods::OnNode && !result.is_from_host,
-            _ => false,
-        }
+        let is_from_own_pod = self.pods == Pods::OnNode && !result.is_from_host;
+        result.outcome == Outcome::Answered || (result.outcome == Outcome::Refused && is_from_own_pod)
     }
 }
 
