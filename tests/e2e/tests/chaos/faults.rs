@@ -154,9 +154,9 @@ fn stop_forwarding(world: &World<'_>, node: &str, injection: Injection) -> Resul
     fault.repair(world.lab, node)?;
     let netns = world.lab.node(node)?.netns()?;
     if is_flush {
-        eventually("kube-proxy's rules", || {
-            netns.run("nft", &["list table ip kube-proxy; list table ip6 kube-proxy"])
-        })?;
+        for family in ["ip", "ip6"] {
+            eventually("kube-proxy's rules", || netns.run("nft", &["list", "table", family, "kube-proxy"]))?;
+        }
     }
     let to = Timestamp::now();
     Ok(Effects {
