@@ -89,7 +89,12 @@ impl Allowance {
                     || events.operation.is_some_and(Operation::replaces_speakers);
                 (is_unnoticed || self.possible_nodes == 0) && lagging.any(|node| Some(node) == fault.victim)
             }
-            _ => false,
+            Fault::PowerCut(_)
+            | Fault::Unplug(_)
+            | Fault::Firewall(_)
+            | Fault::Flush(_)
+            | Fault::OtherAnnouncer(_)
+            | Fault::RouterRestart => false,
         }
     }
 
