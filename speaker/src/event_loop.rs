@@ -3,13 +3,12 @@
 //! The task itself touches no socket and waits for no result.
 
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use runtime::health::{Readiness, Watchdog};
 use speaker_core::layer2::Output as ResponderEvent;
 use speaker_core::membership::MembershipState;
-use speaker_core::speaker::{Input, Output, Setup, Speaker, Stage, health, probing};
+use speaker_core::speaker::{Inheritance, Input, Output, Setup, Speaker, Stage, health, probing};
 use speaker_core::view::{InterfaceName, MedState, NodeName};
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
@@ -38,8 +37,7 @@ pub(crate) struct Inputs {
     pub(crate) host: watch::Receiver<Option<Arc<Host>>>,
     pub(crate) api_server: watch::Receiver<LocalServer>,
     pub(crate) membership: watch::Receiver<MembershipState>,
-    /// The addresses that the previous speaker of this node owned, in a rollout.
-    pub(crate) inherited: watch::Receiver<Arc<[IpAddr]>>,
+    pub(crate) inherited: watch::Receiver<Inheritance>,
     pub(crate) responders: mpsc::Receiver<(InterfaceName, ResponderEvent)>,
     pub(crate) med: watch::Receiver<MedState>,
     /// True once this node starts its graceful leave.
@@ -153,8 +151,8 @@ impl EventLoop {
             self.read_membership();
         }
         if self.inputs.inherited.has_changed().unwrap_or(false) {
-            let addresses = Arc::clone(&self.inputs.inherited.borrow_and_update());
-            self.handle(Input::Inherited(addresses));
+            let inheritance = self.inputs.inherited.borrow_and_update().clone();
+            self.handle(Input::Inherited(inheritance));
         }
         if self.inputs.readiness.is_ready() {
             self.handle(Input::Ready);
@@ -192,9 +190,11 @@ impl EventLoop {
     /// A send fails only if its task has panicked, which ends the process.
     fn carry_out(&mut self, output: Output, started: Instant) {
         match output {
-            Output::Tick => {
+            Output::Tick(history) => {
                 self.outputs.watchdog.reset();
-                self.outputs.layer2.iter_mut().for_each(Announcer::handle_tick);
+                if let Some(layer2) = &mut self.outputs.layer2 {
+                    layer2.handle_tick(history);
+                }
             }
             Output::Health(request) => _ = self.outputs.health.send(request),
             Output::Probe(request) => _ = self.outputs.probes.send(request),

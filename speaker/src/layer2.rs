@@ -8,13 +8,13 @@ pub(crate) mod announcer;
 pub(crate) mod driver;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use runtime::health::{Health, Part};
 use runtime::memory;
 use speaker_core::membership::MembershipState;
+use speaker_core::speaker::Inheritance;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time;
@@ -69,7 +69,7 @@ pub(crate) struct Layer2 {
     pub(crate) events: driver::Events,
     pub(crate) membership: MembershipThread,
     pub(crate) members: watch::Receiver<MembershipState>,
-    pub(crate) inherited: watch::Receiver<Arc<[IpAddr]>>,
+    pub(crate) inherited: watch::Receiver<Inheritance>,
     pub(crate) decisions: watch::Receiver<Arc<Decision>>,
     pub(crate) passes: Passes,
     /// True once a leaving node has released all its addresses.
@@ -87,6 +87,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         state: watch::Sender::default(),
         inherited: watch::Sender::default(),
         answered: outputs.answered.subscribe(),
+        history: outputs.history.subscribe(),
         med_counter: setup.med_counter,
         stop: CancellationToken::new(),
         superseded: CancellationToken::new(),

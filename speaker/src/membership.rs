@@ -19,6 +19,7 @@ use speaker_core::membership::detector::STALL_THRESHOLD;
 use speaker_core::membership::gossip::ClusterId;
 use speaker_core::membership::message::Incarnation;
 use speaker_core::membership::{Membership, MembershipSnapshot, Output, Start};
+use speaker_core::speaker::{Inheritance, NodeHistory};
 use speaker_core::view::{MedCounter, MedState, NodeName};
 use tokio::sync::watch;
 use tokio::time::{self, Instant};
@@ -74,10 +75,10 @@ pub(crate) struct Channels {
     /// When the announcer last showed that it is running.
     pub(crate) beats: watch::Receiver<Instant>,
     pub(crate) state: watch::Sender<MembershipState>,
-    /// The addresses that the previous speaker answered for.
-    pub(crate) inherited: watch::Sender<Arc<[IpAddr]>>,
+    pub(crate) inherited: watch::Sender<Inheritance>,
     /// The addresses that this speaker answers for.
     pub(crate) answered: watch::Receiver<AddressSet>,
+    pub(crate) history: watch::Receiver<NodeHistory>,
     pub(crate) med_counter: SharedCounter,
     /// Cancelled once this speaker has released all addresses.
     pub(crate) stop: CancellationToken,
@@ -127,7 +128,8 @@ impl Driver {
         let (keyring, predecessor) = self.wait_for_handover().await;
         let (handover, predecessor) = predecessor.unzip();
         let previous = handover.map(|handover| {
-            self.channels.inherited.send_replace(handover.answered);
+            let history = handover.history.unwrap_or_default();
+            self.channels.inherited.send_replace(Inheritance { addresses: handover.answered, history });
             self.channels.med_counter.merge(MedState::Learning(handover.med_counter.unwrap_or_default()));
             handover.incarnation
         });
@@ -358,7 +360,8 @@ impl Running<'_> {
     async fn hand_over(self, mut newcomer: Connection) -> Connection {
         let answered = self.driver.channels.answered.borrow().to_vec().into();
         let med_counter = self.driver.channels.input.borrow().as_ref().and_then(|input| self.driver.med_counter(input));
-        let handover = HandoverState { incarnation: self.membership.incarnation(), answered, med_counter };
+        let history = Some(self.driver.channels.history.borrow().clone());
+        let handover = HandoverState { incarnation: self.membership.incarnation(), answered, med_counter, history };
         drop((self.port, self.listener));
         newcomer.hand_over(&handover).await;
         newcomer

@@ -14,11 +14,12 @@ use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
 use crate::node_rules::relay::self_test::SelfTest;
-use crate::nodes::failures::NodeFailures;
+use crate::nodes::failures::{Failure, NodeFailures};
 use crate::view::View;
 
 mod agenda;
 pub mod health;
+mod inheritance;
 mod input;
 mod knowledge;
 mod output;
@@ -30,6 +31,7 @@ pub mod rules;
 use agenda::Agenda;
 pub use agenda::Stage;
 use health::HealthMonitor;
+pub use inheritance::{Inheritance, NodeHistory};
 pub use input::{Input, Setup};
 use knowledge::{Elected, Knowledge};
 pub use knowledge::{Host, Observed};
@@ -158,7 +160,11 @@ impl Speaker {
                 self.known.membership = state;
                 self.agenda.request_all([Stage::Election, Stage::Routes], now);
             }
-            Input::Inherited(addresses) => self.announcer.handle_inherited(addresses),
+            Input::Inherited(Inheritance { addresses, history }) => {
+                self.announcer.handle_inherited(addresses, history.heard);
+                self.failures.handle_inherited(history.failed, now);
+                self.resets.hangs.handle_inherited(history.affected_pods, now);
+            }
             Input::Responder(interface, event) => self.announcer.handle_event(&interface, &event, now),
 
             Input::Med(state) => {
@@ -229,7 +235,7 @@ impl Speaker {
 
         if self.next_tick <= now {
             self.next_tick = now + TICK;
-            self.outputs.push_back(Output::Tick);
+            self.outputs.push_back(Output::Tick(self.history()));
             self.announcer.handle_timeout(now);
         } else if is_due(self.election_timeout()) {
             self.announcer.handle_timeout(now);
@@ -337,6 +343,15 @@ impl Speaker {
     fn write_rules(&mut self, update: rules::Update) {
         self.agenda.hold(Stage::Rules);
         self.outputs.push_back(Output::Rules(Box::new(update)));
+    }
+
+    fn history(&self) -> NodeHistory {
+        let died = self.known.outages.failed.iter().filter(|(_, failure)| **failure != Failure::TakenOut);
+        NodeHistory {
+            heard: self.announcer.heard_members().clone(),
+            failed: died.map(|(node, _)| node.clone()).collect(),
+            affected_pods: self.resets.hangs.affected_pods().clone(),
+        }
     }
 
     fn election_timeout(&self) -> Option<Instant> {

@@ -34,7 +34,7 @@ pub(crate) struct Fixture {
     pub(crate) kube_proxy: watch::Sender<Check>,
     pub(crate) host: watch::Sender<Option<Arc<Host>>>,
     pub(crate) membership: watch::Sender<MembershipState>,
-    pub(crate) inherited: watch::Sender<Arc<[IpAddr]>>,
+    pub(crate) inherited: watch::Sender<Inheritance>,
     pub(crate) leaving: watch::Sender<bool>,
     pub(crate) events: mpsc::Sender<(InterfaceName, ResponderEvent)>,
 

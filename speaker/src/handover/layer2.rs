@@ -8,8 +8,11 @@
 //! ```text
 //! new: number of keys 1 | id 8 …                         (bytes, big-endian)
 //! old: 0, and the end; or 1 | incarnation 8 | number of addresses 4 | address 16 (IPv4 as ::ffff:a.b.c.d) …
-//!      | MED counter 4, only with `fastFailover.routes`; releases before 0.3 neither send nor read it
+//!      | MED counter 4 | length 4 | history of the nodes as JSON
 //! ```
+//!
+//! A release ignores the fields that it does not know. Those before 0.8 send no history, and a counter only with
+//! `fastFailover.routes`.
 
 use std::io;
 use std::iter;
@@ -19,6 +22,7 @@ use std::time::Duration;
 
 use speaker_core::membership::crypto::{KeyId, MAX_KEYS};
 use speaker_core::membership::message::Incarnation;
+use speaker_core::speaker::NodeHistory;
 use speaker_core::view::MedCounter;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
@@ -41,6 +45,8 @@ pub(crate) struct HandoverState {
     pub(crate) answered: Arc<[IpAddr]>,
     /// The old speaker's MED counter, if `fastFailover.routes` is on.
     pub(crate) med_counter: Option<MedCounter>,
+    /// `None` from an earlier release.
+    pub(crate) history: Option<NodeHistory>,
 }
 
 /// The result of a handover request.
@@ -148,7 +154,17 @@ fn encode_state(state: &HandoverState) -> Vec<u8> {
         IpAddr::V6(address) => address.octets(),
     });
     let head = iter::once(ACCEPTED).chain(state.incarnation.0.to_be_bytes()).chain(count.to_be_bytes());
-    head.chain(addresses).chain(state.med_counter.into_iter().flat_map(|counter| counter.0.to_be_bytes())).collect()
+    let mut bytes = Vec::from_iter(head.chain(addresses));
+
+    if state.med_counter.is_some() || state.history.is_some() {
+        bytes.extend(state.med_counter.unwrap_or_default().0.to_be_bytes());
+    }
+    if let Some(history) = &state.history {
+        let json = serde_json::to_vec(history).unwrap_or_default();
+        bytes.extend((json.len() as u32).to_be_bytes());
+        bytes.extend(json);
+    }
+    bytes
 }
 
 async fn read_state(stream: &mut UnixStream) -> io::Result<HandoverState> {
@@ -157,10 +173,23 @@ async fn read_state(stream: &mut UnixStream) -> io::Result<HandoverState> {
     for _ in 0..stream.read_u32().await? {
         answered.push(Ipv6Addr::from(stream.read_u128().await?).to_canonical());
     }
-    // The counter is in the same write as the rest. Waiting for one that never comes would get this node declared dead.
+    let med_counter = read_optional_number(stream).map(MedCounter);
+
+    let length = read_optional_number(stream).unwrap_or(0);
+    let mut json = Vec::new();
+    stream.take(length.into()).read_to_end(&mut json).await?;
+    Ok(HandoverState {
+        incarnation,
+        answered: answered.into(),
+        med_counter,
+        history: serde_json::from_slice(&json).ok(),
+    })
+}
+
+/// All fields are in one write. Waiting for one that never comes would get this node declared dead.
+fn read_optional_number(stream: &UnixStream) -> Option<u32> {
     let mut bytes = [0; 4];
-    let med_counter = matches!(stream.try_read(&mut bytes), Ok(4)).then(|| MedCounter(u32::from_be_bytes(bytes)));
-    Ok(HandoverState { incarnation, answered: answered.into(), med_counter })
+    matches!(stream.try_read(&mut bytes), Ok(4)).then(|| u32::from_be_bytes(bytes))
 }
 
 /// The name under which the speaker that has this gossip port listens.

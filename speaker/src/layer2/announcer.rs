@@ -8,6 +8,7 @@ use speaker_core::layer2::Output as Event;
 use speaker_core::layer2::announcer::{self as policy, Output, Report};
 use speaker_core::layer2::election::Announcements;
 use speaker_core::membership::{MembershipInput, MembershipState};
+use speaker_core::speaker::NodeHistory;
 use speaker_core::view::{InterfaceName, NodeName};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -40,6 +41,7 @@ pub(crate) struct Outputs {
     pub(crate) membership_config: watch::Sender<Option<Arc<MembershipInput>>>,
     /// The addresses that this node owns, for its next speaker.
     pub(crate) answered: watch::Sender<AddressSet>,
+    pub(crate) history: watch::Sender<NodeHistory>,
     watches: Part,
     metrics: AnnouncerMetrics,
 }
@@ -53,6 +55,7 @@ impl Outputs {
             beats: watch::Sender::new(Instant::now()),
             membership_config: watch::Sender::default(),
             answered: watch::Sender::default(),
+            history: watch::Sender::default(),
             watches,
             metrics,
         }
@@ -85,7 +88,8 @@ impl Announcer {
         Self { driver, outputs, log: EventLog::new(), plan: Arc::default(), findings: Memo::default() }
     }
 
-    pub(crate) fn handle_tick(&mut self) {
+    pub(crate) fn handle_tick(&mut self, history: NodeHistory) {
+        self.outputs.history.send_replace(history);
         self.outputs.beats.send_replace(Instant::now());
         self.log.flush(Instant::now());
     }

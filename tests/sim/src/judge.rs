@@ -70,8 +70,6 @@ pub(crate) struct ScheduledFault {
 struct Events {
     profile: Profile,
     operation: Option<Operation>,
-    /// The step replaces the speakers, and no third node can tell a new one of an earlier death.
-    forgets_deaths: bool,
     stopped_node: Option<NodeId>,
     overloaded_node: Option<NodeId>,
     fault: Option<ScheduledFault>,
@@ -156,9 +154,7 @@ impl Judge {
             if let Some(Operation::Overload(place)) = step.operation { Some(node(place)) } else { None };
         judge.troubled_nodes = judge.faults.iter().filter_map(|fault| fault.victim).chain(overloaded_node).collect();
         if step.has_guarantees() && protections == Protections::On {
-            let forgets_deaths = places.len() == 2 && step.operation.is_some_and(Operation::replaces_speakers);
             judge.events = Some(Events {
-                forgets_deaths,
                 profile: cluster.layout.profile,
                 operation: step.operation,
                 stopped_node: step.stopped_node().map(node),

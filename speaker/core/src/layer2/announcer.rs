@@ -267,9 +267,17 @@ impl Announcer {
         }
     }
 
-    /// Takes the addresses that the previous speaker on this node owned. They count from the next observation on.
-    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>) {
+    /// Takes the addresses that the previous speaker on this node owned, and its [`Announcer::heard_members`]. They count
+    /// from the next observation on.
+    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>, heard: BTreeSet<NodeName>) {
         self.ownership.handle_inherited(addresses);
+        self.members.heard.extend(heard);
+    }
+
+    /// The members that this speaker or its predecessors have reached by gossip.
+    #[must_use]
+    pub fn heard_members(&self) -> &BTreeSet<NodeName> {
+        &self.members.heard
     }
 
     /// Starts a graceful leave, which the next observation puts into the plan.

@@ -43,6 +43,8 @@ pub struct Observation<'a> {
 pub struct MemberTable {
     node: NodeName,
     pods: Pods,
+    /// The members that membership has reached, in this speaker or in its predecessors.
+    pub(crate) heard: BTreeSet<NodeName>,
     /// The members that have a ready pod and that membership does not reach.
     unreachable_since: BTreeMap<NodeName, Instant>,
     /// The earliest time at which [`MemberTable::unreachable`] has a result.
@@ -55,7 +57,14 @@ impl MemberTable {
     /// An empty table for the speaker on this node.
     #[must_use]
     pub fn new(node: NodeName) -> Self {
-        Self { node, pods: Pods::default(), unreachable_since: BTreeMap::new(), first_report: None, next_report: None }
+        Self {
+            node,
+            pods: Pods::default(),
+            heard: BTreeSet::new(),
+            unreachable_since: BTreeMap::new(),
+            first_report: None,
+            next_report: None,
+        }
     }
 
     /// Updates the table and returns all members, including this node. Each is `Ready` or `Draining`;
@@ -67,6 +76,7 @@ impl MemberTable {
         let mut members = names.map(|name| (name.clone(), self.published_member(name, speakers, links))).collect();
         if let Some(membership) = membership.snapshot() {
             self.merge_membership(&mut members, membership);
+            self.find_lost_members(&mut members, membership);
             members.insert(self.node.clone(), local_member(membership, links));
         }
         members
@@ -119,6 +129,22 @@ impl MemberTable {
         // A terminating pod drains even if its speaker no longer manages to publish that.
         let draining = record.as_ref().is_some_and(|record| record.draining || self.pods.is_terminating(name));
         Member { liveness: self.pods.liveness(name), availability: draining_if(draining), record }
+    }
+
+    /// A member counts as lost if an earlier speaker of this node has heard it, and this one hears nobody. No third node
+    /// can report its death then, and the API server shows its pod as ready for most of a minute.
+    fn find_lost_members(&mut self, members: &mut BTreeMap<NodeName, Member>, membership: &MembershipSnapshot) {
+        self.heard.retain(|name| members.contains_key(name));
+        let hears_any = membership.members.values().any(|remote| remote.liveness.counts());
+        let is_isolated = !hears_any && !membership.unconfirmed_on.is_empty();
+
+        for (name, member) in members {
+            if membership.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable) {
+                self.heard.insert(name.clone());
+            } else if is_isolated && member.liveness.counts() && self.heard.contains(name) {
+                member.liveness = Liveness::Lost;
+            }
+        }
     }
 
     /// Overrides the rows of the other members with the results of the membership protocol.

@@ -70,6 +70,7 @@ impl MembershipSnapshot {
         (!self.unconfirmed_on.is_empty() && may_be_replaced())
             || self.missed_death
             || self.members.values().any(|remote| remote.liveness == Liveness::Lost)
+            || members.values().any(|member| member.liveness == Liveness::Lost)
             || members.iter().any(is_unreachable)
     }
 

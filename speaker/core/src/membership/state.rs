@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::message::NodeId;
 use super::snapshot::MembershipSnapshot;
 use crate::view::{Liveness, NodeName, SegmentId};
 
@@ -30,21 +31,14 @@ impl MembershipState {
         }
     }
 
-    /// The members that were declared dead, sorted by name. An isolated node cannot know, and names none.
+    /// Whether a member was declared dead, also before this speaker started. An isolated node cannot know that.
     #[must_use]
-    pub fn dead_nodes(&self) -> Vec<NodeName> {
-        self.nodes_with(&Liveness::Dead)
-    }
-
-    /// The members that this node no longer hears while it is isolated, sorted by name.
-    #[must_use]
-    pub fn lost_nodes(&self) -> Vec<NodeName> {
-        self.nodes_with(&Liveness::Lost)
-    }
-
-    fn nodes_with(&self, liveness: &Liveness) -> Vec<NodeName> {
-        let members = self.snapshot().into_iter().flat_map(|snapshot| &snapshot.members);
-        members.filter(|(_, member)| member.liveness == *liveness).map(|(node, _)| node.clone()).collect()
+    pub fn has_declared_dead(&self, node: &NodeName) -> bool {
+        let Some(snapshot) = self.snapshot() else { return false };
+        match snapshot.members.get(node) {
+            Some(member) => member.liveness == Liveness::Dead,
+            None => snapshot.gone.contains(&NodeId::of(node)),
+        }
     }
 
     /// Why gossip is disabled, if it is.

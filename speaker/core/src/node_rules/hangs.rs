@@ -18,7 +18,7 @@ use crate::view::View;
 
 mod suspects;
 
-pub use suspects::Suspects;
+pub use suspects::{AffectedPods, Suspects};
 use suspects::{SuspectFinder, Suspicion};
 
 /// The length of one round: a look at all connections, and a SYN to each suspect that has any.
@@ -70,6 +70,17 @@ impl Hangs {
     /// Takes the latest facts. Call it again at [`Hangs::poll_timeout`].
     pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) {
         self.is_round_due |= self.finder.handle_view(view, failed, now);
+    }
+
+    /// Takes the [`Hangs::affected_pods`] of this node's previous speaker.
+    pub fn handle_inherited(&mut self, affected: AffectedPods, now: Instant) {
+        self.finder.handle_inherited(affected, now);
+    }
+
+    /// The pods that may have died with their nodes.
+    #[must_use]
+    pub fn affected_pods(&self) -> &AffectedPods {
+        &self.finder.affected
     }
 
     /// When the suspects change without new input.

@@ -107,6 +107,11 @@ impl NodeFailures {
         self.taken_out = view.taken_out.keys().filter(|node| **node != view.node).cloned().collect();
     }
 
+    /// Takes the nodes that the previous speaker of this node knew as dead or returning.
+    pub fn handle_inherited(&mut self, failed: BTreeSet<NodeName>, now: Instant) {
+        self.returning_until.extend(failed.into_iter().map(|node| (node, now + RETURN_TIME)));
+    }
+
     /// Takes the result of a check.
     pub fn handle_check(&mut self, check: &KubeletCheck, is_connected: bool, now: Instant) {
         let Some(suspect) = self.suspects.get_mut(&check.node) else { return };

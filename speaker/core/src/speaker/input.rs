@@ -1,10 +1,7 @@
 //! Everything that reaches a speaker from outside.
 
-use std::net::IpAddr;
-use std::sync::Arc;
-
 use super::knowledge::Observed;
-use super::{health, probing, resets, rules};
+use super::{Inheritance, health, probing, resets, rules};
 use crate::bgp::routes::Decisions;
 use crate::layer2;
 use crate::mac::Mac;
@@ -39,8 +36,8 @@ pub enum Input {
 
     /// The members, as gossip and heartbeats show them.
     Membership(MembershipState),
-    /// The addresses that the previous speaker of this node owned.
-    Inherited(Arc<[IpAddr]>),
+    /// The previous speaker of this node has handed its membership over.
+    Inherited(Inheritance),
     /// An event of the responder on this interface.
     Responder(InterfaceName, layer2::Output),
 

@@ -1,7 +1,7 @@
 //! Everything that a speaker asks of its caller.
 
 use super::routing::PeerRoutes;
-use super::{health, probing, resets, rules};
+use super::{NodeHistory, health, probing, resets, rules};
 use crate::layer2::announcer;
 use crate::node_rules::relay::self_test::Hop;
 use crate::nodes::failures::{FailedNodes, KubeletCheck};
@@ -10,8 +10,8 @@ use crate::reachability::Segment;
 /// An effect of a speaker.
 #[derive(Debug)]
 pub enum Output {
-    /// The speaker runs. This comes once a second.
-    Tick,
+    /// The speaker runs. This comes once a second, with the history to offer to a successor.
+    Tick(NodeHistory),
     /// Ask health ports, and pass their answers as [`Input::Health`](super::Input::Health).
     Health(health::Request),
     /// Pass this on to membership, the responders or the status.

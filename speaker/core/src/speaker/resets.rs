@@ -56,7 +56,7 @@ impl Filter {
 
 #[derive(Debug, Default)]
 pub(super) struct Resets {
-    hangs: Hangs,
+    pub(super) hangs: Hangs,
     round: Round,
 }
 

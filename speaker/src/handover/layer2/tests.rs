@@ -7,6 +7,13 @@ fn port(number: u16) -> SocketAddr {
     SocketAddr::new(Ipv4Addr::from(std::process::id()).into(), number)
 }
 
+fn history() -> NodeHistory {
+    let stored = r#"{"heard":["b","c"],"failed":["c"],"affectedPods":{"192.0.2.7":{"10.0.3.5":"c"}}}"#;
+    let history = serde_json::from_str(stored).unwrap();
+    assert_eq!(serde_json::to_string(&history).unwrap(), stored);
+    history
+}
+
 #[tokio::test]
 async fn new_speaker_receives_the_state_and_the_old_one_sees_it_exit() {
     let mut listener = Listener::bind(port(1)).unwrap();
@@ -19,6 +26,7 @@ async fn new_speaker_receives_the_state_and_the_old_one_sees_it_exit() {
         incarnation: Incarnation(41),
         answered: ["192.0.2.7", "2001:db8::7"].map(|it| it.parse().unwrap()).into(),
         med_counter: Some(MedCounter(3)),
+        history: Some(history()),
     };
     connection.hand_over(&present).await;
     let Answer::Accepted(state, new_speaker) = new_speaker.await.unwrap() else {
@@ -62,7 +70,10 @@ async fn state_of_release_0_2_is_read_without_waiting_for_a_counter() {
     let (mut old, mut new) = UnixStream::pair().unwrap();
     old.write_all(&STATE_OF_0_2[1..]).await.unwrap();
     let state = read_state(&mut new).await.unwrap();
-    assert_eq!(state, HandoverState { incarnation: Incarnation(41), answered: [].into(), med_counter: None });
+    assert_eq!(
+        state,
+        HandoverState { incarnation: Incarnation(41), answered: [].into(), med_counter: None, history: None }
+    );
     assert_eq!(encode_state(&state), STATE_OF_0_2);
 }
 
@@ -70,7 +81,12 @@ async fn state_of_release_0_2_is_read_without_waiting_for_a_counter() {
 async fn old_speaker_sees_the_exit_of_a_release_that_leaves_the_counter_unread() {
     let (old, mut new) = UnixStream::pair().unwrap();
     let mut old = Connection(old);
-    let state = HandoverState { incarnation: Incarnation(41), answered: [].into(), med_counter: Some(MedCounter(3)) };
+    let state = HandoverState {
+        incarnation: Incarnation(41),
+        answered: [].into(),
+        med_counter: Some(MedCounter(3)),
+        history: Some(history()),
+    };
     old.hand_over(&state).await;
     let mut read = [0; STATE_OF_0_2.len()];
     new.read_exact(&mut read).await.unwrap();

@@ -10,7 +10,7 @@ use speaker_core::fitness::Cause;
 use speaker_core::layer2::announcer::Report;
 use speaker_core::layer2::election::{Announcements, Explanations, UnservedByAddress};
 use speaker_core::membership::MembershipState;
-use speaker_core::view::{InterfaceName, NodeName, View};
+use speaker_core::view::{InterfaceName, Liveness, NodeName, View};
 use tokio::sync::watch;
 
 use crate::cluster::observe;
@@ -70,7 +70,9 @@ impl Decision {
     /// The result of an election, without the checks of the host and of its API server.
     pub(crate) fn new(report: &Report, snapshot: &Snapshot, links: &[Link], membership: &MembershipState) -> Self {
         let node = &report.view.node;
-        let dead_nodes = membership.dead_nodes();
+        let members = &report.view.members;
+        let dead_nodes = Vec::from_iter(members.keys().filter(|node| membership.has_declared_dead(node)).cloned());
+        let lost = members.iter().filter(|(_, member)| member.liveness == Liveness::Lost);
         Self {
             node: node.clone(),
             informed: !report.awaits_handover,
@@ -87,7 +89,7 @@ impl Decision {
             rank: Rank::new(node, &snapshot.endpoints, &dead_nodes),
             dead_control_plane: observe::servers_among(snapshot, dead_nodes.clone()),
             dead_nodes,
-            lost_nodes: membership.lost_nodes(),
+            lost_nodes: lost.map(|(node, _)| node.clone()).collect(),
             unserved: report.unserved.clone(),
             without_carrier: report.without_carrier.clone(),
             gossip_disabled: membership.disabled_reason().cloned(),

@@ -125,7 +125,6 @@ impl Allowance {
         let has_cordon = cluster.api.nodes.values().any(|node| node.is_cordoned);
         let has_other_operator = cluster.pods_of(Workload::Operator).any(|pod| Some(pod.node) != fault.victim);
         match fault.injection.fault {
-            Fault::PowerCut(_) | Fault::Unplug(_) if events.forgets_deaths => fault.until + SESSION_RETRY + CATCH_UP,
             Fault::PowerCut(_) | Fault::Unplug(_) if service.is_routed && self.possible_nodes == 0 => {
                 fault.until + SESSION_RETRY + CATCH_UP
             }

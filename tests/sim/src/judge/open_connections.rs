@@ -33,14 +33,6 @@ pub(super) fn check(
         return None;
     }
 
-    // A new speaker knows nothing of a failure before its start.
-    let has_lost_pod = events.fault.is_some_and(|fault| {
-        matches!(fault.injection.fault, Fault::PowerCut(_)) && fault.victim == Some(connection.listener.node)
-    });
-    if has_lost_pod && events.operation.is_some_and(Operation::replaces_speakers) {
-        return None;
-    }
-
     let pod_remains = connection.listener.pod.is_some_and(|pod| cluster.pods.contains_key(&pod));
     let promise = if pod_remains { promise(connection, experience, events) } else { Promise::DoesNotHang };
     // Without BFD, the router may send a client's segments to the dead node until the hold time ends.

@@ -66,8 +66,7 @@ fn limits_run(world: &World, events: &Events) -> bool {
         Fault::Firewall(_) | Fault::Flush(_) => (fault.from..fault.from + limits::PROBING).contains(&cluster.now),
         Fault::OtherAnnouncer(_) => (fault.from..fault.until).contains(&cluster.now),
         Fault::PowerCut(_) | Fault::Unplug(_) => {
-            let needs_kubernetes = events.forgets_deaths || !cluster.layout.has_membership();
-            needs_kubernetes && (fault.from..fault.from + NODE_GRACE_PERIOD).contains(&cluster.now)
+            !cluster.layout.has_membership() && (fault.from..fault.from + NODE_GRACE_PERIOD).contains(&cluster.now)
         }
         Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => false,
     });

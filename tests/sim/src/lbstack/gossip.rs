@@ -12,7 +12,7 @@ use speaker_core::membership::crypto::{BootId, Key, Keyring};
 use speaker_core::membership::gossip::ClusterId;
 use speaker_core::membership::message::Incarnation;
 use speaker_core::membership::{Membership, MembershipInput, MembershipSnapshot, MembershipState, Output, Start};
-use speaker_core::speaker::Input;
+use speaker_core::speaker::{Inheritance, Input};
 use speaker_core::view::{MedCounter, MedState};
 
 use super::speaker::{Process, Surroundings};
@@ -115,7 +115,8 @@ impl Process {
         {
             incarnation = incarnation.max(Incarnation(machine.incarnation().0 + 1));
             counter = old.gossip.med_counter();
-            self.speaker.handle_input(Input::Inherited(old.owned.to_vec().into()), now);
+            let inheritance = Inheritance { addresses: old.owned.to_vec().into(), history: old.history.clone() };
+            self.speaker.handle_input(Input::Inherited(inheritance), now);
         }
 
         let seed: u64 = around.network.random.random();

@@ -9,7 +9,7 @@ use speaker::offline::OfflineSpeaker;
 use speaker_core::incremental::AddressSet;
 use speaker_core::layer2::announcer;
 use speaker_core::node_rules::relay::Lists;
-use speaker_core::speaker::{Input, Output, Setup, rules};
+use speaker_core::speaker::{Input, NodeHistory, Output, Setup, rules};
 use speaker_core::view::Interface;
 
 use super::checks::RepeatedChecks;
@@ -56,6 +56,7 @@ pub(crate) struct Process {
 
     /// The state that a successor takes over.
     pub(super) owned: AddressSet,
+    pub(super) history: NodeHistory,
     pub(super) lists: Lists,
     pub(super) is_superseded: bool,
 
@@ -98,6 +99,7 @@ impl Process {
             checks: RepeatedChecks::new(now),
             shutdown: None,
             owned: AddressSet::default(),
+            history: NodeHistory::default(),
             lists: Lists::default(),
             is_superseded: false,
             is_ready: false,
@@ -185,7 +187,8 @@ impl Process {
             Output::Layer2(announcer::Output::Owned(addresses)) => self.owned = addresses,
             Output::Layer2(announcer::Output::Left) => self.handle_released(around.cluster.now),
             Output::FailedNodes(failed) => trace!(around.cluster, "{}: failed nodes {failed:?}", node::name(self.node)),
-            Output::Tick | Output::Routes(_) | Output::Layer2(_) => {}
+            Output::Tick(history) => self.history = history,
+            Output::Routes(_) | Output::Layer2(_) => {}
         }
     }
 

@@ -19,6 +19,9 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// the control plane runs.
 const AFTERMATH: Duration = Duration::from_secs(300);
 
+/// For each address, the pods that had an outage, with their nodes. An EndpointSlice forgets a replaced pod.
+pub type AffectedPods = BTreeMap<IpAddr, BTreeMap<IpAddr, NodeName>>;
+
 /// What may have happened to a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Suspicion {
@@ -82,8 +85,7 @@ impl Outage {
 pub(super) struct SuspectFinder {
     outages: BTreeMap<NodeName, Outage>,
     tracker: Tracker<BTreeMap<NodeName, Outage>>,
-    /// For each address, the pods that had an outage, with their nodes. An EndpointSlice forgets a replaced pod.
-    affected: BTreeMap<IpAddr, BTreeMap<IpAddr, NodeName>>,
+    pub(super) affected: AffectedPods,
     suspects: Suspects,
 }
 
@@ -106,6 +108,16 @@ impl SuspectFinder {
             has_new_suspicion |= self.update_address(view, address);
         }
         has_new_suspicion
+    }
+
+    pub(super) fn handle_inherited(&mut self, affected: AffectedPods, now: Instant) {
+        let phase = Phase::Over { remembered_until: now + AFTERMATH };
+        for (address, pods) in affected {
+            for node in pods.values() {
+                self.outages.entry(node.clone()).or_insert(Outage { phase, grace_until: Some(now + GRACE_PERIOD) });
+            }
+            self.affected.entry(address).or_default().extend(pods);
+        }
     }
 
     /// Takes the answer of a connection's pod. If its node is back, the pod has survived the outage.

@@ -104,7 +104,7 @@ async fn first_status_after_a_rollout_has_the_inherited_addresses() {
     world.plan().await;
     assert!(!world.decision().informed);
 
-    world.inherited.send_replace([address].into());
+    world.inherited.send_modify(|inheritance| inheritance.addresses = [address].into());
     world.hear_member_in(Incarnation(1));
     assert_eq!(answer(&*world.plan().await).get(&address), Some(&Take::AtOnce));
     assert!(world.decision().informed && world.decision().announcements.announces(address));
