@@ -110,12 +110,13 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     let shutdown = Shutdown::new(args.node(), args.pod_name.clone(), snapshots.clone());
     let mut passwords = password_gate(args, client.clone());
     let successor = Successor::new(args, snapshots.clone(), api_server.clone());
-    if stop.run_until_cancelled(successor.wait(&mut passwords, inputs_ready)).await.is_none() {
+    let Some(has_predecessor) = stop.run_until_cancelled(successor.wait(&mut passwords, inputs_ready)).await else {
         return Ok(());
-    }
+    };
 
     // Protocols.
     let setup = protocols::Setup {
+        has_predecessor,
         snapshots,
         host: &host,
         api_server,

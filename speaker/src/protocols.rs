@@ -21,6 +21,7 @@ use crate::metrics::Metrics;
 use crate::{fitness, handover, host, node_rules, reachability};
 
 pub(crate) struct Setup<'a> {
+    pub(crate) has_predecessor: bool,
     pub(crate) snapshots: Snapshots,
     pub(crate) host: &'a host::Watches,
     pub(crate) api_server: watch::Receiver<LocalServer>,
@@ -86,6 +87,7 @@ pub(crate) async fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>
     let speaker = speaker::Setup {
         node: args.node(),
         pod: args.pod_name.clone(),
+        has_predecessor: setup.has_predecessor,
         node_rules: args.node_rules.then_some(speaker::rules::Setup { host_address: args.host_ip, inherited_lists }),
         seed: rand::random(),
     };

@@ -64,8 +64,8 @@ impl Successor {
         }
     }
 
-    /// Sets `ready` and returns once no input is missing, or no predecessor runs.
-    pub(crate) async fn wait(mut self, passwords: &mut PasswordGate, ready: Part) {
+    /// Sets `ready` and returns once no input is missing, or no predecessor runs. Returns whether one runs.
+    pub(crate) async fn wait(mut self, passwords: &mut PasswordGate, ready: Part) -> bool {
         let mut reported = None;
         while let Err(missing) = self.check(passwords) {
             if reported.as_ref() != Some(&missing) {
@@ -80,6 +80,7 @@ impl Successor {
             }
         }
         ready.set();
+        socket::is_taken(&self.bgp_socket) || socket::is_taken(&self.gossip_socket)
     }
 
     fn check(&self, passwords: &mut PasswordGate) -> Result<(), Missing> {

@@ -74,7 +74,7 @@ impl Speaker {
     pub fn new(setup: Setup, now: Instant) -> Self {
         Self {
             known: Knowledge::default(),
-            health: HealthMonitor::new(setup.pod, now),
+            health: HealthMonitor::new(setup.pod, setup.has_predecessor, now),
             announcer: Announcer::new(setup.node, now),
             failures: NodeFailures::default(),
             routing: Routing::default(),

@@ -56,8 +56,9 @@ pub(crate) struct BgpChannels {
 }
 
 /// The speaker in the pod `NODE-1`.
+/// Each other speaker pod that a test lists for this node counts as running.
 pub(crate) fn setup(node: &str) -> Setup {
-    Setup { node: node.into(), pod: format!("{node}-1"), ..Setup::default() }
+    Setup { node: node.into(), pod: format!("{node}-1"), has_predecessor: true, ..Setup::default() }
 }
 
 impl Fixture {

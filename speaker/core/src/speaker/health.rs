@@ -46,6 +46,7 @@ pub enum Answer {
 #[derive(Debug)]
 pub(super) struct HealthMonitor {
     pod: String,
+    has_predecessor: bool,
     fitness: Fitness,
     arrivals: Arrivals,
     own_check: OwnCheck,
@@ -61,9 +62,10 @@ enum OwnCheck {
 }
 
 impl HealthMonitor {
-    pub(super) fn new(pod: String, now: Instant) -> Self {
+    pub(super) fn new(pod: String, has_predecessor: bool, now: Instant) -> Self {
         Self {
             pod,
+            has_predecessor,
             fitness: Fitness::new(now),
             arrivals: Arrivals::default(),
             own_check: OwnCheck::NotStarted { start_by: None },
@@ -109,7 +111,10 @@ impl HealthMonitor {
         self.arrivals.handle_services(&view.services, now);
         self.request_service_ports();
 
-        let signals = signals(observed, &self.pod);
+        let mut signals = signals(observed, &self.pod);
+        if !self.has_predecessor {
+            signals.predecessor = None;
+        }
         let verdict = self.fitness.handle_signals(&signals, now);
         self.request_own_check(observed, now);
 

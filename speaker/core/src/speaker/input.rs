@@ -18,6 +18,8 @@ pub struct Setup {
     pub node: NodeName,
     /// The speaker's pod. A node has two in a rollout.
     pub pod: String,
+    /// Whether another speaker runs on this node. After a boot, the API server can still list one that does not.
+    pub has_predecessor: bool,
     /// `None` if the speaker may not write node rules.
     pub node_rules: Option<rules::Setup>,
     /// A random number, which keeps the relay's tests of two speakers apart.

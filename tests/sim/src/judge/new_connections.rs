@@ -167,8 +167,7 @@ fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
         let has_booted = events.fault.is_some_and(|fault| cluster.nodes[endpoint.node].booted_at > Some(fault.from));
         let needs_node_rule =
             Some(endpoint.node) == victim && (!service.is_local || has_booted) && events.profile != Profile::Production;
-        let skips_boot_checks = has_booted && events.operation.is_some_and(Operation::replaces_speakers);
-        is_overloaded || has_exited_unseen || needs_node_rule || skips_boot_checks
+        is_overloaded || has_exited_unseen || needs_node_rule
     })
 }
 

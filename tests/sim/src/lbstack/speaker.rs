@@ -76,6 +76,7 @@ impl Process {
         let setup = Setup {
             node: node::name(pod.node).into(),
             pod: pod.name(),
+            has_predecessor: predecessor.is_some_and(|old| old.is_ready),
             node_rules: cluster.api.configuration.content.node_rules.then_some(node_rules),
             seed: seed as u16,
         };
