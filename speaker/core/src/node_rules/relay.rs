@@ -48,7 +48,7 @@ const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 /// Keeps this node's relay rules up to date.
 #[derive(Debug, Default)]
 pub struct Relay {
-    tracker: Tracker<(Vec<Link>, Faults, BTreeSet<NodeName>)>,
+    tracker: Tracker<(Vec<Link>, Faults, BTreeSet<NodeName>, bool)>,
     lists: Entries,
     sets: Groups<Set>,
 }
@@ -64,6 +64,8 @@ pub struct Host<'a> {
     pub faults: &'a Faults,
     /// See [`crate::nodes::failures::Outages::running`].
     pub running: &'a BTreeSet<NodeName>,
+    /// Whether the other nodes have just readmitted this one, after they had declared it dead.
+    pub has_returned: bool,
 }
 
 /// The result of [`Relay::rules`].
@@ -79,11 +81,11 @@ pub struct RelayRules {
 impl Relay {
     /// Evaluates the addresses that have changed since the last call, and returns all rules.
     pub fn rules(&mut self, view: &View, lists: &Lists, host: Host<'_>) -> RelayRules {
-        let Host { links, data_path, faults, running } = host;
+        let Host { links, data_path, faults, running, has_returned } = host;
         let of_link = |link| Family::ALL.map(|family| Network::new(view, host, link, family));
         let networks = Vec::from_iter(links.iter().flat_map(of_link));
 
-        let changes = self.tracker.changes(view, (links.to_vec(), faults.clone(), running.clone()));
+        let changes = self.tracker.changes(view, (links.to_vec(), faults.clone(), running.clone(), has_returned));
         let changes = changes.and(self.lists.follow(&lists.entries));
         let sets = changes.addresses.into_iter().map(|address| {
             let mut sets = Vec::new();

@@ -1,6 +1,5 @@
 //! Computes all of this node's [nftables rules](crate::node_rules).
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -14,7 +13,7 @@ use crate::node_rules::avoidance::{Avoidance, Obstacle, StaleFlows};
 use crate::node_rules::relay::self_test::Faults;
 use crate::node_rules::relay::{self, Lists, Relay, RelayRules};
 use crate::node_rules::{DataPath, Input, Link, NodeRules, Rules};
-use crate::view::{NodeName, View};
+use crate::view::View;
 
 /// Keeps thousands of new Services cheap. The rules that avoid a failed node do not wait for it.
 pub const THROTTLE: Throttle = Throttle { factor: 29, longest: Duration::from_millis(250) };
@@ -100,7 +99,7 @@ impl RuleKeeper {
 
         let members = before_joining(&observed.view.node, &observed.speakers, now);
         let view = View { members, ..observed.view.clone() };
-        let relay = self.relay_rules(observed, (&view, &elect(&view)), &BTreeSet::new(), now);
+        let relay = self.relay_rules(observed, (&view, &elect(&view)), &Knowledge::default(), now);
         Some(Update { relay, lists: self.lists.clone(), ..Update::default() })
     }
 
@@ -132,7 +131,7 @@ impl RuleKeeper {
             api_server: known.api_server,
             data_path,
         });
-        let relay = self.relay_rules(observed, (view, &elected.announcements), &known.outages.running, now);
+        let relay = self.relay_rules(observed, (view, &elected.announcements), known, now);
 
         let is_avoidance_wanted = view.configuration.settings.fast_failover.pods;
         if is_avoidance_wanted {
@@ -158,7 +157,7 @@ impl RuleKeeper {
         &mut self,
         observed: &Observed,
         (view, layer2): (&View, &Announcements),
-        running: &BTreeSet<NodeName>,
+        known: &Knowledge,
         now: Instant,
     ) -> RelayRules {
         let data_path = observed.host.data_path;
@@ -170,7 +169,13 @@ impl RuleKeeper {
 
         let mut lists = self.lists.clone();
         lists.handle_cluster(view, layer2, now);
-        let host = relay::Host { links: &observed.host.rule_links, data_path, faults: &self.relay_faults, running };
+        let host = relay::Host {
+            links: &observed.host.rule_links,
+            data_path,
+            faults: &self.relay_faults,
+            running: &known.outages.running,
+            has_returned: known.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some()),
+        };
         let rules = self.relay.rules(view, &lists, host);
 
         // Lists from the state file are not kept. It lacks the Services and nodes that came while this node was off.

@@ -56,12 +56,13 @@ impl<'a> Network<'a> {
         let fault = host.faults.get(&(link.index, family)).copied();
         let mut neighbors = neighbors(view, link, family);
 
-        // A node that hears one neighbor is not isolated, so the lost ones are probably dead.
+        // A node that hears one neighbor is not isolated, so the lost ones are probably dead. If this node was the
+        // one that was away, it has merely not heard them yet.
         let hears_any = neighbors.values().any(|neighbor| neighbor.contact == Contact::Alive);
         let mut outside_ring = Vec::new();
         for (node, neighbor) in &mut neighbors {
             if hears_any && neighbor.contact == Contact::Lost {
-                neighbor.contact = Contact::None;
+                neighbor.contact = if host.has_returned { Contact::Alive } else { Contact::None };
             }
             neighbor.role = role(view, host, fault, node, neighbor);
             if neighbor.role != Role::Ring {

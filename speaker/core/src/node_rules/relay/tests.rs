@@ -97,8 +97,13 @@ impl World {
         for (node, (lists, rules)) in &mut self.speakers {
             let view = &View { node: name(*node), ..self.view.clone() };
             lists.handle_cluster(view, &elect(view), self.now);
-            let host =
-                Host { links: &[link(*node)], data_path: self.data_path, faults: &self.faults, running: &self.running };
+            let host = Host {
+                links: &[link(*node)],
+                data_path: self.data_path,
+                faults: &self.faults,
+                running: &self.running,
+                has_returned: false,
+            };
             [*rules, _] = Relay::default().rules(view, lists, host).tables;
         }
         self
@@ -239,6 +244,7 @@ fn network_without_clients_gets_no_self_test() {
             data_path: DataPath::Nat,
             faults: &world.faults,
             running: &world.running,
+            has_returned: false,
         };
         let rules = Relay::default().rules(&world.view, &world.speakers[&1].0, host);
         assert_eq!(Vec::from_iter(rules.self_test.tests.into_keys()), [(2, Family::V4)]);
