@@ -181,10 +181,19 @@ impl Ownership {
                 may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
-                owners_unverified,
+                owners_unverified: owners_unverified || self.is_answered_without_pod(view, address),
             };
             self.states.change(address, |state| state.handle_elected(facts, now));
         }
+    }
+
+    /// Whether a member has answered the probe for a `Local` address, although this node's view shows no pod there. That
+    /// view is then probably outdated, as it is for some seconds after a pulled cable.
+    fn is_answered_without_pod(&self, view: &View, address: IpAddr) -> bool {
+        let Some(mac) = self.states.get(address).and_then(State::answering_member) else { return false };
+        let Some(holding) = view.services.holding(address) else { return false };
+        let mut answering = view.live_nodes().filter(|(_, record)| record.macs().any(|own| own == mac));
+        answering.any(|(node, _)| !holding.is_served_on(node.name))
     }
 
     /// How this node takes an address that it was elected for. `is_moving` says whether the address comes from another

@@ -230,6 +230,10 @@ impl State {
         self.yielded.map(|yielded| owned_by(yielded.to, yielded.reason())).or(probed)
     }
 
+    pub(super) fn answering_member(&self) -> Option<Mac> {
+        if let Probe::Answered { by } = self.owner_probe { Some(by) } else { None }
+    }
+
     pub(super) fn foreign_host(&self) -> Option<Mac> {
         if let Probe::Answered { by } = self.conflict_probe { Some(by) } else { Some(self.claim.as_ref()?.0) }
     }
