@@ -67,9 +67,9 @@ impl Run {
         self.wait_until_healthy()?;
         self.spread_operators()?;
 
-        // TCP gives each connection up in the end.
+        // TCP gives each connection up in the end. Without the node rules, nothing else could end one that is stalled.
         self.world.clients.prompt(&mut self.world.cluster, |_| true);
-        while self.world.clients.any_is_stalled() {
+        while self.world.cluster.api.configuration.content.node_rules && self.world.clients.any_is_stalled() {
             self.tick();
         }
         Ok(())

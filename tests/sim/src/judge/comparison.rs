@@ -43,7 +43,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         }
 
         for connection in protected.connections.iter().filter(|connection| connection.service == number) {
-            let is_broken = matches!(connection.state, State::Reset { .. } | State::TimedOut);
+            let is_broken = matches!(connection.state, State::Stalled { .. } | State::Reset { .. } | State::TimedOut);
             let survives_without =
                 control.connections.iter().any(|other| is_same(connection, other) && other.state == State::Open);
             // The guarantees state which resets are meant to help the client.

@@ -33,9 +33,9 @@ impl Node {
         self.is_flushed && chains.any(|chain| matches!(chain, Chain::Pods(..)))
     }
 
-    /// Returns `None` if every table accepts the packet.
+    /// Returns `None` if every table accepts the packet. Of hooks with equal priority, Linux runs the newest first.
     pub(crate) fn run_hook(&self, chain: &Chain, packet: &mut Packet) -> Option<Decision> {
-        self.tables.values().flatten().find_map(|table| run_chain(table, chain, packet))
+        self.tables.values().rev().flatten().find_map(|table| run_chain(table, chain, packet))
     }
 }
 
