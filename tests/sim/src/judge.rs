@@ -15,6 +15,7 @@ use steps::{Fault, Injection, Operation, Step};
 use crate::layout::{Profile, Protections};
 use crate::model::clients::Connection;
 use crate::model::node::{self, NodeId};
+use crate::model::pod::Pod;
 use crate::model::{Cluster, Service, TICK, router, trace};
 use crate::world::World;
 use new_connections::Allowance;
@@ -80,12 +81,37 @@ struct Events {
 struct Experience {
     /// The time for which new connections failed, weighted by their share.
     lost: Duration,
-    /// The part of that in which its packets entered the faulty or overloaded node.
-    lost_at_fault: Duration,
+    /// The part of that whose length can differ by chance between two runs.
+    lost_by_chance: Duration,
     /// The nodes that its packets entered and those that had its pods, just before the fault.
     exposure: [Vec<NodeId>; 2],
+    has_overloaded_pod: bool,
     /// Each list of nodes that its packets have entered.
     entries: BTreeSet<Vec<NodeId>>,
+}
+
+impl Experience {
+    fn add_tick(&mut self, cluster: &Cluster, service: &Service, failing: f64, troubled_nodes: &[NodeId]) {
+        // A pod that Kubernetes has given up answers only through a kube-proxy that has missed that.
+        let has_pod = cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_serving);
+        let share = if has_pod { failing } else { 1.0 };
+        if share == 0.0 {
+            return;
+        }
+        self.lost += TICK.mul_f64(share);
+
+        // A session returns after a random backoff, and preemption can lead an address away from a fault.
+        let is_chance = if service.is_routed {
+            let reconnects =
+                |node: &NodeId| cluster.nodes[*node].is_connected() && !cluster.router.has_connection(*node);
+            cluster.entry_nodes(service).is_empty() && cluster.api.nodes.keys().any(reconnects)
+        } else {
+            cluster.entry_nodes(service).iter().any(|node| troubled_nodes.contains(node))
+        };
+        if is_chance {
+            self.lost_by_chance += TICK.mul_f64(share);
+        }
+    }
 }
 
 /// The result of one step.
@@ -183,14 +209,7 @@ impl Judge {
         }
 
         for (number, &failing) in world.clients.failing.iter().enumerate() {
-            if failing > 0.0 {
-                let experience = &mut self.experiences[number];
-                experience.lost += TICK.mul_f64(failing);
-                if cluster.entry_nodes(&cluster.services[number]).iter().any(|node| self.troubled_nodes.contains(node))
-                {
-                    experience.lost_at_fault += TICK.mul_f64(failing);
-                }
-            }
+            self.experiences[number].add_tick(cluster, &cluster.services[number], failing, &self.troubled_nodes);
             if paths_have_changed {
                 self.experiences[number].entries.insert(cluster.entry_nodes(&cluster.services[number]));
             }
@@ -231,6 +250,7 @@ impl Judge {
     fn note_exposure(&mut self, cluster: &Cluster) {
         for (service, experience) in cluster.services.iter().zip(&mut self.experiences) {
             let ready = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_ready());
+            experience.has_overloaded_pod |= cluster.pods_of(service.workload).any(Pod::is_overloaded);
             experience.exposure = [cluster.entry_nodes(service), ready.map(|endpoint| endpoint.node).collect()];
         }
     }

@@ -3,8 +3,7 @@
 //! An address may have another owner there, which the fault spares by luck. So only those Services count whose packets
 //! entered the same nodes in both runs, and whose pods were on the same nodes.
 
-use std::time::Duration;
-
+use steps::Operation;
 use steps::limits::{CATCH_UP, FAILOVER};
 
 use super::open_connections::{Promise, promise};
@@ -20,15 +19,19 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         return None;
     }
 
+    // Without the guard, a mistake reaches one node after the other, and sooner where speakers notice a death.
+    if events.profile == Profile::None && matches!(events.operation, Some(Operation::Mistake(_))) {
+        return None;
+    }
+
     for (number, (with, without)) in protected.experiences.iter().zip(&control.experiences).enumerate() {
         if with.exposure != without.exposure {
             continue;
         }
 
-        // Preemption can lead an address away from a fault by chance. The timers of two runs differ by up to a failover.
+        // The timers of two runs differ by up to a failover.
         let service = &protected.services[number];
-        let luck =
-            if service.is_routed { Duration::ZERO } else { with.lost_at_fault.saturating_sub(without.lost_at_fault) };
+        let luck = with.lost_by_chance.saturating_sub(without.lost_by_chance);
         if with.lost > without.lost + luck + FAILOVER {
             let name = &service.name;
             let message =

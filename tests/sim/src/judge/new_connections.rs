@@ -25,11 +25,20 @@ pub(super) struct Allowance {
     lacks_pods: bool,
     /// The fewest nodes that could have served the Service in this step.
     possible_nodes: usize,
+    /// Since when the Service has had pods that can answer a probe.
+    has_pods_since: Instant,
+    entry_nodes: Vec<NodeId>,
 }
 
 impl Allowance {
     pub(super) fn new(now: Instant) -> Self {
-        Self { may_fail_until: now, lacks_pods: false, possible_nodes: usize::MAX }
+        Self {
+            may_fail_until: now,
+            lacks_pods: false,
+            possible_nodes: usize::MAX,
+            has_pods_since: now,
+            entry_nodes: Vec::new(),
+        }
     }
 
     pub(super) fn check(
@@ -44,9 +53,11 @@ impl Allowance {
         if paths_have_changed {
             self.lacks_pods = lacks_pods(cluster, service, events);
             self.possible_nodes = self.possible_nodes.min(possible_nodes(cluster, service));
+            self.follow_entry_nodes(cluster, service, events);
         }
 
         if self.lacks_pods {
+            self.has_pods_since = cluster.now;
             self.allow_until(cluster.now + CATCH_UP);
         }
         if let Some(time) = self.recovery_from_commit(cluster, service, events) {
@@ -71,6 +82,17 @@ impl Allowance {
             return None;
         }
         Some(Finding::new(Check::NewConnections, format!("{:.0} % of those to {} fail", 100.0 * failing, service.name)))
+    }
+
+    /// A node that boots while another is dead must first learn of that death.
+    fn follow_entry_nodes(&mut self, cluster: &Cluster, service: &Service, events: &Events) {
+        let earlier = std::mem::replace(&mut self.entry_nodes, cluster.entry_nodes(service));
+        let has_joined =
+            |node: &NodeId| !earlier.contains(node) && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
+        let victim = events.fault.and_then(|fault| fault.victim);
+        if victim.is_some_and(|node| !cluster.nodes[node].is_connected()) && self.entry_nodes.iter().any(has_joined) {
+            self.allow_until(cluster.now + FAILOVER);
+        }
     }
 
     fn allow_until(&mut self, time: Instant) {
@@ -139,7 +161,7 @@ impl Allowance {
                 fault.until
             }
             Fault::Firewall(_) | Fault::Flush(_) => {
-                fault.until.min(fault.from + limits::take_out(self.possible_nodes + 1))
+                fault.until.min(fault.from.max(self.has_pods_since) + limits::take_out(self.possible_nodes + 1))
             }
             Fault::OtherAnnouncer(_) if !service.is_routed => fault.until + ABANDONED,
             Fault::RouterRestart if service.is_routed => fault.until + RECONNECT,
@@ -150,14 +172,23 @@ impl Allowance {
 
 /// Whether no listed pod works, or Kubernetes lists one that does not and that lbstack does not promise to avoid.
 fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
-    let listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
-    let has_ready = listed.clone().any(Endpoint::is_ready);
-    let mut used = listed.clone().filter(|endpoint| endpoint.is_ready() || !has_ready);
-    if !used.any(|endpoint| works(cluster, service, endpoint)) {
+    // No API server works without a majority of etcd.
+    if service.workload == Workload::ApiServer && cluster.api_on_segment() == Reach::Unreachable {
         return true;
     }
 
+    let listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
+    let has_ready = listed.clone().any(Endpoint::is_ready);
+    let mut used = listed.clone().filter(|endpoint| endpoint.is_ready() || !has_ready);
     let victim = events.fault.and_then(|fault| fault.victim);
+    // The kube-proxy of a node that was cut off learns late of a new pod, which no other node can serve.
+    let is_unknown_to_proxy = |endpoint: &Endpoint| {
+        service.is_local && Some(endpoint.node) == victim && cluster.proxy_lags(endpoint.node, service)
+    };
+    if !used.any(|endpoint| works(cluster, service, endpoint) && !is_unknown_to_proxy(endpoint)) {
+        return true;
+    }
+
     listed.filter(|endpoint| !works(cluster, service, endpoint)).any(|endpoint| {
         let pod = cluster.pods.get(&endpoint.pod);
         let is_overloaded = pod.is_some_and(Pod::is_overloaded);

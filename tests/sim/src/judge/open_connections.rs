@@ -64,7 +64,9 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
     let Some(fault) = events.fault.filter(|fault| fault.victim.is_some_and(needs)) else { return Promise::Survives };
 
     let [_, pod_nodes] = &experience.exposure;
-    let is_last_pod = pod_nodes.iter().all(|node| *node == pod_node || Some(*node) == events.overloaded_node);
+    let is_last_pod = pod_nodes
+        .iter()
+        .all(|node| *node == pod_node || (experience.has_overloaded_pod && Some(*node) == events.overloaded_node));
     let first_node_works = fault.victim != Some(connection.first_node);
     let injection = fault.injection;
     match injection.fault {
@@ -75,9 +77,7 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
         _ if fault.victim == events.overloaded_node => Promise::DoesNotHang,
         Fault::Unplug(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => Promise::Survives,
         // A pod that is not ready is nobody's last pod, and a pod that recovers is a second one.
-        _ if events.overloaded_node.is_some_and(|node| pod_nodes.contains(&node)) && is_last_pod => {
-            Promise::DoesNotHang
-        }
+        _ if experience.has_overloaded_pod && is_last_pod => Promise::DoesNotHang,
         Fault::Unplug(_) if is_last_pod && !injection.is_long() => Promise::Survives,
         Fault::Firewall(_) if first_node_works && is_last_pod => Promise::Survives,
         Fault::Unplug(_) | Fault::PowerCut(_) if !is_last_pod && first_node_works => {

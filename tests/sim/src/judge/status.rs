@@ -14,8 +14,9 @@ const REACHABLE_LIMIT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Agreement {
-    /// Whether the clients' packets enter a node that runs.
+    /// Whether a node that runs announces the address. A router without BFD may still prefer a dead one.
     has_entry: bool,
+    connected_nodes: usize,
     announced_wrong_since: Option<Instant>,
     reachable_wrong_since: Option<Instant>,
 }
@@ -31,7 +32,15 @@ impl Agreement {
         let cluster = &world.cluster;
         let service = &cluster.services[number];
         if paths_have_changed {
-            self.has_entry = cluster.entry_nodes(service).iter().any(|node| cluster.nodes[*node].is_connected());
+            let routing = cluster.api.nodes.keys().filter(|node| cluster.router.has_route(**node, service.socket.ip()));
+            self.has_entry =
+                cluster.entry_nodes(service).iter().chain(routing).any(|node| cluster.nodes[*node].is_connected());
+
+            // Another speaker probes the Service when a node goes or comes.
+            let connected = cluster.nodes.iter().filter(|node| node.is_connected()).count();
+            if std::mem::replace(&mut self.connected_nodes, connected) != connected {
+                self.reachable_wrong_since = None;
+            }
         }
         if !limits_run(world, events) {
             self.announced_wrong_since = None;

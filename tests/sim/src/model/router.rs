@@ -59,6 +59,10 @@ impl Router {
         paths.filter(|(preference, _)| Some(*preference) == best).map(|(_, node)| node).collect()
     }
 
+    pub(crate) fn has_route(&self, node: NodeId, address: IpAddr) -> bool {
+        self.neighbors.get(&node).is_some_and(|neighbor| neighbor.routes.contains_key(&address))
+    }
+
     /// Whether a route of this node has GRACEFUL_SHUTDOWN.
     pub(crate) fn avoids(&self, node: NodeId) -> bool {
         self.neighbors.get(&node).is_some_and(|neighbor| neighbor.routes.values().any(|route| route.is_shutting_down))
