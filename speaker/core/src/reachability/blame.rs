@@ -127,6 +127,14 @@ impl Blame {
             witness.handle_result(leg, if has_arrived { Outcome::Answered } else { result.outcome });
         }
         case.tests_own_pods |= evidence.tests_own_pods() && evidence.is_failing();
+
+        // A node that refuses a probe by itself has lost its service proxy's rules. Its pods may still answer for a minute
+        // through the rule that avoids a failed node, which must not attract the addresses of other Services.
+        if leg != Some(Leg::Control) && result.outcome == Outcome::Refused && result.is_from_host {
+            case.own_pods_answer = now..now;
+            case.tests_own_pods = true;
+        }
+
         if has_arrived {
             let forwards = evidence.target.pods == Pods::Elsewhere || case.witnesses.iter().any(Witness::clears_node);
             // A witness that fails through the control too must not keep a repaired node out.
