@@ -193,9 +193,12 @@ impl<'a> Pass<'a> {
             return true;
         }
 
-        // Other nodes send clients to the pods that remain on a drained node.
+        // Other nodes send clients to the pods that remain on a drained node. It may also be the only one that can show
+        // that a failing Service works elsewhere.
         node.rank == Rank::Deferring(Deferral::Draining)
-            && holding.services().any(|service| service.endpoints_for(holding.address).on(node.name))
+            && holding
+                .services()
+                .any(|service| service.probing.is_failing || service.endpoints_for(holding.address).on(node.name))
             && !holding.is_terminating_on(node.name)
     }
 
