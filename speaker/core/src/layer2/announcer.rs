@@ -27,7 +27,7 @@ use crate::membership::member_table::{self, MemberTable};
 use crate::membership::{MembershipInput, MembershipState};
 use crate::nodes::availability::{ApiServerChange, AvailabilityTracker};
 use crate::nodes::catch_up;
-use crate::view::{InterfaceName, MemberRecord, NodeName, SegmentId, Speakers, View};
+use crate::view::{InterfaceName, MemberRecord, NodeName, OwnPods, SegmentId, Speakers, View};
 
 mod links;
 mod plan;
@@ -65,6 +65,20 @@ pub struct Observation<'a> {
     pub api_server_not_ready: bool,
     /// Whether this process passes its readiness probe.
     pub is_ready: bool,
+}
+
+impl Observation<'_> {
+    /// The extent of this node's fault, if it is taken out. In a hold-down, its service proxy may merely lag behind the
+    /// pods, so the node must not attract their addresses.
+    fn own_pods(&self) -> Option<OwnPods> {
+        if self.fitness.cause != Some(Cause::NotForwarding) {
+            return None;
+        }
+
+        let own_pods = *self.view.taken_out.get(&self.view.node)?;
+        let is_in_hold_down = self.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some());
+        Some(if is_in_hold_down && own_pods == OwnPods::Answering { OwnPods::Unknown } else { own_pods })
+    }
 }
 
 /// An effect of the announcer.
@@ -348,7 +362,7 @@ impl Announcer {
             keeps_addresses: view.outdated.is_some(),
             reaches_api_server: self.availability.reaches_api_server(),
             api_server_not_ready: observation.api_server_not_ready,
-            own_pods: view.taken_out.get(&view.node).copied().filter(|_| fitness.cause == Some(Cause::NotForwarding)),
+            own_pods: observation.own_pods(),
             configuration: configuration.number,
             election_rule: ELECTION_RULE,
             port_macs: links::port_macs(links, configuration),
