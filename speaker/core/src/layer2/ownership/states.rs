@@ -14,7 +14,7 @@ pub(super) struct States {
     by_address: BTreeMap<IpAddr, State>,
     /// The addresses that the next election must include.
     pub(super) changed: BTreeSet<IpAddr>,
-    /// The addresses that this node answers for, or would resume answering for.
+    /// The addresses that this node answers for. A successor takes them without a probe.
     pub(super) owned: AddressSet,
     /// No owner expires before this time.
     pub(super) owner_expiry: Option<Instant>,
@@ -55,7 +55,7 @@ impl States {
     fn store(&mut self, address: IpAddr, mut before: State, state: State) {
         before.timeout().inspect(|at| _ = self.timeouts.remove(&(*at, address)));
         self.timeouts.extend(state.timeout().map(|at| (at, address)));
-        self.owned.include(address, matches!(state.owner, Owner::Local(_) | Owner::LocalPaused { .. }));
+        self.owned.include(address, matches!(state.owner, Owner::Local(_)));
         self.unsettled.include(address, state.overrides_election() || state.foreign_host().is_some());
         self.owner_expiry = self.owner_expiry.into_iter().chain(state.owner.expires_at()).min();
         // Every owner repeats its announcements, and that only moves its expiry.
