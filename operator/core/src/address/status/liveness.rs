@@ -37,8 +37,11 @@ impl Liveness {
         // The last status of a dead speaker may name nodes that have returned since.
         let is_credible = |node: &str| !named_by.contains_key(node);
         let needed = serving.keys().filter(|node| is_credible(node)).count().clamp(1, WITNESSES);
+        // A witness that the dead speaker had named, because it was rebooting then, still confirms another's report.
         let is_dead = |node: &&str| {
-            named_by.get(*node).is_some_and(|by| by.iter().filter(|witness| is_credible(witness)).count() >= needed)
+            let witnesses = serving.iter().filter(|(witness, status)| is_credible(witness) && names(status, node));
+            named_by.get(*node).is_some_and(|by| by.iter().any(|witness| is_credible(witness)))
+                && witnesses.count() >= needed
         };
         let (dead, mut live): (Vec<_>, Vec<_>) = serving.keys().copied().partition(is_dead);
         if serving.iter().any(|(node, status)| is_credible(node) && reaches_all(status)) {
@@ -110,6 +113,11 @@ mod tests {
         assert_eq!(evaluate(&[dead(&["c"]), dead(&[]), dead(&[])], ""), ["abc", ""]);
         assert_eq!(evaluate(&[lost(&["b"]), dead(&[])], ""), ["a", "b"]);
         assert_eq!(evaluate(&[lost(&["b", "c"]), dead(&[]), dead(&[])], ""), ["a", "bc"]);
+    }
+
+    #[test]
+    fn node_that_was_rebooting_during_a_death_is_a_witness() {
+        assert_eq!(evaluate(&[dead(&["b"]), dead(&["a"]), dead(&["a"])], ""), ["bc", "a"]);
     }
 
     #[test]
