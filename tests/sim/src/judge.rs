@@ -86,6 +86,8 @@ struct Experience {
     /// The nodes that its packets entered and those that had its pods, just before the fault.
     exposure: [Vec<NodeId>; 2],
     has_overloaded_pod: bool,
+    /// Whether a Service with other pods has the same address.
+    has_partner: bool,
     /// Each list of nodes that its packets have entered.
     entries: BTreeSet<Vec<NodeId>>,
 }
@@ -251,6 +253,10 @@ impl Judge {
         for (service, experience) in cluster.services.iter().zip(&mut self.experiences) {
             let ready = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_ready());
             experience.has_overloaded_pod |= cluster.pods_of(service.workload).any(Pod::is_overloaded);
+            experience.has_partner = cluster
+                .services
+                .iter()
+                .any(|other| other.socket.ip() == service.socket.ip() && other.workload != service.workload);
             experience.exposure = [cluster.entry_nodes(service), ready.map(|endpoint| endpoint.node).collect()];
         }
     }

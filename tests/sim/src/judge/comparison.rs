@@ -3,8 +3,8 @@
 //! An address may have another owner there, which the fault spares by luck. So only those Services count whose packets
 //! entered the same nodes in both runs, and whose pods were on the same nodes.
 
-use steps::Operation;
 use steps::limits::{CATCH_UP, FAILOVER};
+use steps::{Fault, Operation};
 
 use super::open_connections::{Promise, promise};
 use super::{Check, Finding, Outcome};
@@ -40,7 +40,8 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         }
 
         // Without the node rules, any move may break a connection. That is harm only if the move was not needed.
-        let had_to_move = without.entries.len() > 1 || !without.lost.is_zero();
+        let has_rival = events.fault.is_some_and(|fault| matches!(fault.injection.fault, Fault::OtherAnnouncer(_)));
+        let had_to_move = has_rival || without.entries.len() > 1 || !without.lost.is_zero();
         if (had_to_move && events.profile != Profile::Production) || service.workload == Workload::ApiServer {
             continue;
         }

@@ -15,6 +15,8 @@ use crate::world::World;
 
 /// The watches of a speaker report no failure during a cut of this length.
 const UNNOTICED_CUT: Duration = Duration::from_secs(8);
+/// A starting speaker that has heard a member waits 2 s for its join ack.
+const FAILOVER_DURING_JOIN: Duration = Duration::from_secs(3);
 /// The longest backoff of a BGP session.
 const SESSION_RETRY: Duration = Duration::from_secs(30);
 
@@ -156,6 +158,11 @@ impl Allowance {
                 (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
             }
             Fault::PowerCut(_) | Fault::Unplug(_) if !layout.has_membership() && has_cordon => fault.until + RECONNECT,
+            Fault::PowerCut(_) | Fault::Unplug(_)
+                if layout.size.nodes == 2 && events.operation.is_some_and(Operation::replaces_speakers) =>
+            {
+                fault.from + FAILOVER_DURING_JOIN
+            }
             Fault::PowerCut(_) | Fault::Unplug(_) => fault.from + FAILOVER,
             Fault::Firewall(_) | Fault::Flush(_) if events.profile == Profile::None || !has_other_operator => {
                 fault.until

@@ -78,6 +78,8 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
         Fault::Unplug(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => Promise::Survives,
         // A pod that is not ready is nobody's last pod, and a pod that recovers is a second one.
         _ if experience.has_overloaded_pod && is_last_pod => Promise::DoesNotHang,
+        // The relay treats all ports of an address alike, and the clients of the partner need their resets.
+        _ if experience.has_partner && !first_node_works => Promise::DoesNotHang,
         Fault::Unplug(_) if is_last_pod && !injection.is_long() => Promise::Survives,
         Fault::Firewall(_) if first_node_works && is_last_pod => Promise::Survives,
         Fault::Unplug(_) | Fault::PowerCut(_) if !is_last_pod && first_node_works => {
