@@ -40,8 +40,10 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         }
 
         // Without the node rules, any move may break a connection. That is harm only if the move was not needed.
-        let has_rival = events.fault.is_some_and(|fault| matches!(fault.injection.fault, Fault::OtherAnnouncer(_)));
-        let had_to_move = has_rival || without.entries.len() > 1 || !without.lost.is_zero();
+        let moves_all = |fault: Fault| fault.stops_forwarding() || matches!(fault, Fault::OtherAnnouncer(_));
+        let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
+            || without.entries.len() > 1
+            || !without.lost.is_zero();
         if (had_to_move && events.profile != Profile::Production) || service.workload == Workload::ApiServer {
             continue;
         }

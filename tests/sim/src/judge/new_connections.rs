@@ -27,8 +27,8 @@ pub(super) struct Allowance {
     lacks_pods: bool,
     /// The fewest nodes that could have served the Service in this step.
     possible_nodes: usize,
-    /// Since when the Service has had pods that can answer a probe.
-    has_pods_since: Instant,
+    /// Since when the Service has had pods that can answer a probe through the faulty node.
+    probed_since: Instant,
     entry_nodes: Vec<NodeId>,
 }
 
@@ -38,7 +38,7 @@ impl Allowance {
             may_fail_until: now,
             lacks_pods: false,
             possible_nodes: usize::MAX,
-            has_pods_since: now,
+            probed_since: now,
             entry_nodes: Vec::new(),
         }
     }
@@ -59,19 +59,26 @@ impl Allowance {
         }
 
         if self.lacks_pods {
-            self.has_pods_since = cluster.now;
             self.allow_until(cluster.now + CATCH_UP);
+        }
+        let victim = events.fault.and_then(|fault| fault.victim);
+        if self.lacks_pods || victim.is_some_and(|node| !can_serve(cluster, service, node)) {
+            self.probed_since = cluster.now;
         }
         if let Some(time) = self.recovery_from_commit(cluster, service, events) {
             self.allow_until(cluster.now + time);
         }
 
-        if events.fault.and_then(|fault| fault.victim).is_some_and(|victim| cluster.nodes[victim].hides_flush()) {
+        if victim.is_some_and(|node| cluster.nodes[node].hides_flush()) {
             self.allow_until(cluster.now + limits::take_out(self.possible_nodes + 1));
         }
 
         let failing = world.clients.failing[number];
         if failing == 0.0 || cluster.now <= self.may_fail_until {
+            return None;
+        }
+        // A pod can exit just after its replacement became ready, and before any kube-proxy has synced.
+        if !service.is_local && self.entry_nodes.iter().any(|node| cluster.proxy_syncs(*node, service)) {
             return None;
         }
         if self.proxy_may_lag(cluster, service, events) {
@@ -164,11 +171,12 @@ impl Allowance {
                 fault.from + FAILOVER_DURING_JOIN
             }
             Fault::PowerCut(_) | Fault::Unplug(_) => fault.from + FAILOVER,
+            Fault::Firewall(_) if self.possible_nodes < 2 && uses_host_network(cluster, service) => fault.until,
             Fault::Firewall(_) | Fault::Flush(_) if events.profile == Profile::None || !has_other_operator => {
                 fault.until
             }
             Fault::Firewall(_) | Fault::Flush(_) => {
-                fault.until.min(fault.from.max(self.has_pods_since) + limits::take_out(self.possible_nodes + 1))
+                fault.until.min(fault.from.max(self.probed_since) + limits::take_out(self.possible_nodes + 1))
             }
             Fault::OtherAnnouncer(_) if !service.is_routed => fault.until + ABANDONED,
             Fault::RouterRestart if service.is_routed => fault.until + RECONNECT,
@@ -219,6 +227,10 @@ fn works(cluster: &Cluster, service: &Service, endpoint: &Endpoint) -> bool {
     listener.is_some() && !is_overloaded && !is_cut_off && (!needs_own_node || translates(cluster, endpoint.node))
 }
 
+fn uses_host_network(cluster: &Cluster, service: &Service) -> bool {
+    cluster.api.endpoints(service.workload).iter().any(|pod| node::with_address(pod.address).is_some())
+}
+
 fn translates(cluster: &Cluster, node: NodeId) -> bool {
     let node = &cluster.nodes[node];
     node.is_connected()
@@ -229,9 +241,12 @@ fn translates(cluster: &Cluster, node: NodeId) -> bool {
 
 /// The number of nodes through which the Service works.
 fn possible_nodes(cluster: &Cluster, service: &Service) -> usize {
-    let has_pod =
-        |node: NodeId| cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready());
     let forwarding =
         cluster.api.nodes.keys().filter(|node| translates(cluster, **node) && !cluster.nodes[**node].drops_forwarded);
-    forwarding.filter(|node| !service.is_local || has_pod(**node)).count()
+    forwarding.filter(|node| can_serve(cluster, service, **node)).count()
+}
+
+/// Whether the Service's traffic policy admits the node.
+fn can_serve(cluster: &Cluster, service: &Service, node: NodeId) -> bool {
+    !service.is_local || cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready())
 }

@@ -6,7 +6,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use steps::{Fault, limits};
 
 use super::{Check, Events, Finding};
-use crate::model::controllers::NODE_GRACE_PERIOD;
 use crate::world::World;
 
 const ANNOUNCED_LIMIT: Duration = Duration::from_secs(10);
@@ -50,9 +49,13 @@ impl Agreement {
 
         let failing = world.clients.failing[number];
         let conditions = &cluster.api.conditions[number];
+        // Probes do not pass the router, so they cannot show that it prefers a dead node.
+        let is_misrouted =
+            || self.has_entry && cluster.entry_nodes(service).iter().all(|node| !cluster.nodes[*node].is_connected());
+        let is_unreachable = failing == 1.0 && !is_misrouted();
         let checks = [
             (&conditions.announced, !self.has_entry, &mut self.announced_wrong_since, ANNOUNCED_LIMIT),
-            (&conditions.reachable, failing == 1.0, &mut self.reachable_wrong_since, REACHABLE_LIMIT),
+            (&conditions.reachable, is_unreachable, &mut self.reachable_wrong_since, REACHABLE_LIMIT),
         ];
         for (condition, is_down, wrong_since, limit) in checks {
             let Some(Condition { type_, status, reason, .. }) = condition else { continue };
@@ -75,7 +78,10 @@ fn limits_run(world: &World, events: &Events) -> bool {
         Fault::Firewall(_) | Fault::Flush(_) => (fault.from..fault.from + limits::PROBING).contains(&cluster.now),
         Fault::OtherAnnouncer(_) => (fault.from..fault.until).contains(&cluster.now),
         Fault::PowerCut(_) | Fault::Unplug(_) => {
-            !cluster.layout.has_membership() && (fault.from..fault.from + NODE_GRACE_PERIOD).contains(&cluster.now)
+            let is_ready = fault.victim.is_some_and(|node| cluster.api.nodes[&node].unreachable_since.is_none());
+            !cluster.layout.has_membership()
+                && is_ready
+                && (fault.from..fault.until + limits::RECONNECT).contains(&cluster.now)
         }
         Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => false,
     });

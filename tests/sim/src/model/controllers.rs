@@ -8,7 +8,7 @@ use super::pod::{Endpoint, Pod, PodId, PodStatus, Workload};
 use super::{Cluster, trace};
 
 const LEASE_DURATION: Duration = Duration::from_secs(15);
-pub(crate) const NODE_GRACE_PERIOD: Duration = Duration::from_secs(50);
+const NODE_GRACE_PERIOD: Duration = Duration::from_secs(50);
 /// The default `tolerationSeconds` for an unreachable node.
 const EVICTION_DELAY: Duration = Duration::from_secs(300);
 
