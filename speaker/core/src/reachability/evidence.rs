@@ -180,9 +180,9 @@ impl Evidence {
 
     /// Whether the answers through this standby node are the only way to tell whose fault the Service's failure is.
     fn is_witness(&self) -> bool {
-        let Target { role, control, is_service_failing, .. } = &self.target;
+        let Target { role, control, is_only_alternative, is_service_failing, .. } = &self.target;
         let answers = self.state == State::Intermittent || (!self.is_failing() && self.runs[0] >= WINDOW);
-        *role == Role::Standby && control.is_none() && *is_service_failing && answers
+        *role == Role::Standby && (control.is_none() || *is_only_alternative) && *is_service_failing && answers
     }
 
     /// Whether the port has recently fallen silent. A firewall may hide a kubelet for good.

@@ -229,6 +229,7 @@ impl<'a> Pass<'a> {
             let (endpoints, is_local) = (service.endpoints_for(address), service.is_local(address));
             let has_all_pods = |node: &NodeName| endpoints.nodes() == std::slice::from_ref(node);
             let others = controls.iter().filter(|it| it.node.name != through.node.name);
+            let is_only_alternative = others.clone().nth(1).is_none();
             let mut others = others.clone().filter(|it| !has_all_pods(it.node.name)).chain(others);
             let control = others.find_map(|it| self.path(it, address));
             let pods = match endpoints.on(through.node.name) {
@@ -245,6 +246,7 @@ impl<'a> Pass<'a> {
                     role,
                     path,
                     control: control.clone(),
+                    is_only_alternative,
                     endpoints: endpoints.clone(),
                     has_dead_endpoint: !is_local && endpoints.nodes().iter().any(|it| view.node_state(it).is_down()),
                     may_lose_answers,
@@ -273,6 +275,7 @@ impl<'a> Pass<'a> {
             role: Role::Kubelet,
             path: Ok(self.path(&Candidate { node, interfaces: None, has_session: false }, address)?),
             control: None,
+            is_only_alternative: false,
             endpoints: Endpoints::default(),
             has_dead_endpoint: false,
             may_lose_answers: false,
