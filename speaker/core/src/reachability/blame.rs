@@ -140,8 +140,12 @@ impl Blame {
             // A witness that fails through the control too must not keep a repaired node out.
             let is_stale = case.control_answers_until.is_some_and(|until| until <= now);
             // The API server and other pods on the host's network speak only for their own Services.
-            for witness in case.witnesses.iter_mut().filter(|witness| !result.is_from_host || witness.key == *key) {
-                witness.handle_answer_through_node();
+            for witness in &mut case.witnesses {
+                if !result.is_from_host {
+                    witness.handle_answer_through_node();
+                } else if witness.key == *key {
+                    witness.handle_answer_from_host();
+                }
             }
             self.retain(|_| !forwards && !is_stale, now);
         } else if result.outcome == Outcome::Answered {

@@ -106,6 +106,15 @@ impl Witness {
         }
     }
 
+    /// Takes an answer from its pod on the node's own network. Other nodes reach that pod even if the node forwards
+    /// nothing, so the control then gets more answers.
+    pub(super) fn handle_answer_from_host(&mut self) {
+        if self.proof == Proof::NoAnswer && self.is_spread && self.has_control {
+            self.proof = Proof::FewerAnswers;
+        }
+        self.handle_answer_through_node();
+    }
+
     /// Takes an answer of any target.
     pub(super) fn handle_answer_through_node(&mut self) {
         self.can_accuse &=
