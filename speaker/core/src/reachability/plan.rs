@@ -118,7 +118,8 @@ struct Pass<'a> {
 impl<'a> Pass<'a> {
     fn new(input: &'a Input<'a>, Planner { predecessors, paths, .. }: &'a mut Planner) -> Self {
         let mut rings = BTreeMap::<_, Vec<_>>::new();
-        for (node, record) in input.view.live_nodes() {
+        // The speaker of a deleted Node can report nothing, and may still count as alive where its leave was missed.
+        for (node, record) in input.view.live_nodes().filter(|(state, _)| state.node.is_some()) {
             let subnets = record.interfaces.iter().filter(|it| it.carrier).flat_map(|it| &it.subnets);
             subnets.for_each(|subnet| rings.entry(subnet.trunc()).or_default().push(node.name));
         }
