@@ -169,6 +169,10 @@ impl Evidence {
         }
     }
 
+    pub(super) fn is_reported(&self) -> bool {
+        self.target.role == Role::Primary || self.contradicts_condition
+    }
+
     pub(super) fn is_failing(&self) -> bool {
         matches!(self.state, State::Failing(_) | State::Recovering(_) | State::Intermittent)
     }
@@ -202,7 +206,7 @@ impl Evidence {
             (State::Suspect, _) | (_, Role::Kubelet) => (Queue::Confirm, RETRY),
             (State::New, _) if self.failures > 0 => (Queue::Confirm, RETRY),
             (State::Recovering(_), _) => (Queue::Confirm, QUICK),
-            (State::Intermittent, Role::Primary) if self.failures == 0 => (Queue::Confirm, QUICK),
+            (State::Intermittent, _) if self.failures == 0 && self.is_reported() => (Queue::Confirm, QUICK),
             _ if self.is_witness() && !self.contradicts_condition => (Queue::Confirm, QUICK),
             (_, Role::Standby | Role::Second) if !self.contradicts_condition => (Queue::Standby, PERIOD),
             (State::New, _) => (Queue::First, QUICK),

@@ -361,7 +361,7 @@ impl Prober {
                 report.entry(finding).or_default().push(key.address);
             };
             let blame = target.path.as_ref().ok().and_then(|path| self.blames.get(path)?.example(now));
-            let shown = evidence.outcome().filter(|_| target.role == Role::Primary || evidence.contradicts_condition);
+            let shown = if evidence.is_reported() { evidence.outcome() } else { None };
             let Some(example) = blame.filter(|it| it.key == key) else {
                 shown.inspect(|outcome| add(&key.node, *outcome, evidence.is_failing(), None));
                 continue;
