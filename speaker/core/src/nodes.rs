@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use resolved::Family;
 
 use crate::eligibility::{Holding, Prospect};
-use crate::view::{Availability, Cause, Liveness, MemberRecord, Node, NodeName, Sessions, View};
+use crate::view::{Availability, Cause, Liveness, MemberRecord, Node, NodeFault, NodeName, Sessions, View};
 
 pub mod availability;
 pub mod catch_up;
@@ -109,6 +109,11 @@ impl NodeState<'_> {
     /// Whether the node's pods have probably died with its speaker.
     pub(crate) fn is_down(&self) -> bool {
         matches!(self.rank, Rank::Dead(Death::Lost | Death::Down))
+    }
+
+    /// Whether the pods that the EndpointSlices list on the node are probably gone, also after its boot.
+    pub(crate) fn has_lost_pods(&self) -> bool {
+        self.is_down() || self.record.is_some_and(|record| record.fault == Some(NodeFault::Booting))
     }
 
     /// Whether the node forwards, and means to keep its routes.

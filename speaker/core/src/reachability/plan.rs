@@ -240,7 +240,9 @@ impl<'a> Pass<'a> {
             };
             let may_lose_answers = self.may_return_directly(through, service, address)
                 && (endpoints.on(&view.node) || pods != Pods::Elsewhere);
-            let is_inconclusive = service.probing.is_pinned || (pods == Pods::OnNode && may_lose_answers);
+            let has_lost_all_pods = endpoints.are_all_on(|node| view.node_state(node).has_lost_pods());
+            let is_inconclusive =
+                service.probing.is_pinned || has_lost_all_pods || (pods == Pods::OnNode && may_lose_answers);
             for &port in &service.probing.ports {
                 let Some(path) = usable(&path, service, (address, port), role) else { continue };
                 let target = Target {
