@@ -6,7 +6,6 @@ mod new_connections;
 mod open_connections;
 mod status;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
@@ -88,8 +87,8 @@ struct Experience {
     has_overloaded_pod: bool,
     /// Whether a Service with other pods has the same address.
     has_partner: bool,
-    /// Each list of nodes that its packets have entered.
-    entries: BTreeSet<Vec<NodeId>>,
+    /// Each list of nodes that its packets have entered, in order.
+    entries: Vec<Vec<NodeId>>,
 }
 
 impl Experience {
@@ -124,6 +123,13 @@ pub(crate) struct Outcome {
     services: Vec<Service>,
     experiences: Vec<Experience>,
     connections: Vec<Connection>,
+}
+
+impl Outcome {
+    /// Each list of nodes that the packets of the first Service have entered, such as `ab`.
+    pub(crate) fn entry_nodes(&self) -> impl Iterator<Item = String> {
+        self.experiences[0].entries.iter().map(|nodes| nodes.iter().copied().map(node::name).collect())
+    }
 }
 
 pub(crate) struct Judge {
@@ -213,7 +219,9 @@ impl Judge {
         for (number, &failing) in world.clients.failing.iter().enumerate() {
             self.experiences[number].add_tick(cluster, &cluster.services[number], failing, &self.troubled_nodes);
             if paths_have_changed {
-                self.experiences[number].entries.insert(cluster.entry_nodes(&cluster.services[number]));
+                let entries = &mut self.experiences[number].entries;
+                entries.push(cluster.entry_nodes(&cluster.services[number]));
+                entries.dedup();
             }
             if cluster.is_traced {
                 self.trace_clients(cluster, number, failing);

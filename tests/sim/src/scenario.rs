@@ -9,7 +9,7 @@ use steps::edits::COMMON_MISTAKES;
 use steps::{Operation, Step};
 
 use crate::Random;
-use crate::judge::{Check, Finding, comparison};
+use crate::judge::{Check, Finding, Outcome, comparison};
 use crate::layout::{Layout, Profile, Protections};
 use crate::run::Run;
 
@@ -89,6 +89,15 @@ impl Scenario {
             let message = text.or_else(|| cause.downcast_ref::<String>().cloned()).unwrap_or_default();
             Some((self.steps.len(), Finding::new(Check::Panic, message)))
         })
+    }
+
+    /// The nodes that the clients of the first Service enter during the steps, in order, such as `["abc", "ab"]`.
+    #[must_use]
+    pub fn entry_nodes(&self) -> Vec<String> {
+        let outcomes = Run::play(self, Protections::On, Options::default());
+        let mut nodes = Vec::from_iter(outcomes[1..].iter().flat_map(Outcome::entry_nodes));
+        nodes.dedup();
+        nodes
     }
 
     fn judge(&self, options: Options) -> Option<(usize, Finding)> {
