@@ -12,6 +12,13 @@ fn replay(seed: u64, layout: &str, steps: &str) {
     assert_clean(&Scenario::parse(seed, layout, steps).expect("the scenario is valid"), Options::default());
 }
 
+/// Also checks the guarantees.
+#[track_caller]
+fn entry_nodes(seed: u64, layout: &str, steps: &str) -> Vec<String> {
+    replay(seed, layout, steps);
+    Scenario::parse(seed, layout, steps).expect("the scenario is valid").entry_nodes()
+}
+
 #[test]
 fn first_seed_keeps_the_guarantees() {
     assert_clean(&Scenario::draw(1, None), Options::default());
@@ -56,4 +63,108 @@ fn node_that_breaks_during_a_reboot_of_the_third_is_taken_out() {
 fn reachable_follows_the_drained_node_when_the_other_is_taken_out() {
     let layout = "nodes:2 servers:1 production routed-cluster:2 routed-cluster:1 routed-cluster:1";
     replay(190, layout, "cordon:1+flush:0@8480 +firewall:0@112");
+}
+
+#[test]
+fn new_speaker_resets_connections_to_a_pod_that_died_before_its_start() {
+    replay(217, "nodes:3 servers:1 production bfd routed-cluster:3", "roll-speakers+2s-power-cut:0@3675");
+}
+
+#[test]
+fn node_that_boots_with_two_speakers_waits_for_its_pods() {
+    replay(1218, "nodes:2 servers:1 production bfd routed-local:2", "roll-speakers+power-cut:0@1160");
+}
+
+#[test]
+fn node_that_was_cut_off_takes_no_address_for_an_ended_pod() {
+    assert_eq!(entry_nodes(3, "nodes:3 servers:0 production lan-local:1", "drain:1+8s-unplug:1@476"), ["b", "c"]);
+}
+
+#[test]
+fn new_speaker_takes_over_from_the_only_other_node() {
+    replay(3333, "nodes:2 servers:1 production lan-cluster:1", "new-node:1 commit:8447+unplug:1@627");
+}
+
+#[test]
+fn rebooted_node_reports_an_earlier_death() {
+    replay(3583, "nodes:3 servers:0 production routed-local:1", "reboot:2+long-power-cut:1@3193");
+}
+
+#[test]
+fn returned_node_relays_to_members_that_it_has_not_heard_yet() {
+    replay(
+        20007,
+        "nodes:3 servers:1 production api-server lan-cluster:2 lan-cluster:1",
+        "+unplug:0@9286 roll-application+router-restart@8944 new-node:2 overload:0+flush:1@2922 cordon:2+unplug:1@3356",
+    );
+}
+
+#[test]
+fn flushed_node_attracts_no_address_through_the_rule_for_dead_pods() {
+    replay(
+        20515,
+        "nodes:3 servers:1 production lan-cluster:1 host-network,lan-cluster:3",
+        "+power-cut:2@1978 drain:2 +long-flush:0@5499",
+    );
+}
+
+#[test]
+fn drained_node_proves_the_fault_of_the_only_other() {
+    replay(40137, "nodes:2 servers:1 production lan-cluster:1", "drain:0 cordon:0 +flush:1@1709");
+}
+
+#[test]
+fn lagging_kube_proxy_attracts_no_address() {
+    replay(
+        20439,
+        "nodes:3 servers:1 recommended lan-local:2 lan-cluster:1 lan-local:3 lan-cluster-shared:1",
+        "new-node:1+38s-unplug:2@971",
+    );
+}
+
+#[test]
+fn rollout_during_a_hold_down_moves_no_address() {
+    replay(
+        20478,
+        "nodes:3 servers:3 recommended lan-local:2 lan-cluster-shared:1",
+        "roll-speakers+firewall:2@4138 +unplug:0@1793 commit:20282",
+    );
+}
+
+#[test]
+fn node_with_one_of_two_local_pods_is_taken_out() {
+    replay(70116, "nodes:3 servers:1 production lan-local:2", "+198s-flush:2@5456");
+}
+
+#[test]
+fn node_with_one_of_two_host_network_pods_is_taken_out() {
+    replay(75003, "nodes:5 servers:1 production host-network,routed-cluster:2", "+firewall:1@10406");
+}
+
+#[test]
+fn node_that_missed_a_removal_keeps_probing() {
+    replay(75148, "nodes:6 servers:3 production routed-cluster:1 routed-cluster:1", "new-node:3+unplug:4@3561");
+}
+
+#[test]
+fn intermittent_service_is_reachable_soon_after_the_repair() {
+    replay(
+        70697,
+        "nodes:4 servers:0 recommended fast-routes routed-local:3 host-network,routed-cluster:1 routed-cluster:2 routed-cluster:1 routed-local:1",
+        "new-node:0+frozen-api@2612 new-node:2 reboot:2+long-other-announcer:0@11473 overload:0+long-firewall:1@124",
+    );
+}
+
+#[test]
+fn pod_that_moves_to_the_broken_node_hides_no_fault() {
+    replay(75526, "nodes:2 servers:1 production lan-cluster:1 lan-cluster:1", "roll-application+firewall:0@887");
+}
+
+#[test]
+fn dead_servers_pod_gets_no_other_node_taken_out() {
+    replay(
+        75653,
+        "nodes:3 servers:1 production routed-cluster:1",
+        "roll-application+2s-unplug:0@8183 +long-power-cut:0@6605",
+    );
 }
