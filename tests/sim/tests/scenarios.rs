@@ -168,3 +168,43 @@ fn dead_servers_pod_gets_no_other_node_taken_out() {
         "roll-application+2s-unplug:0@8183 +long-power-cut:0@6605",
     );
 }
+
+/// A slow API server lets the cold start pass before the reboot, and the hold-down after it.
+#[test]
+fn node_gets_no_address_back_after_a_clean_reboot() {
+    assert_eq!(
+        entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api reboot:2 +slow-api"),
+        ["c", "a"]
+    );
+}
+
+#[test]
+fn node_gets_no_address_back_after_a_power_cut() {
+    assert_eq!(
+        entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api +power-cut:2 +slow-api"),
+        ["c", "a"]
+    );
+}
+
+#[test]
+fn overloaded_pod_keeps_its_connections_while_another_node_is_off() {
+    replay(1, "nodes:3 servers:0 production lan-cluster:3", "overload:1+30s-power-cut:0");
+}
+
+#[test]
+fn drained_node_restores_its_route_when_the_only_server_dies() {
+    assert_eq!(
+        entry_nodes(1, "nodes:2 servers:1 production bfd routed-local:2", "cordon:1 +power-cut:0"),
+        ["ab", "a", "b", "a"]
+    );
+}
+
+#[test]
+fn drained_node_serves_in_place_of_one_that_is_taken_out() {
+    replay(1, "nodes:2 servers:1 production lan-local,routed-local:2", "cordon:0 +firewall:1");
+}
+
+#[test]
+fn worker_is_taken_out_while_the_server_is_cordoned() {
+    replay(1, "nodes:3 servers:1 production lan-cluster,routed-cluster:3", "cordon:0 +firewall:2");
+}
