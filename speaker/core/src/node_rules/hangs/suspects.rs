@@ -4,7 +4,7 @@
 //! 2. The failure began at least the [`GRACE_PERIOD`] ago.
 //! 3. The client gains by a reset: a new connection would reach a pod, or Kubernetes has given this one up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -120,12 +120,22 @@ impl SuspectFinder {
         }
     }
 
-    /// Takes the answer of a connection's pod. If its node is back, the pod has survived the outage.
-    pub(super) fn handle_answer(&mut self, connection: &Connection) {
-        let address = connection.service.ip();
-        let pod = connection.pod.ip();
-        let node = self.affected.get(&address).and_then(|pods| pods.get(&pod));
-        if node.is_some_and(|node| !self.is_failing(node)) {
+    /// Takes the pods that have ignored the SYNs of a round, and forgets the other suspects whose nodes are back. Each has
+    /// survived the outage, or has no connection left that could hang.
+    pub(super) fn handle_silent_pods(&mut self, silent: &BTreeSet<IpAddr>) {
+        // A taken-out node sends no SYNs.
+        if self.suspects.is_own_node_taken_out {
+            return;
+        }
+
+        let mut cleared = Vec::new();
+        for (address, suspects) in &self.suspects.pods {
+            let is_back = |pod: &IpAddr| !self.is_failing(&self.affected[address][pod]);
+            cleared.extend(
+                suspects.keys().filter(|pod| is_back(pod) && !silent.contains(pod)).map(|pod| (*address, *pod)),
+            );
+        }
+        for (address, pod) in cleared {
             self.affected.entry(address).or_default().remove(&pod);
             self.suspects.pods.entry(address).or_default().remove(&pod);
         }
