@@ -62,6 +62,9 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         if *failing > 0.0 {
             return Some(format!("connections to {} still fail", service.name));
         }
+        if !service.is_local && cluster.entry_nodes(service).iter().any(|node| cluster.avoids_pod(*node, service)) {
+            return Some(format!("a pod of {} stays avoided", service.name));
+        }
         for condition in [&conditions.announced, &conditions.reachable] {
             let reason = condition.as_ref().map_or("no condition", |condition| &condition.reason);
             let is_clean = matches!(reason, "Announced" | "Answered") || (reason == "NoProber" && api.nodes.len() == 1);

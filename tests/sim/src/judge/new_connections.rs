@@ -112,11 +112,20 @@ impl Allowance {
     fn proxy_may_lag(&self, cluster: &Cluster, service: &Service, events: &Events) -> bool {
         let Some(fault) = events.fault.filter(|fault| fault.from <= cluster.now) else { return false };
         let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
+        // The other nodes may have lost their API server with the victim.
+        if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
+            && (fault.until..=fault.until + CATCH_UP).contains(&cluster.now)
+            && lagging.clone().any(|node| Some(node) != fault.victim)
+        {
+            return true;
+        }
+
         match fault.injection.fault {
             Fault::SlowApi | Fault::FrozenApi => lagging.next().is_some() && cluster.now <= fault.until + CATCH_UP,
             Fault::Unplug(_) if fault.until <= cluster.now => {
                 let is_unnoticed = fault.injection.length <= UNNOTICED_CUT
                     || !cluster.layout.has_membership()
+                    || cluster.layout.size.nodes == 2
                     || events.operation.is_some_and(Operation::replaces_speakers);
                 (is_unnoticed || self.possible_nodes == 0) && lagging.any(|node| Some(node) == fault.victim)
             }
@@ -213,7 +222,11 @@ fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
         let has_booted = events.fault.is_some_and(|fault| cluster.nodes[endpoint.node].booted_at > Some(fault.from));
         let needs_node_rule =
             Some(endpoint.node) == victim && (!service.is_local || has_booted) && events.profile != Profile::Production;
-        is_overloaded || has_exited_unseen || needs_node_rule
+        let has_missed_death =
+            |node: &NodeId| Some(*node) != victim && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
+        let is_unknown_death =
+            has_booted && !service.is_local && cluster.entry_nodes(service).iter().any(has_missed_death);
+        is_overloaded || has_exited_unseen || needs_node_rule || is_unknown_death
     })
 }
 

@@ -222,7 +222,7 @@ impl Connection {
     }
 }
 
-fn syn(service: &Service) -> Packet {
+pub(super) fn syn(service: &Service) -> Packet {
     Packet { source: (CLIENT_ADDRESS, 1_024).into(), destination: service.socket, is_syn: true, ttl: DEFAULT_TTL }
 }
 

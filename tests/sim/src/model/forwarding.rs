@@ -75,6 +75,12 @@ impl Cluster {
         }
     }
 
+    /// Whether a node spreads the new connections of a `Cluster` Service over fewer pods than are ready.
+    pub(crate) fn avoids_pod(&self, id: NodeId, service: &Service) -> bool {
+        let ready = self.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_ready());
+        self.translate(id, super::clients::syn(service)).len() < ready.count()
+    }
+
     /// The fate of a segment that a node has translated to this pod.
     pub(crate) fn forward(&self, from: NodeId, pod: SocketAddr, is_syn: bool) -> Fate {
         let is_forwarded = node::with_address(pod.ip()) != Some(from);
