@@ -128,9 +128,11 @@ impl Blame {
         }
         case.tests_own_pods |= evidence.tests_own_pods() && evidence.is_failing();
 
-        // A node that refuses a probe by itself has lost its service proxy's rules. Its pods may still answer for a minute
-        // through the rule that avoids a failed node, which must not attract the addresses of other Services.
-        if leg != Some(Leg::Control) && result.outcome == Outcome::Refused && result.is_from_host {
+        // A node has lost its service proxy's rules if it refuses a probe by itself, unless that may be the closed port
+        // of a `hostNetwork` pod. The node must then attract no address, although some of its pods may still answer
+        // through the rule that avoids a failed node.
+        let is_refused_by_node = leg != Some(Leg::Control) && result.outcome == Outcome::Refused && result.is_from_host;
+        if is_refused_by_node && (evidence.was_open || evidence.target.pods == Pods::Elsewhere) {
             case.own_pods_answer = now..now;
             case.tests_own_pods = true;
         }
@@ -139,11 +141,11 @@ impl Blame {
             let forwards = evidence.target.pods == Pods::Elsewhere || case.witnesses.iter().any(Witness::clears_node);
             // A witness that fails through the control too must not keep a repaired node out.
             let is_stale = case.control_answers_until.is_some_and(|until| until <= now);
-            // The API server and other pods on the host's network speak only for their own Services.
+            // A reply from the API server or a `hostNetwork` pod proves nothing about other addresses.
             for witness in &mut case.witnesses {
                 if !result.is_from_host {
                     witness.handle_answer_through_node();
-                } else if witness.key == *key {
+                } else if witness.key.address == key.address {
                     witness.handle_answer_from_host();
                 }
             }

@@ -59,6 +59,8 @@ pub(super) struct Evidence {
     state: State,
     pub(super) contradicts_condition: bool,
     has_answered: bool,
+    /// Whether a probe has ever found the port open.
+    pub(super) was_open: bool,
     /// The latest result, and how often it came in a row.
     streak: (Outcome, u32),
     /// The failures in a row, of any kind.
@@ -81,6 +83,7 @@ impl Evidence {
             state: State::New,
             contradicts_condition: false,
             has_answered: false,
+            was_open: false,
             streak: (Outcome::Answered, 0),
             failures: 0,
             runs: [WINDOW; 3],
@@ -122,6 +125,7 @@ impl Evidence {
 
     pub(super) fn handle_answer(&mut self, answer: Outcome) {
         self.has_answered |= answer != Outcome::NoAnswer;
+        self.was_open |= answer == Outcome::Answered;
         let may_be_lost = self.target.may_lose_answers && answer == Outcome::NoAnswer;
         self.lost = if may_be_lost { self.lost.saturating_add(1) } else { 0 };
         if (1..LOST_ANSWERS).contains(&self.lost) {

@@ -20,7 +20,7 @@ pub(super) struct Target {
     pub(super) path: Result<Arc<Path>, Outcome>,
     /// The path through a third node. It tells the fault of the probed node from that of the Service or the prober.
     pub(super) control: Option<Arc<Path>>,
-    /// At most one other node serves the address, so that node's prober may have no control.
+    /// Besides the probed node, at most one serves the address. The prober of that one may have no control.
     pub(super) is_only_alternative: bool,
     pub(super) endpoints: Endpoints,
     pub(super) has_dead_endpoint: bool,

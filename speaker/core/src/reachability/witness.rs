@@ -106,7 +106,7 @@ impl Witness {
         }
     }
 
-    /// Takes an answer from its pod on the node's own network. Other nodes reach that pod even if the node forwards
+    /// Takes an answer from a `hostNetwork` pod on the probed node. Other nodes reach that pod even if the node forwards
     /// nothing, so the control then gets more answers.
     pub(super) fn handle_answer_from_host(&mut self) {
         if self.proof == Proof::NoAnswer && self.is_spread && self.has_control {
