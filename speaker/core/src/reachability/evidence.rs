@@ -141,10 +141,8 @@ impl Evidence {
         if was_failing != self.is_failing() {
             (self.contradicts_condition, self.changed_at) = (false, self.sent_at);
         }
-        let has_long_failed =
-            matches!(self.state, State::Failing(_)) && self.sent_at >= self.changed_at + CONDITION_LAG;
         self.contradicts_condition |=
-            has_long_failed && !self.target.is_service_failing && self.target.role != Role::Second;
+            self.has_long_failed() && !self.target.is_service_failing && self.target.role != Role::Second;
         self.contradicts_condition |=
             self.is_witness() && (self.streak.1 >= LASTING || self.state == State::Intermittent);
     }
@@ -171,6 +169,10 @@ impl Evidence {
             State::Failing(outcome) | State::Recovering(outcome) | State::Unprobed(outcome) => Some(outcome),
             State::Intermittent => Some(Outcome::Intermittent),
         }
+    }
+
+    pub(super) fn has_long_failed(&self) -> bool {
+        matches!(self.state, State::Failing(_)) && self.sent_at >= self.changed_at + CONDITION_LAG
     }
 
     pub(super) fn is_reported(&self) -> bool {

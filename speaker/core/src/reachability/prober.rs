@@ -362,6 +362,20 @@ impl Prober {
             };
             let blame = target.path.as_ref().ok().and_then(|path| self.blames.get(path)?.example(now));
             let shown = if evidence.is_reported() { evidence.outcome() } else { None };
+
+            // Without a control, this speaker cannot know which Service answers elsewhere. If nothing at all answers
+            // through the node, it offers the operator each lasting failure.
+            let is_total_failure =
+                blame.as_ref().is_some_and(|example| example.failure.is_none() && example.own_pods == OwnPods::Failing);
+            if is_total_failure
+                && target.can_accuse
+                && evidence.has_long_failed()
+                && let Some(outcome) = evidence.outcome()
+            {
+                add(&key.node, outcome, false, Some(OwnPods::Failing));
+                continue;
+            }
+
             let Some(example) = blame.filter(|it| it.key == key) else {
                 shown.inspect(|outcome| add(&key.node, *outcome, evidence.is_failing(), None));
                 continue;
