@@ -278,6 +278,7 @@ impl Membership {
             death_notices: self.own.death_notices.clone(),
             holding: self.own.holding(),
             unconfirmed_on: self.own.unconfirmed_on(),
+            has_heard_nobody: self.detector.has_heard_nobody(),
             missed_death: self.records.has_missed_death(),
             incarnation: Some(self.detector.incarnation()),
             own: self.own.published_facts(),

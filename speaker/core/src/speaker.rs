@@ -346,9 +346,16 @@ impl Speaker {
     }
 
     fn history(&self) -> NodeHistory {
+        // A silent member whose node runs may have had its gossip port closed. The successor then asks the API server.
+        let mut heard = self.announcer.heard_members().clone();
+        if let Some(elected) = &self.known.elected {
+            heard
+                .retain(|node| !(elected.view.node_state(node).is_down() && self.known.outages.running.contains(node)));
+        }
+
         let died = self.known.outages.failed.iter().filter(|(_, failure)| **failure != Failure::TakenOut);
         NodeHistory {
-            heard: self.announcer.heard_members().clone(),
+            heard,
             failed: died.map(|(node, _)| node.clone()).collect(),
             affected_pods: self.resets.hangs.affected_pods().clone(),
         }

@@ -74,6 +74,12 @@ impl Detector {
         self.segments.values().flat_map(|segment| segment.early_notices.dead().map(|(node, _)| node))
     }
 
+    /// Whether no message of any member has arrived since the start.
+    #[must_use]
+    pub fn has_heard_nobody(&self) -> bool {
+        self.segments.values().all(|segment| segment.contact == contact::Contact::Never)
+    }
+
     /// This node's admission on a segment; `None` while it must stay silent.
     #[must_use]
     pub fn admission(&self, segment: SegmentId) -> Option<Admission> {

@@ -135,13 +135,16 @@ impl MemberTable {
     /// can report its death then, and the API server shows its pod as ready for most of a minute.
     fn find_lost_members(&mut self, members: &mut BTreeMap<NodeName, Member>, membership: &MembershipSnapshot) {
         self.heard.retain(|name| members.contains_key(name));
-        let hears_any = membership.members.values().any(|remote| remote.liveness.counts());
+        let hears_any =
+            !membership.has_heard_nobody && membership.members.values().any(|remote| remote.liveness.counts());
         let is_isolated = !hears_any && !membership.unconfirmed_on.is_empty();
 
         for (name, member) in members {
-            if membership.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable) {
+            let is_reached =
+                membership.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable);
+            if is_reached && !membership.has_heard_nobody {
                 self.heard.insert(name.clone());
-            } else if is_isolated && member.liveness.counts() && self.heard.contains(name) {
+            } else if is_isolated && member.liveness != Liveness::Unreachable && self.heard.contains(name) {
                 member.liveness = Liveness::Lost;
             }
         }

@@ -36,6 +36,8 @@ pub struct MembershipSnapshot {
     pub holding: Option<BTreeSet<SegmentId>>,
     /// The segments on which this node proceeds without a join ack.
     pub unconfirmed_on: BTreeSet<SegmentId>,
+    /// No heartbeat has arrived since the start, so only their own records show the members as alive.
+    pub has_heard_nobody: bool,
     /// A member is returning from a death that this node missed. Other nodes may have taken over its addresses.
     pub missed_death: bool,
     /// This node's incarnation. Like those of the members, it counts up from the Unix time of the speaker's start.

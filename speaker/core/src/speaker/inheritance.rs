@@ -23,7 +23,7 @@ pub struct Inheritance {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct NodeHistory {
-    /// The members that membership has reached. Their silence means a failure, and not a closed port.
+    /// The members that membership has reached. The successor takes their silence for a failure.
     pub(super) heard: BTreeSet<NodeName>,
     /// The nodes that are dead, or have just returned.
     pub(super) failed: BTreeSet<NodeName>,

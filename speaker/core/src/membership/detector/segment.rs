@@ -26,7 +26,7 @@ pub(super) struct Segment {
     id: SegmentId,
     pub(super) members: Members,
     pub(super) local_state: LocalState,
-    contact: Contact,
+    pub(super) contact: Contact,
     suspicions: Vec<Suspicion>,
     broadcasts: Broadcasts,
     pub(super) early_notices: EarlyNotices,
