@@ -43,7 +43,7 @@ pub(crate) struct HandoverState {
     pub(crate) incarnation: Incarnation,
     /// The addresses that the old speaker answers for, if non-preemption needs them.
     pub(crate) answered: Arc<[IpAddr]>,
-    /// The old speaker's MED counter, if `fastFailover.routes` is on.
+    /// The old speaker's MED counter. Without `fastFailover.routes`, it is absent or zero.
     pub(crate) med_counter: Option<MedCounter>,
     /// `None` from an earlier release.
     pub(crate) history: Option<NodeHistory>,

@@ -213,6 +213,7 @@ impl Speaker {
         });
         self.lists.handle_cluster(view, layer2, now);
         let host = node_rules::relay::Host {
+            is_in_hold_down: false,
             links,
             data_path: Default::default(),
             faults: &Default::default(),

@@ -64,8 +64,8 @@ pub struct Host<'a> {
     pub faults: &'a Faults,
     /// See [`crate::nodes::failures::Outages::running`].
     pub running: &'a BTreeSet<NodeName>,
-    /// Whether the other nodes have just readmitted this one, after they had declared it dead.
-    pub has_returned: bool,
+    /// Whether this node waits after a return from a failure of its own.
+    pub is_in_hold_down: bool,
 }
 
 /// The result of [`Relay::rules`].
@@ -81,11 +81,11 @@ pub struct RelayRules {
 impl Relay {
     /// Evaluates the addresses that have changed since the last call, and returns all rules.
     pub fn rules(&mut self, view: &View, lists: &Lists, host: Host<'_>) -> RelayRules {
-        let Host { links, data_path, faults, running, has_returned } = host;
+        let Host { links, data_path, faults, running, is_in_hold_down } = host;
         let of_link = |link| Family::ALL.map(|family| Network::new(view, host, link, family));
         let networks = Vec::from_iter(links.iter().flat_map(of_link));
 
-        let changes = self.tracker.changes(view, (links.to_vec(), faults.clone(), running.clone(), has_returned));
+        let changes = self.tracker.changes(view, (links.to_vec(), faults.clone(), running.clone(), is_in_hold_down));
         let changes = changes.and(self.lists.follow(&lists.entries));
         let sets = changes.addresses.into_iter().map(|address| {
             let mut sets = Vec::new();

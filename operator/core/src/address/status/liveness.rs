@@ -3,7 +3,7 @@
 //! A status outlives its speaker, and Kubernetes lists the pod of a dead node as serving for most of a minute. The other
 //! speakers know within a second, and name the node in `deadNodes` or, if they are isolated, in `lostNodes`.
 //!
-//! Two speakers that name each other have both written since they lost contact. The network between them is split, and
+//! Two speakers that name each other have usually both written since they lost contact. The network between them is split, and
 //! each status is current. The result affects no announcement.
 
 use crds::SpeakerStatus;
@@ -37,7 +37,7 @@ impl Liveness {
         // The last status of a dead speaker may name nodes that have returned since.
         let is_credible = |node: &str| !named_by.contains_key(node);
         let needed = serving.keys().filter(|node| is_credible(node)).count().clamp(1, WITNESSES);
-        // A witness that the dead speaker had named, because it was rebooting then, still confirms another's report.
+        // The dead speaker's last status may name a node that was rebooting. That node still counts as a second witness.
         let is_dead = |node: &&str| {
             let witnesses = serving.iter().filter(|(witness, status)| is_credible(witness) && names(status, node));
             named_by.get(*node).is_some_and(|by| by.iter().any(|witness| is_credible(witness)))
@@ -78,7 +78,7 @@ fn reaches_all(status: &SpeakerStatus) -> bool {
 }
 
 /// Whether a speaker whose pod is not serving may still announce, as it does when only its kubelet has failed. With
-/// layer-2 addresses, the others would report its death. Speakers that started after that death do not, but they have
+/// layer-2 addresses, the others would report its death. Speakers that started after that death may not, but they have
 /// taken over its addresses, or else the operator sets its `Ready` to Unknown.
 fn outlives_kubelet<'a>(status: &SpeakerStatus, serving: impl Iterator<Item = &'a SpeakerStatus>) -> bool {
     let is_ready = condition::get(&status.conditions, ConditionType::Ready).is_some_and(|it| it.status == "True");

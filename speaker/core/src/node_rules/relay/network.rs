@@ -62,7 +62,7 @@ impl<'a> Network<'a> {
         let mut outside_ring = Vec::new();
         for (node, neighbor) in &mut neighbors {
             if hears_any && neighbor.contact == Contact::Lost {
-                neighbor.contact = if host.has_returned { Contact::Alive } else { Contact::None };
+                neighbor.contact = if host.is_in_hold_down { Contact::Alive } else { Contact::None };
             }
             neighbor.role = role(view, host, fault, node, neighbor);
             if neighbor.role != Role::Ring {

@@ -102,7 +102,7 @@ impl World {
                 data_path: self.data_path,
                 faults: &self.faults,
                 running: &self.running,
-                has_returned: false,
+                is_in_hold_down: false,
             };
             [*rules, _] = Relay::default().rules(view, lists, host).tables;
         }
@@ -244,7 +244,7 @@ fn network_without_clients_gets_no_self_test() {
             data_path: DataPath::Nat,
             faults: &world.faults,
             running: &world.running,
-            has_returned: false,
+            is_in_hold_down: false,
         };
         let rules = Relay::default().rules(&world.view, &world.speakers[&1].0, host);
         assert_eq!(Vec::from_iter(rules.self_test.tests.into_keys()), [(2, Family::V4)]);
