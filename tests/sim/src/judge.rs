@@ -6,15 +6,15 @@ mod new_connections;
 mod open_connections;
 mod status;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use steps::{Fault, Injection, Operation, Step};
+use steps::{Fault, Injection, Operation, Step, limits};
 
 use crate::layout::{Profile, Protections};
 use crate::model::clients::Connection;
 use crate::model::node::{self, NodeId};
-use crate::model::pod::Pod;
 use crate::model::{Cluster, Service, TICK, router, trace};
 use crate::world::World;
 use new_connections::Allowance;
@@ -84,7 +84,8 @@ struct Experience {
     lost_by_chance: Duration,
     /// The nodes that its packets entered and those that had its pods, just before the fault.
     exposure: [Vec<NodeId>; 2],
-    has_overloaded_pod: bool,
+    /// The nodes that had a serving pod at any time during the fault.
+    serving_nodes: BTreeSet<NodeId>,
     /// Whether a Service with other pods has the same address.
     has_partner: bool,
     /// Each list of nodes that its packets have entered, in order.
@@ -223,6 +224,16 @@ impl Judge {
                 entries.push(cluster.entry_nodes(&cluster.services[number]));
                 entries.dedup();
             }
+            if paths_have_changed
+                && self
+                    .faults
+                    .first()
+                    .is_some_and(|fault| (fault.from..=fault.until + limits::FAILOVER).contains(&cluster.now))
+            {
+                let serving =
+                    cluster.api.endpoints(cluster.services[number].workload).iter().filter(|pod| pod.is_serving);
+                self.experiences[number].serving_nodes.extend(serving.map(|pod| pod.node));
+            }
             if cluster.is_traced {
                 self.trace_clients(cluster, number, failing);
             }
@@ -260,7 +271,7 @@ impl Judge {
     fn note_exposure(&mut self, cluster: &Cluster) {
         for (service, experience) in cluster.services.iter().zip(&mut self.experiences) {
             let ready = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_ready());
-            experience.has_overloaded_pod |= cluster.pods_of(service.workload).any(Pod::is_overloaded);
+
             experience.has_partner = cluster
                 .services
                 .iter()

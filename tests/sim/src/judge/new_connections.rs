@@ -62,7 +62,7 @@ impl Allowance {
             self.allow_until(cluster.now + CATCH_UP);
         }
         let victim = events.fault.and_then(|fault| fault.victim);
-        if self.lacks_pods || victim.is_some_and(|node| !can_serve(cluster, service, node)) {
+        if self.lacks_pods || victim.is_some_and(|node| !is_probed(cluster, service, node)) {
             self.probed_since = cluster.now;
         }
         if let Some(time) = self.recovery_from_commit(cluster, service, events) {
@@ -262,4 +262,10 @@ fn possible_nodes(cluster: &Cluster, service: &Service) -> usize {
 /// Whether the Service's traffic policy admits the node.
 fn can_serve(cluster: &Cluster, service: &Service, node: NodeId) -> bool {
     !service.is_local || cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready())
+}
+
+/// A drained node gets probes only for the sake of its own pods.
+fn is_probed(cluster: &Cluster, service: &Service, node: NodeId) -> bool {
+    let has_pod = cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready());
+    has_pod || (!service.is_local && !cluster.api.nodes[&node].is_cordoned)
 }

@@ -64,9 +64,8 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
     let Some(fault) = events.fault.filter(|fault| fault.victim.is_some_and(needs)) else { return Promise::Survives };
 
     let [_, pod_nodes] = &experience.exposure;
-    let is_last_pod = pod_nodes
-        .iter()
-        .all(|node| *node == pod_node || (experience.has_overloaded_pod && Some(*node) == events.overloaded_node));
+    let has_other_pod = pod_nodes.iter().any(|node| *node != pod_node && Some(*node) != events.overloaded_node);
+    let is_last_pod = experience.serving_nodes.iter().eq([&pod_node]);
     let first_node_works = fault.victim != Some(connection.first_node);
     let injection = fault.injection;
     match injection.fault {
@@ -76,13 +75,11 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
         // The pod ignores SYNs after its node is back, so it looks gone.
         _ if fault.victim == events.overloaded_node => Promise::DoesNotHang,
         Fault::Unplug(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => Promise::Survives,
-        // A pod that is not ready is nobody's last pod, and a pod that recovers is a second one.
-        _ if experience.has_overloaded_pod && is_last_pod => Promise::DoesNotHang,
         // The relay treats all ports of an address alike, and the clients of the partner need their resets.
         _ if experience.has_partner && !first_node_works => Promise::DoesNotHang,
         Fault::Unplug(_) if is_last_pod && !injection.is_long() => Promise::Survives,
         Fault::Firewall(_) if first_node_works && is_last_pod => Promise::Survives,
-        Fault::Unplug(_) | Fault::PowerCut(_) if !is_last_pod && first_node_works => {
+        Fault::Unplug(_) | Fault::PowerCut(_) if has_other_pod && first_node_works => {
             Promise::AnsweredBy(fault.from + RESET_LIMIT)
         }
         Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Firewall(_) | Fault::Flush(_) => Promise::DoesNotHang,
