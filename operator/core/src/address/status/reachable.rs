@@ -122,7 +122,9 @@ impl Probes {
         let mut examples = BTreeMap::new();
         for (port, all) in &self.0 {
             for probe in all.iter().filter(|probe| probe.accuses) {
-                let mut starts = probe.ranges.iter().map(|range| *range.start());
+                // If an accused range and an answering one overlap, one of them starts inside the other.
+                let ranges = all.iter().flat_map(|result| &result.ranges);
+                let mut starts = ranges.map(|range| *range.start()).filter(|address| probe.covers(*address));
                 if let Some(address) = starts.find(|address| probe.answering(*address, all).is_some()) {
                     examples
                         .entry(probe.node.clone())
