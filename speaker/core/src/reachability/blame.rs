@@ -180,11 +180,11 @@ impl Blame {
         }
     }
 
-    /// Starts again if a witness has gained a control. The other speakers then stop reporting their answers, so the
-    /// operator could never finish a case that has none.
+    /// Starts again if the suspect has gained or lost its control. That decides which speaker reports the answer through
+    /// another node, and the operator could never finish the case without one.
     pub(super) fn handle_controls(&mut self, has_control: impl Fn(&Key) -> bool, now: Instant) {
         let (Self::Comparing(case) | Self::Blamed(case)) = self else { return };
-        if case.suspect().is_some_and(|suspect| !suspect.has_control && has_control(&suspect.key)) {
+        if case.suspect().is_some_and(|suspect| suspect.has_control != has_control(&suspect.key)) {
             *self = Self::new(now);
         }
     }
