@@ -102,11 +102,18 @@ impl Experience {
         }
         self.lost += TICK.mul_f64(share);
 
-        // A session returns after a random backoff, and preemption can lead an address away from a fault.
+        // A session returns after a random backoff, before or after its node's kube-proxy. Preemption can lead an
+        // address away from a fault.
         let is_chance = if service.is_routed {
             let reconnects =
                 |node: &NodeId| cluster.nodes[*node].is_connected() && !cluster.router.has_connection(*node);
-            cluster.entry_nodes(service).is_empty() && cluster.api.nodes.keys().any(reconnects)
+            let is_early = |node: &NodeId| {
+                troubled_nodes.contains(node)
+                    && cluster.nodes[*node].is_connected()
+                    && cluster.proxy_lags(*node, service)
+            };
+            let entry_nodes = cluster.entry_nodes(service);
+            (entry_nodes.is_empty() && cluster.api.nodes.keys().any(reconnects)) || entry_nodes.iter().any(is_early)
         } else {
             cluster.entry_nodes(service).iter().any(|node| troubled_nodes.contains(node))
         };

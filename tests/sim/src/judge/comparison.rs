@@ -25,7 +25,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
     }
 
     for (number, (with, without)) in protected.experiences.iter().zip(&control.experiences).enumerate() {
-        if with.exposure != without.exposure {
+        if with.exposure != without.exposure || with.entries.first() != without.entries.first() {
             continue;
         }
 

@@ -184,6 +184,9 @@ impl Allowance {
             Fault::Firewall(_) | Fault::Flush(_) if events.profile == Profile::None || !has_other_operator => {
                 fault.until
             }
+            Fault::Firewall(_) if uses_host_network(cluster, service) => {
+                fault.until.min(fault.from.max(self.probed_since) + limits::take_out(2))
+            }
             Fault::Firewall(_) | Fault::Flush(_) => {
                 fault.until.min(fault.from.max(self.probed_since) + limits::take_out(self.possible_nodes + 1))
             }
