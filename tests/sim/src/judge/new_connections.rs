@@ -112,9 +112,10 @@ impl Allowance {
     fn proxy_may_lag(&self, cluster: &Cluster, service: &Service, events: &Events) -> bool {
         let Some(fault) = events.fault.filter(|fault| fault.from <= cluster.now) else { return false };
         let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
-        // The other nodes may have lost their API server with the victim.
+        // The other nodes may have lost their API server with the victim. Only the node rule helps them meanwhile.
+        let unprotected_from = if events.profile == Profile::Production { fault.until } else { fault.from };
         if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
-            && (fault.until..=fault.until + CATCH_UP).contains(&cluster.now)
+            && (unprotected_from..=fault.until + CATCH_UP).contains(&cluster.now)
             && lagging.clone().any(|node| Some(node) != fault.victim)
         {
             return true;

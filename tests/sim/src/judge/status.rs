@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use steps::{Fault, limits};
 
 use super::{Check, Events, Finding};
+use crate::model::router;
 use crate::world::World;
 
 const ANNOUNCED_LIMIT: Duration = Duration::from_secs(10);
@@ -59,7 +60,16 @@ impl Agreement {
         ];
         for (condition, is_down, wrong_since, limit) in checks {
             let Some(Condition { type_, status, reason, .. }) = condition else { continue };
-            let is_wrong = if status == "True" { is_down } else { status == "False" && failing == 0.0 };
+            // A router keeps the route of a session whose end it has missed.
+            let has_stale_route = || {
+                reason == "NoSession"
+                    && events.fault.is_some_and(|fault| {
+                        matches!(fault.injection.fault, Fault::Unplug(_))
+                            && cluster.now < fault.from + router::HOLD_TIME
+                    })
+            };
+            let is_wrong =
+                if status == "True" { is_down } else { status == "False" && failing == 0.0 && !has_stale_route() };
             if !is_wrong {
                 *wrong_since = None;
             } else if *wrong_since.get_or_insert(cluster.now) + limit < cluster.now {
