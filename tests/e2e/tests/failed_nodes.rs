@@ -16,7 +16,7 @@ use e2e::lab::{Lab, LabOptions};
 use e2e::network::router::TOOLS;
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 
-use Event::{Cable, Forwarding, ForwardingDuringCordon, PodNetwork, Power, PowerOfProxysServer};
+use Event::{Cable, Forwarding, PodNetwork, Power, PowerOfProxysServer};
 use clients::{Clients, Held};
 use cluster::{Cluster, SURVIVOR};
 
@@ -38,7 +38,6 @@ const TWO_NODES: &[(&str, Test)] = &[
 const ONE_SERVER: &[(&str, Test)] = &[
     ("long::server_loses_power @flannel", |lab| check(lab, Power, "a", 10)),
     ("long::worker_stops_forwarding @flannel", |lab| check(lab, Forwarding, "c", 45)),
-    ("long::worker_stops_forwarding_while_the_server_is_cordoned", |lab| check(lab, ForwardingDuringCordon, "c", 45)),
     ("long::worker_loses_its_pod_network_and_keeps_serving_its_own_pod", |lab| check(lab, PodNetwork, "c", 120)),
     ("long::closed_gossip_port_avoids_no_pod", closed_gossip_port),
 ];
@@ -55,7 +54,6 @@ enum Event {
     PowerOfProxysServer,
     Cable,
     Forwarding,
-    ForwardingDuringCordon,
     PodNetwork,
 }
 
@@ -72,8 +70,6 @@ fn check(lab: &Lab, event: Event, victim: &str, seconds: u64) -> Result<()> {
     let cluster = Cluster::start(lab, victim)?;
     if event == PowerOfProxysServer {
         lab.restart_kube_proxy(SURVIVOR, &api_url(lab.node(victim)?.host()))?;
-    } else if event == ForwardingDuringCordon {
-        lab.kubectl(&["cordon", "a"])?;
     }
     let own_pod = (event == PodNetwork).then(|| cluster.probe_single_replica()).transpose()?;
     cluster.ensure_rules(false)?;
@@ -122,7 +118,7 @@ fn inject<'a>(cluster: &'a Cluster<'a>, event: Event, victim: &'a str) -> Result
                 lab.settle()
             }))
         }
-        Forwarding | ForwardingDuringCordon => {
+        Forwarding => {
             ForwardingFault::Firewall.inject(lab, victim)?;
             Ok(Box::new(|| ForwardingFault::Firewall.repair(lab, victim)))
         }

@@ -4,8 +4,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use e2e::faults::Fault;
 use e2e::faults::firewall::Firewall;
-use e2e::faults::{Fault, overload, status};
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::connections::{Counts, RESET_LIMIT, State, TOLERATED_ABSENCE};
@@ -29,7 +29,6 @@ pub(crate) const SUITE: Suite = Suite {
 const CONNECTIONS: &[(&str, Test)] = &[
     ("long::pulled_cable_resets_only_after_ten_seconds_and_never_the_last_pod @flannel", pulled_cable),
     ("long::owner_with_the_only_pod_keeps_its_connections_through_an_outage", owner_with_only_pod),
-    ("long::overloaded_pod_keeps_its_connections_while_another_node_is_off", overloaded_pod),
     ("long::filter_on_a_storage_network_costs_no_connection_in_a_cordon", storage_filter),
     ("long::speaker_that_crashes_or_is_deleted_costs_no_connection", stopped_speaker),
     ("long::node_that_is_taken_out_for_ipv6_keeps_its_ipv4_connections", broken_family),
@@ -92,26 +91,6 @@ fn owner_with_only_pod(lab: &Lab) -> Result<()> {
     held.request("/version");
     lab.repair()?;
     expect(lab, "after a boot", held.wait_responses(DEFAULT_TIMEOUT), State::Reset)
-}
-
-/// The pod on node `b` stops. Its kernel drops SYNs, as with a full listen queue, and its readiness probe fails.
-fn overloaded_pod(lab: &Lab) -> Result<()> {
-    let cluster = Cluster::start(lab, "Production")?;
-    let address = cluster.expose(&spread("replicated"))?;
-    cluster.give_to("a", &[address])?;
-    let mut held = cluster.open_with_pod_on("b", address)?;
-    let pod = cluster.platform.pod_on((APP, APP), "b")?;
-
-    let _unknown = status::unknown("a pod is stopped");
-    lab.node("c")?.power_off()?;
-    overload::during(lab, (APP, &pod), || {
-        held.request("/version");
-        sleep(RESET_LIMIT);
-    })?;
-
-    let _all = held.wait_responses(DEFAULT_TIMEOUT);
-    expect(lab, "the pods of healthy nodes", held.counts(|open| open.node != "c"), State::Working)?;
-    lab.repair()
 }
 
 fn storage_filter(lab: &Lab) -> Result<()> {

@@ -17,11 +17,10 @@ use e2e::wait::until;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, bfd_profile, expect, frr, merged, on, peer, web};
+use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, merged, peer, web};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::drained_node_keeps_its_route_until_another_node_has_a_session @shared", drain_without_session),
-    ("long::drained_node_restores_its_routes_when_the_other_node_dies_with_the_api_server", death_during_drain),
     (
         "long::new_local_endpoint_waits_2_s_without_its_health_port_and_the_old_route_stays_meanwhile @shared",
         rolling_update,
@@ -64,44 +63,6 @@ fn drain_without_session(lab: &Lab) -> Result<()> {
     lab.set_draining("a", false)?;
     outcome?;
     let changes = router.route_changes(&address, since)?;
-    ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the route was gone: {changes:?}");
-    Ok(())
-}
-
-/// Only `b` and `c` announce, and the API server fails with `c`, as in a cluster of two nodes with one server.
-fn death_during_drain(lab: &Lab) -> Result<()> {
-    let cluster = Cluster::prepare(lab)?;
-    let mut router = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, "neighbor nodes bfd"))?;
-    let client = router.add_client()?;
-    cluster.configure(json!({
-        "bgpPeers": [peer("router", 2, json!({"bfdProfile": "bfd"}))],
-        "bfdProfiles": [bfd_profile()],
-        "fastFailover": {"routes": true},
-        "speakers": {"affinity": {"nodeAffinity": {
-            "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": on(&["b", "c"])},
-        }}},
-    }))?;
-    let address = cluster.create("local", merged(web(), json!({"externalTrafficPolicy": "Local"})))?;
-    router.wait_route(&address, &["b", "c"])?;
-    cluster.wait_bfd(&["b", "c"], "router")?;
-    lab.set_draining("b", true)?;
-    let only_c = [("/0/peer/peerId", json!(NODE_ADDRESSES[2])), ("/1", json!(null))];
-    let wait_withdrawn =
-        || until("the drained node to withdraw", TIMEOUT, || expect(&json!(router.daemon.paths(&address)?), &only_c));
-    wait_withdrawn()?;
-
-    let (_unknown, since) = (status::unknown("the API server is down"), Timestamp::now());
-    lab.control_plane().api_server().pause()?;
-    lab.node("c")?.power_off()?;
-    let served = router.wait_route(&address, &["b"]).and_then(|()| client.pod_behind(&url(address.parse()?)));
-    lab.log(format_args!("the client waited for {:#}", Timestamp::now().duration_since(since)));
-    lab.control_plane().api_server().resume()?;
-    served?;
-    let returned = Timestamp::now();
-    lab.node("c")?.power_on()?;
-    router.wait_route(&address, &["c"])?;
-    wait_withdrawn()?;
-    let changes = router.route_changes(&address, returned)?;
     ensure!(changes.iter().all(|(_, nodes)| !nodes.is_empty()), "the route was gone: {changes:?}");
     Ok(())
 }

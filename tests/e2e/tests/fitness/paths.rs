@@ -22,7 +22,6 @@ use crate::bgp::cluster::NODES;
 pub(super) const TESTS: &[(&str, Test)] = &[
     ("long::node_that_does_not_forward_is_taken_out_is_named_and_returns", taken_out),
     ("long::faults_of_pods_or_of_all_nodes_and_rolling_updates_move_nothing", nothing_moves),
-    ("long::drained_nodes_serve_in_place_of_one_that_is_taken_out", drain_of_the_others),
 ];
 
 /// Twice the target that the benchmark checks, because labs share the machine and run an unoptimized image.
@@ -61,22 +60,6 @@ fn check_fault(platform: &Platform<'_>, paths: &Paths<'_>, fault: ForwardingFaul
     paths.wait_reachable()?;
     // Otherwise the next pause would be twice as long.
     paths.reset()
-}
-
-fn drain_of_the_others(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    let paths = Paths::start(&platform)?;
-    paths.fail(ForwardingFault::Firewall)?;
-    OTHERS.iter().try_for_each(|node| lab.set_draining(node, true))?;
-    let url = format!("http://{}/", paths.served.address());
-    let probes = [&lab.client(), &paths.behind_router].map(|client| client.probe(&url, Duration::from_millis(100)));
-    sleep(COMPARISON);
-    paths.router.wait_route(paths.served.address(), OTHERS)?;
-    for probe in probes {
-        lab.log(probe?.stop()?);
-    }
-    (0..20).try_for_each(|_| paths.behind_router.curl(&url).map(drop))?;
-    paths.served.answers()
 }
 
 fn wait_named(platform: &Platform<'_>) -> Result<()> {

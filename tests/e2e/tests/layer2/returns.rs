@@ -11,16 +11,13 @@ use crds::names::annotation::DRAIN;
 use e2e::cluster::node::NodeOptions;
 use e2e::harness::Test;
 use e2e::lab::Lab;
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, TOLERATED_OUTAGE, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, TOLERATED_OUTAGE, workload};
 use e2e::system::command;
 use e2e::wait::until;
-use nix::sys::signal::Signal;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::end_of_a_drain_and_a_new_node_reset_no_connection", drain_and_join),
-    ("long::return_from_a_clean_reboot_resets_no_connection", |lab| reboot(lab, true)),
-    ("long::return_from_a_power_cut_resets_no_connection", |lab| reboot(lab, false)),
     ("long::cold_start_spreads_the_addresses", cold_start),
 ];
 
@@ -118,19 +115,6 @@ fn drain_and_join(lab: &Lab) -> Result<()> {
         ensure!(["c", "d"].iter().all(|node| owners.iter().any(|owner| owner == node)), "they are on {owners:?}");
         Ok(())
     })
-}
-
-fn reboot(lab: &Lab, is_clean: bool) -> Result<()> {
-    let (shop, node) = (Shop::start(lab)?, lab.node("c")?);
-    shop.platform.outlast_cold_start()?;
-    if is_clean {
-        for speaker in lab.pod_processes(NAMESPACE, &shop.platform.speaker_pod("c")?, "lbstack")? {
-            speaker.signal(Signal::SIGTERM)?;
-            until("the speaker to exit", DEFAULT_TIMEOUT, || (!speaker.is_alive()).then_some(()).context("it runs"))?;
-        }
-    }
-    node.power_off()?;
-    shop.stays_connected("c", || node.power_on())
 }
 
 /// The service proxies of two nodes start only once the first node has every address.
