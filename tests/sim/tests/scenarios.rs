@@ -76,11 +76,6 @@ fn node_that_boots_with_two_speakers_waits_for_its_pods() {
 }
 
 #[test]
-fn node_that_was_cut_off_takes_no_address_for_an_ended_pod() {
-    assert_eq!(entry_nodes(3, "nodes:3 servers:0 production lan-local:1", "drain:1+8s-unplug:1@476"), ["b", "c"]);
-}
-
-#[test]
 fn new_speaker_takes_over_from_the_only_other_node() {
     replay(3333, "nodes:2 servers:1 production lan-cluster:1", "new-node:1 commit:8447+unplug:1@627");
 }
@@ -91,44 +86,8 @@ fn rebooted_node_reports_an_earlier_death() {
 }
 
 #[test]
-fn returned_node_relays_to_members_that_it_has_not_heard_yet() {
-    replay(
-        20007,
-        "nodes:3 servers:1 production api-server lan-cluster:2 lan-cluster:1",
-        "+unplug:0@9286 roll-application+router-restart@8944 new-node:2 overload:0+flush:1@2922 cordon:2+unplug:1@3356",
-    );
-}
-
-#[test]
-fn flushed_node_attracts_no_address_through_the_rule_for_dead_pods() {
-    replay(
-        20515,
-        "nodes:3 servers:1 production lan-cluster:1 host-network,lan-cluster:3",
-        "+power-cut:2@1978 drain:2 +long-flush:0@5499",
-    );
-}
-
-#[test]
 fn drained_node_proves_the_fault_of_the_only_other() {
     replay(40137, "nodes:2 servers:1 production lan-cluster:1", "drain:0 cordon:0 +flush:1@1709");
-}
-
-#[test]
-fn lagging_kube_proxy_attracts_no_address() {
-    replay(
-        20439,
-        "nodes:3 servers:1 recommended lan-local:2 lan-cluster:1 lan-local:3 lan-cluster-shared:1",
-        "new-node:1+38s-unplug:2@971",
-    );
-}
-
-#[test]
-fn rollout_during_a_hold_down_moves_no_address() {
-    replay(
-        20478,
-        "nodes:3 servers:3 recommended lan-local:2 lan-cluster-shared:1",
-        "roll-speakers+firewall:2@4138 +unplug:0@1793 commit:20282",
-    );
 }
 
 #[test]
@@ -142,48 +101,8 @@ fn node_with_one_of_two_host_network_pods_is_taken_out() {
 }
 
 #[test]
-fn node_that_missed_a_removal_keeps_probing() {
-    replay(75148, "nodes:6 servers:3 production routed-cluster:1 routed-cluster:1", "new-node:3+unplug:4@3561");
-}
-
-#[test]
-fn intermittent_service_is_reachable_soon_after_the_repair() {
-    replay(
-        70697,
-        "nodes:4 servers:0 recommended fast-routes routed-local:3 host-network,routed-cluster:1 routed-cluster:2 routed-cluster:1 routed-local:1",
-        "new-node:0+frozen-api@2612 new-node:2 reboot:2+long-other-announcer:0@11473 overload:0+long-firewall:1@124",
-    );
-}
-
-#[test]
 fn pod_that_moves_to_the_broken_node_hides_no_fault() {
     replay(75526, "nodes:2 servers:1 production lan-cluster:1 lan-cluster:1", "roll-application+firewall:0@887");
-}
-
-#[test]
-fn dead_servers_pod_gets_no_other_node_taken_out() {
-    replay(
-        75653,
-        "nodes:3 servers:1 production routed-cluster:1",
-        "roll-application+2s-unplug:0@8183 +long-power-cut:0@6605",
-    );
-}
-
-/// A slow API server lets the cold start pass before the reboot, and the hold-down after it.
-#[test]
-fn node_gets_no_address_back_after_a_clean_reboot() {
-    assert_eq!(
-        entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api reboot:2 +slow-api"),
-        ["c", "a"]
-    );
-}
-
-#[test]
-fn node_gets_no_address_back_after_a_power_cut() {
-    assert_eq!(
-        entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api +power-cut:2 +slow-api"),
-        ["c", "a"]
-    );
 }
 
 #[test]
@@ -207,4 +126,99 @@ fn drained_node_serves_in_place_of_one_that_is_taken_out() {
 #[test]
 fn worker_is_taken_out_while_the_server_is_cordoned() {
     replay(1, "nodes:3 servers:1 production lan-cluster,routed-cluster:3", "cordon:0 +firewall:2");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn dead_servers_pod_gets_no_other_node_taken_out() {
+        replay(
+            75653,
+            "nodes:3 servers:1 production routed-cluster:1",
+            "roll-application+2s-unplug:0@8183 +long-power-cut:0@6605",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn flushed_node_attracts_no_address_through_the_rule_for_dead_pods() {
+        replay(
+            20515,
+            "nodes:3 servers:1 production lan-cluster:1 host-network,lan-cluster:3",
+            "+power-cut:2@1978 drain:2 +long-flush:0@5499",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn intermittent_service_is_reachable_soon_after_the_repair() {
+        replay(
+            70697,
+            "nodes:4 servers:0 recommended fast-routes routed-local:3 host-network,routed-cluster:1 routed-cluster:2 routed-cluster:1 routed-local:1",
+            "new-node:0+frozen-api@2612 new-node:2 reboot:2+long-other-announcer:0@11473 overload:0+long-firewall:1@124",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn lagging_kube_proxy_attracts_no_address() {
+        replay(
+            20439,
+            "nodes:3 servers:1 recommended lan-local:2 lan-cluster:1 lan-local:3 lan-cluster-shared:1",
+            "new-node:1+38s-unplug:2@971",
+        );
+    }
+
+    /// A slow API server lets the cold start pass before the reboot, and the hold-down after it.
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_gets_no_address_back_after_a_clean_reboot() {
+        assert_eq!(
+            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api reboot:2 +slow-api"),
+            ["c", "a"]
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_gets_no_address_back_after_a_power_cut() {
+        assert_eq!(
+            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api +power-cut:2 +slow-api"),
+            ["c", "a"]
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_missed_a_removal_keeps_probing() {
+        replay(75148, "nodes:6 servers:3 production routed-cluster:1 routed-cluster:1", "new-node:3+unplug:4@3561");
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_was_cut_off_takes_no_address_for_an_ended_pod() {
+        assert_eq!(entry_nodes(3, "nodes:3 servers:0 production lan-local:1", "drain:1+8s-unplug:1@476"), ["b", "c"]);
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn returned_node_relays_to_members_that_it_has_not_heard_yet() {
+        replay(
+            20007,
+            "nodes:3 servers:1 production api-server lan-cluster:2 lan-cluster:1",
+            "+unplug:0@9286 roll-application+router-restart@8944 new-node:2 overload:0+flush:1@2922 cordon:2+unplug:1@3356",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn rollout_during_a_hold_down_moves_no_address() {
+        replay(
+            20478,
+            "nodes:3 servers:3 recommended lan-local:2 lan-cluster-shared:1",
+            "roll-speakers+firewall:2@4138 +unplug:0@1793 commit:20282",
+        );
+    }
 }
