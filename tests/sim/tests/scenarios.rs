@@ -128,6 +128,11 @@ fn worker_is_taken_out_while_the_server_is_cordoned() {
     replay(1, "nodes:3 servers:1 production lan-cluster,routed-cluster:3", "cordon:0 +firewall:2");
 }
 
+#[test]
+fn single_pod_on_the_broken_node_hides_no_witness_without_a_control() {
+    replay(146_007, "nodes:3 servers:1 production lan-local:2 lan-local:1 lan-cluster:1", "+130s-firewall:0@5990");
+}
+
 mod long {
     use super::*;
 

@@ -201,6 +201,10 @@ impl Blame {
         }
         let sent = case.sent;
         if !is_blamed && (sent >= MAX_PROBES || !case.suspect()?.is_promising_after(sent)) {
+            if case.continue_without_controls() {
+                return self.poll_probe(now);
+            }
+
             // The routine probes get as much time as a short comparison takes.
             *self = Self::Idle { new_from: now + MIN_DURATION, known_from: now + PAUSE };
             return None;
@@ -232,6 +236,19 @@ impl Blame {
 }
 
 impl Case {
+    /// Leaves the case to the witnesses whose other pods only another speaker can probe. Returns whether there is one.
+    fn continue_without_controls(&mut self) -> bool {
+        if !self.suspect().is_some_and(|suspect| suspect.has_control) {
+            return false;
+        }
+
+        for witness in &mut self.witnesses {
+            witness.can_accuse &= !witness.has_control && witness.has_pods_elsewhere;
+        }
+        self.sent = 0;
+        self.suspect().is_some()
+    }
+
     fn suspect(&mut self) -> Option<&mut Witness> {
         self.witnesses.iter_mut().filter(|it| it.can_accuse).max_by_key(|it| it.suspicion())
     }

@@ -50,7 +50,7 @@ pub(super) struct Witness {
     pub(super) has_control: bool,
     pub(super) was_answering: bool,
     was_failing: bool,
-    has_pods_elsewhere: bool,
+    pub(super) has_pods_elsewhere: bool,
     /// How it first failed through the node.
     pub(super) failure: Option<Outcome>,
     /// Whether its probes go to pods on the node and to pods elsewhere, at random.
