@@ -390,6 +390,18 @@ fn node_that_refuses_its_only_local_service_itself_is_blamed() {
 }
 
 #[test]
+fn host_network_pod_that_refuses_one_of_its_ports_gets_no_node_blamed() {
+    let mut world = World::new(3, 1);
+    world.service().traffic_policy = TrafficPolicy::Local;
+    world.service().probing.ports = [Port::Tcp(80), Port::Tcp(443)].into();
+    world.on_host = Some(address(0));
+    world.run(60, |node, syn| {
+        Some((if node == 2 && syn.destination.port() == 443 { Kind::Refusal } else { Kind::SynAck }, node))
+    });
+    assert_eq!(world.blamed, BTreeSet::new());
+}
+
+#[test]
 fn answer_from_the_host_network_does_not_clear_a_node_that_forwards_nothing() {
     let mut world = World::new(3, 2);
     for service in &mut world.services {
