@@ -97,7 +97,7 @@ fn node_with_one_of_two_local_pods_is_taken_out() {
 
 #[test]
 fn node_with_one_of_two_host_network_pods_is_taken_out() {
-    replay(75003, "nodes:5 servers:1 production host-network,routed-cluster:2", "+firewall:1@10406");
+    replay(75003, "nodes:5 servers:1 production host-network,routed-cluster:2", "+130s-firewall:1@10406");
 }
 
 #[test]
