@@ -149,10 +149,15 @@ impl<'a> Holding<'a> {
         self.local().any(|service| service.endpoints_for(self.address).terminating().contains(node))
     }
 
-    /// Whether the address has usable endpoints, and all are on this node.
+    /// The node that has all usable endpoints of the address, if there is one.
+    pub(crate) fn node_with_all_pods(&self) -> Option<&'a NodeName> {
+        let mut all = self.served(Needs::UsableEndpoint).map(|service| service.endpoints_for(self.address));
+        let first = all.clone().next()?.nodes().first()?;
+        all.all(|endpoints| endpoints.are_all_on(|node| node == first)).then_some(first)
+    }
+
     pub(crate) fn has_all_pods_on(&self, node: &NodeName) -> bool {
-        let mut served = self.served(Needs::UsableEndpoint).peekable();
-        served.peek().is_some() && served.all(|service| service.endpoints_for(self.address).are_all_on(|on| on == node))
+        self.node_with_all_pods() == Some(node)
     }
 
     /// Whether the address works through a node that is taken out. It must leave only for a node through which it works.

@@ -226,4 +226,14 @@ mod long {
             "roll-speakers+firewall:2@4138 +unplug:0@1793 commit:20282",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn last_pod_keeps_its_connections_while_speakers_disagree_on_its_return() {
+        replay(
+            210_147,
+            "nodes:3 servers:1 production lan-cluster:1 lan-cluster:1",
+            "+long-power-cut:2@3398 roll-speakers+other-announcer:1@7299 commit:23420+4s-power-cut:2@4411 +25s-unplug:0@651",
+        );
+    }
 }

@@ -91,22 +91,12 @@ impl<'a> Network<'a> {
     }
 
     /// Where the unknown segments of an address go.
-    ///
-    /// A node that is away gets the last hop if it has all pods of the address. Their clients have nowhere else to go, so
-    /// a reset would only end connections that resume when the node returns.
     pub(super) fn hops(&self, view: &View, list: &List, address: IpAddr) -> impl Iterator<Item = Content> + use<> {
         let mut listed = list.after(&view.node).filter_map(|node| self.neighbors.get(node));
         let next = listed.find(|neighbor| neighbor.role == Role::Ring).map(|neighbor| neighbor.address);
 
-        let mut last = None;
-        for node in self.outside_ring.iter().filter(|node| list.contains(node)) {
-            let neighbor = &self.neighbors[node];
-            if view.services.holding(address).is_some_and(|holding| holding.has_all_pods_on(node)) {
-                last = Some(neighbor.address);
-            } else if neighbor.role == Role::LastHop {
-                last = last.or(Some(neighbor.address));
-            }
-        }
+        let last =
+            self.last_hop(view, list, address).map(|neighbor| neighbor.address).filter(|last| Some(*last) != next);
 
         let index = self.link.index;
         let hops = match (next, last) {
@@ -116,6 +106,29 @@ impl<'a> Network<'a> {
             (None, None) => [None, None],
         };
         hops.into_iter().flatten()
+    }
+
+    /// The neighbor that gets the segments that no node of the ring knows.
+    fn last_hop(&self, view: &View, list: &List, address: IpAddr) -> Option<&Neighbor> {
+        let pod_node = view.services.holding(address).and_then(|holding| holding.node_with_all_pods());
+        let with_all_pods = pod_node.filter(|node| list.contains(node)).and_then(|node| self.neighbors.get(node));
+
+        // The node with all pods comes first, even while it is away. Their clients have nowhere else to go, so a reset
+        // would only end connections that resume when the node returns.
+        if with_all_pods.is_some_and(|neighbor| neighbor.role != Role::Ring) {
+            return with_all_pods;
+        }
+
+        for node in &self.outside_ring {
+            if list.contains(node) && self.neighbors[node].role == Role::LastHop {
+                return self.neighbors.get(node);
+            }
+        }
+
+        // Speakers see a node go and return at different times, so an earlier hop may have skipped the node with all
+        // pods. A small ring has a hop to spare for it.
+        let has_spare_hop = self.ring_size() <= usize::from(super::MAX_HOPS);
+        if has_spare_hop { with_all_pods } else { None }
     }
 
     /// Whether a path of the address leads clients to some node on this network.
