@@ -236,4 +236,14 @@ mod long {
             "+long-power-cut:2@3398 roll-speakers+other-announcer:1@7299 commit:23420+4s-power-cut:2@4411 +25s-unplug:0@651",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn terminating_pod_leaves_no_route_to_a_dead_node() {
+        replay(
+            222_036,
+            "nodes:4 servers:1 production fast-routes routed-local:2 routed-cluster:1 routed-cluster:1 routed-cluster:1 routed-local:1 routed-cluster:1 routed-cluster:3",
+            "new-node:1 roll-application+power-cut:1@3044",
+        );
+    }
 }

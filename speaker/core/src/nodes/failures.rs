@@ -140,7 +140,10 @@ impl NodeFailures {
     pub fn outages(&self) -> Outages {
         let failed = self.nodes();
         let running = self.addresses.keys().filter(|node| !failed.contains_key(*node)).cloned().collect();
-        Outages { failed, running, stale_sessions: self.stale_sessions.clone() }
+        let dead = failed.iter().filter(|(_, failure)| **failure == Failure::Dead);
+        let mut stale_sessions = self.stale_sessions.clone();
+        stale_sessions.dead = dead.map(|(node, _)| node.clone()).collect();
+        Outages { failed, running, stale_sessions }
     }
 
     /// Each node has its most certain failure.

@@ -82,6 +82,10 @@ impl<'a, 'c> Others<'a, 'c> {
         let has_better_endpoints = endpoints < own.endpoints;
         let has_equal_endpoints = endpoints == own.endpoints;
 
+        if stale.is_dead(other.name) {
+            return false;
+        }
+
         // A stale node wins only by its endpoints. They count so that a closed gossip port disturbs no rolling update.
         if stale.contains(other.name) {
             return has_better_endpoints;
