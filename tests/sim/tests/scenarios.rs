@@ -246,4 +246,10 @@ mod long {
             "new-node:1 roll-application+power-cut:1@3044",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn witness_without_a_control_hides_no_later_one() {
+        replay(311_227, "nodes:3 servers:1 recommended routed-local:3 routed-local:1", "overload:2+55s-flush:2@9204");
+    }
 }

@@ -74,16 +74,26 @@ impl Blame {
 
     /// Whether a failure of this target calls for a comparison.
     pub(super) fn is_raised_by(&self, failed: &Evidence, now: Instant) -> bool {
-        failed.target.can_accuse
-            && match self {
-                Self::Idle { new_from, known_from } => now >= *if failed.is_failing() { known_from } else { new_from },
-                Self::Comparing(_) => false,
-                // Without a control, a Service that is always silent must not hide one that has just failed.
-                Self::Blamed(case) => {
-                    case.witnesses.iter().all(|it| !it.has_control && !it.was_answering)
-                        && failed.outcome() == Some(Outcome::Answered)
-                }
+        if !failed.target.can_accuse {
+            return false;
+        }
+
+        match self {
+            Self::Idle { new_from, known_from } => now >= *if failed.is_failing() { known_from } else { new_from },
+            Self::Comparing(_) => false,
+            Self::Blamed(_) if self.has_control() || failed.is_failing() => false,
+            // A witness without a control may never convince the operator, so it must not hide a better one.
+            Self::Blamed(case) => {
+                let was_always_silent = case.witnesses.iter().all(|witness| !witness.was_answering);
+                failed.target.control.is_some() || (was_always_silent && failed.outcome() == Some(Outcome::Answered))
             }
+        }
+    }
+
+    /// Whether there is a case that this speaker can prove by itself.
+    pub(super) fn has_control(&self) -> bool {
+        let (Self::Comparing(case) | Self::Blamed(case)) = self else { return false };
+        case.witnesses.iter().any(|witness| witness.can_accuse && witness.has_control)
     }
 
     /// Starts a comparison with the target that has failed, and a sample of the `others` on its path. The sample spans
