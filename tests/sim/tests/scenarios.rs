@@ -252,4 +252,14 @@ mod long {
     fn witness_without_a_control_hides_no_later_one() {
         replay(311_227, "nodes:3 servers:1 recommended routed-local:3 routed-local:1", "overload:2+55s-flush:2@9204");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn comparison_without_a_control_delays_no_condition() {
+        replay(
+            214_158,
+            "nodes:2 servers:1 production lan-local-shared,lan-local-shared:2 lan-local-shared,lan-local-shared:1 lan-local:1 lan-cluster:1",
+            "cordon:0 uncordon:0+flush:0@740",
+        );
+    }
 }

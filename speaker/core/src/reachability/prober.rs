@@ -18,8 +18,8 @@ use crate::view::{NodeName, OwnPods, Port};
 const SLOT: Duration = Duration::from_millis(100);
 /// The most probes that are sent at once.
 const ROUTINE_BATCH: u32 = 10;
-/// The queue that has the first right to each slot. A slot that it does not need goes to the next. A comparison goes
-/// before all of them, because clients wait for its result.
+/// The queue that has the first right to each slot. A slot that it does not need goes to the next. A comparison with
+/// a control goes before all of them, because clients wait for its result.
 const SHARES: [Queue; 7] =
     [Queue::Confirm, Queue::First, Queue::Routine, Queue::Standby, Queue::Confirm, Queue::First, Queue::Routine];
 /// The shortest time between two routine probes of standby nodes.
@@ -309,21 +309,37 @@ impl Prober {
 
     fn pick(&mut self, now: Instant) -> Option<(Key, Option<Leg>)> {
         // A comparison must not keep the kubelet's probe from showing that the node is down.
-        let next = |key: &Key| self.targets.get(key)?.next();
-        let kubelet = self.kubelets.iter().find(|key| next(key).is_some_and(|(_, at)| at <= now)).cloned();
-        if kubelet.is_none()
+        let is_due = |key: &&Key| self.next_probe(key).is_some_and(|(_, at)| at <= now);
+        let mut routine = self.kubelets.iter().find(is_due).cloned();
+
+        // A case without a control needs the Services' conditions, so their probes get every other slot.
+        if routine.is_none() && self.sent.is_multiple_of(2) && !self.blames.values().any(Blame::has_control) {
+            routine = self.next_in_queues(now);
+        }
+
+        if routine.is_none()
             && let Some((key, leg)) = self.blames.values_mut().find_map(|blame| blame.poll_probe(now))
         {
             return Some((key, Some(leg)));
         }
-        let queues = SHARES.iter().cycle().skip(usize::from(self.sent) % SHARES.len()).take(SHARES.len());
-        let mut open = queues.filter(|queue| **queue != Queue::Standby || self.next_standby_slot <= now);
-        let key = kubelet.or_else(|| open.find_map(|queue| self.due(*queue, now)))?;
-        if next(&key)?.0 == Queue::Standby {
+
+        let key = routine.or_else(|| self.next_in_queues(now))?;
+        if self.next_probe(&key)?.0 == Queue::Standby {
             self.next_standby_slot = now + STANDBY_SLOT;
         }
         self.change(&key, |evidence| evidence.sent_at = now);
         Some((key, None))
+    }
+
+    fn next_probe(&self, key: &Key) -> Option<(Queue, Instant)> {
+        self.targets.get(key)?.next()
+    }
+
+    /// The due target of the queue whose turn it is, or else of a later one.
+    fn next_in_queues(&self, now: Instant) -> Option<Key> {
+        let queues = SHARES.iter().cycle().skip(usize::from(self.sent) % SHARES.len()).take(SHARES.len());
+        let mut open = queues.filter(|queue| **queue != Queue::Standby || self.next_standby_slot <= now);
+        open.find_map(|queue| self.due(*queue, now))
     }
 
     fn publish(&mut self, now: Instant) {
