@@ -114,8 +114,10 @@ impl Allowance {
         let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
         // The other nodes may have lost their API server with the victim. Only the node rule helps them meanwhile.
         let unprotected_from = if events.profile == Profile::Production { fault.until } else { fault.from };
+        let has_booted = matches!(fault.injection.fault, Fault::PowerCut(_));
+        let api_returns_at = if has_booted { fault.until + node::API_SERVER_START } else { fault.until };
         if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
-            && (unprotected_from..=fault.until + CATCH_UP).contains(&cluster.now)
+            && (unprotected_from..=api_returns_at + CATCH_UP).contains(&cluster.now)
             && lagging.clone().any(|node| Some(node) != fault.victim)
         {
             return true;
@@ -169,12 +171,12 @@ impl Allowance {
             Fault::PowerCut(_) | Fault::Unplug(_) if service.is_routed && self.possible_nodes == 0 => {
                 fault.until + SESSION_RETRY + CATCH_UP
             }
+            Fault::PowerCut(_) | Fault::Unplug(_) if !layout.has_membership() && has_cordon => fault.until + RECONNECT,
             Fault::PowerCut(_) | Fault::Unplug(_)
                 if service.is_routed && !layout.has_bfd && (!layout.outbids || has_cordon) =>
             {
                 (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
             }
-            Fault::PowerCut(_) | Fault::Unplug(_) if !layout.has_membership() && has_cordon => fault.until + RECONNECT,
             Fault::PowerCut(_) | Fault::Unplug(_)
                 if layout.size.nodes == 2 && events.operation.is_some_and(Operation::replaces_speakers) =>
             {

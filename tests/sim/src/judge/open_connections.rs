@@ -40,8 +40,15 @@ pub(super) fn check(
     // The time starts again for a new speaker, and for the only survivor when a rebooted node joins it.
     let may_restart = events.operation.is_some_and(Operation::replaces_speakers)
         || (events.stopped_node.is_some() && cluster.layout.size.nodes == 3);
+    // No probe finds the firewall of a node that is drained and empty.
+    let is_unprobed = cluster.api.nodes.get(&connection.first_node).is_some_and(|node| node.is_cordoned)
+        && !experience.serving_nodes.contains(&connection.first_node)
+        && events.fault.is_some_and(|fault| {
+            matches!(fault.injection.fault, Fault::Firewall(_)) && fault.injection.length >= GIVE_UP
+        });
+
     let problem = match (promise, connection.state) {
-        (_, State::TimedOut) if experience.lost >= GIVE_UP => return None,
+        (_, State::TimedOut) if experience.lost >= GIVE_UP || is_unprobed => return None,
         (Promise::AnsweredBy(_), State::Open | State::Closed | State::Reset { .. }) if !is_rerouted || may_restart => {
             return None;
         }

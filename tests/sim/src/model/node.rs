@@ -15,7 +15,7 @@ pub(crate) type NodeId = usize;
 
 /// The times from a boot until these programs answer.
 const KUBELET_START: Duration = Duration::from_secs(1);
-const API_SERVER_START: Duration = Duration::from_secs(5);
+pub(crate) const API_SERVER_START: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(crate) struct Node {
