@@ -81,12 +81,12 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> (Requ
     if let Some(drain) = &drain {
         tasks.spawn(drain.clone().count(counts));
         tasks.spawn(handover::relay::offer(writer.lists.subscribe()));
-        tasks.spawn(kubelets::run(kubelet_queue, answers.clone()));
         tasks.spawn(self_test::run(writer.self_tests.subscribe(), self_test_queue, answers.clone()));
         tasks.spawn(hangs::run(reset_queue, answers.clone()));
     } else {
         ready.set();
     }
+    tasks.spawn(kubelets::run(kubelet_queue, answers.clone()));
     tasks.spawn(writer.run(update_queue, answers, ready));
 
     (Requests { updates, kubelets, self_test, resets }, outputs, drain)

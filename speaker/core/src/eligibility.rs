@@ -10,7 +10,7 @@ use resolved::{OwnPods, PoolIndex};
 
 use crate::view::{
     Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Probing,
-    Selector, Service, ServiceName, Services, Settings,
+    Selector, Service, ServiceName, Services, Settings, View,
 };
 
 mod arrivals;
@@ -84,6 +84,15 @@ impl<'a> Holding<'a> {
     /// Whether the API server's Service alone holds the address. Only the operator's configuration can name that Service.
     pub(crate) fn is_api_server(&self, settings: &Settings) -> bool {
         settings.api_server.as_ref().is_some_and(|name| self.services().all(|service| service.name == *name))
+    }
+
+    /// Whether the relay is meant to keep the TCP connections of the address. The API server's address mostly moves
+    /// because its server fails, and its clients should then reconnect.
+    pub(crate) fn is_relayed(&self, view: &View) -> bool {
+        !view.configuration.settings.skips_relay
+            && !self.is_api_server(&view.configuration.settings)
+            && !view.node_addresses.contains_key(&self.address)
+            && !self.services().any(|service| service.skips_relay)
     }
 
     /// The Services, whether or not they have endpoints.

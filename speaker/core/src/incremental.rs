@@ -57,7 +57,7 @@ impl<C> Default for Tracker<C> {
 }
 
 impl<C: PartialEq> Tracker<C> {
-    /// The changes since the last call. [`View::answering`] does not count, because it is computed from them.
+    /// The changes since the last call. [`View::answering`] and [`View::unused`] are computed from them.
     pub(crate) fn changes(&mut self, view: &View, context: C) -> Changes {
         let is_full = self
             .cluster
@@ -97,7 +97,9 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         outdated,
         node_addresses,
         services: _,
+        awaited,
         answering: _,
+        unused: _,
         arriving: _,
         departing: _,
     } = latest;
@@ -105,6 +107,7 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         && (node, nodes, members, taken_out) == (&seen.node, &seen.nodes, &seen.members, &seen.taken_out)
         && (sessions, own_fault, node_addresses) == (&seen.sessions, &seen.own_fault, &seen.node_addresses)
         && *without_relay == seen.without_relay
+        && *awaited == seen.awaited
         && *runs_kube_proxy == seen.runs_kube_proxy
         && outdated.is_some() == seen.outdated.is_some()
 }

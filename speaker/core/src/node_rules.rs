@@ -167,7 +167,7 @@ impl<'a> Input<'a> {
         let is_local = holding.services().all(|service| service.is_local(holding.address));
         let own = self.view.node_state(&self.view.node);
         let may_resume = holding.is_served_on(own.name) && !own.is_draining() && !own.is_taken_out();
-        !relay::is_relayed(self.view, holding) || (is_local && may_resume)
+        !holding.is_relayed(self.view) || (is_local && may_resume)
     }
 
     fn is_routed_here(&self, address: IpAddr) -> bool {

@@ -158,6 +158,11 @@ impl NodeState<'_> {
         self.availability.defers(address)
     }
 
+    /// See [`MemberRecord::awaits_eviction`].
+    pub(crate) fn awaits_eviction(&self) -> bool {
+        self.record.is_some_and(|record| record.awaits_eviction)
+    }
+
     /// Whether the node drains, also if it is broken.
     pub(crate) fn is_draining(&self) -> bool {
         *self.availability == Availability::Draining

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
-use crate::node_rules::relay::self_test::SelfTest;
+use crate::node_rules::relay::{self, self_test::SelfTest};
 use crate::nodes::failures::{Failure, NodeFailures};
 use crate::view::View;
 
@@ -305,9 +305,12 @@ impl Speaker {
             outdated: health.outdated.clone(),
             arriving: health.arriving.clone(),
             departing: health.departing.clone(),
+            awaited: known.outages.awaited.clone(),
             ..observed.view.clone()
         };
         let observation = Observation {
+            relays: known.has_passed_self_test && observed.speakers.published.len() <= relay::CAPACITY,
+            is_cordoned: observed.is_drained && !observed.has_drain_mark,
             view,
             speakers: &observed.speakers,
             membership: &known.membership,
@@ -323,16 +326,22 @@ impl Speaker {
         earlier.as_ref().map(|earlier| &earlier.view.members) != self.known.members()
     }
 
-    /// Returns whether the outages have changed. Only the node rules need a check of the kubelets.
+    /// Returns whether the outages have changed. Only the node rules and pod affinity need a check of the kubelets.
     fn find_failures(&mut self, now: Instant) -> bool {
         let (Some(observed), Some(elected)) = (&self.known.observed, &self.known.elected) else { return false };
-        let checked_nodes = if self.rules.is_privileged() { &observed.speakers.endpoints[..] } else { &[] };
+        let configuration = &observed.view.configuration;
+        let has_affinity = configuration.settings.returns_to_preferred && configuration.needs_membership();
+        let checked_nodes =
+            if self.rules.is_privileged() || has_affinity { &observed.speakers.endpoints[..] } else { &[] };
         self.failures.handle_view(&elected.view, checked_nodes, now);
         self.outputs.extend(iter::from_fn(|| self.failures.poll_check(now)).map(Output::Kubelet));
 
         let outages = self.failures.outages();
         if outages.failed != self.known.outages.failed {
             self.outputs.push_back(Output::FailedNodes(outages.failed.clone()));
+        }
+        if outages.awaited != self.known.outages.awaited {
+            self.agenda.request(Stage::Election, now);
         }
         let has_changed = outages != self.known.outages;
         self.known.outages = outages;
@@ -381,6 +390,10 @@ impl Speaker {
 
         while let Some((hop, segment)) = self.self_test.poll_output() {
             self.outputs.push_back(Output::SelfTest(hop, segment));
+        }
+        if self.known.has_passed_self_test != self.self_test.has_passed() {
+            self.known.has_passed_self_test = self.self_test.has_passed();
+            self.agenda.request(Stage::Election, now);
         }
         let relay_faults = self.self_test.faults();
         if relay_faults != self.rules.relay_faults {

@@ -4,7 +4,7 @@
 //! crate. A [`View`] is rebuilt on every change. Its large parts (Services, labels, records) are reference-counted, so
 //! a clone is cheap.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -75,6 +75,10 @@ pub struct View {
     pub outdated: Option<AddressSet>,
     /// The current owner of each address that is to be elected. Empty unless [`Settings::addresses_stay`] is set.
     pub answering: BTreeMap<IpAddr, NodeName>,
+    /// The addresses that have no flows yet, because their first pod has only just begun to serve.
+    pub unused: BTreeSet<IpAddr>,
+    /// See [`crate::nodes::failures::Outages::awaited`].
+    pub awaited: BTreeSet<NodeName>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
     pub arriving: BTreeMap<ServiceName, Vec<NodeName>>,
     /// See [`crate::eligibility::Arrivals::departing`].
@@ -153,7 +157,8 @@ pub struct Settings {
     pub ignore_exclude_label: bool,
     /// Non-preemption (`preempt: false`): an address stays with its current owner when another node joins or returns.
     pub addresses_stay: bool,
-    /// Despite [`Settings::addresses_stay`], a node takes an address from an owner with a lower weight.
+    /// Despite [`Settings::addresses_stay`], a node takes an address from an owner with a lower weight. Addresses also
+    /// prefer the nodes of their pods.
     pub returns_to_preferred: bool,
     /// Excludes interfaces by name.
     pub interface_filter: InterfaceFilter,
@@ -217,6 +222,8 @@ pub struct Service {
     pub has_source_ranges: bool,
     /// Whether its annotation turns the [relay](crate::node_rules::relay) of open connections off.
     pub skips_relay: bool,
+    /// Whether all of its ports are known to be TCP, whose flows are the only ones that the relay keeps.
+    pub is_tcp_only: bool,
     /// `spec.healthCheckNodePort`.
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.

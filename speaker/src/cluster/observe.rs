@@ -36,6 +36,7 @@ pub(crate) fn all(snapshot: &Snapshot, node: &NodeName, links: &[Link]) -> Obser
         speakers: speakers(snapshot),
         is_configured: snapshot.configuration.is_some(),
         is_drained: is_drained(snapshot, node),
+        has_drain_mark: snapshot.nodes.get(node).is_some_and(|facts| facts.drain_signals.drain),
         taints: snapshot.nodes.get(node).map(|facts| facts.drain_signals.taints.clone()).unwrap_or_default(),
         host: host::host(links),
     }

@@ -175,6 +175,8 @@ impl Speaker {
         event.inspect(|event| self.announcer.handle_event(&"eth0".into(), event, world.now));
         let link = |(interface, index)| announcer::Link { interface, index, can_answer: true, is_bond_port: false };
         let observation = Observation {
+            relays: false,
+            is_cordoned: false,
             view,
             speakers: &world.speakers(),
             membership: &MembershipState::Disabled("no key".into()),

@@ -32,12 +32,14 @@ use crate::view::{InterfaceName, MemberRecord, NodeName, OwnPods, SegmentId, Spe
 mod links;
 mod plan;
 mod takeover_cause;
+mod unused;
 
 pub use links::Link;
 use links::{LinkUps, LostInterface};
 use plan::Assignment;
 pub use plan::{InterfacePlan, Plan, Takeover};
 pub use takeover_cause::TakeoverCause;
+use unused::UnusedAddresses;
 
 /// The longest allowed interval between calls of [`Announcer::handle_timeout`]. Slow timers are checked only then.
 pub const TICK: Duration = Duration::from_secs(1);
@@ -51,7 +53,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members`, `own_fault` and `answering`.
+    /// The cluster. The announcer fills in `members`, `own_fault`, `answering` and `unused`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -61,6 +63,10 @@ pub struct Observation<'a> {
     pub links: &'a [Link],
     /// The fitness of this node.
     pub fitness: Verdict,
+    /// Whether only a cordon or a taint drains this node.
+    pub is_cordoned: bool,
+    /// See [`MemberRecord::relays`].
+    pub relays: bool,
     /// Whether the API server on this node fails its readiness check.
     pub api_server_not_ready: bool,
     /// Whether this process passes its readiness probe.
@@ -68,6 +74,11 @@ pub struct Observation<'a> {
 }
 
 impl Observation<'_> {
+    /// Whether this node is cordoned, and still serves its own pods.
+    fn awaits_eviction(&self) -> bool {
+        self.is_cordoned && self.view.taken_out.get(&self.view.node).is_none_or(|pods| *pods == OwnPods::Answering)
+    }
+
     /// The extent of this node's fault, if it is taken out. In a hold-down, its service proxy may merely lag behind the
     /// pods, so the node must not attract their addresses.
     fn own_pods(&self) -> Option<OwnPods> {
@@ -139,6 +150,7 @@ pub struct Announcer {
     members: MemberTable,
     availability: AvailabilityTracker,
     ownership: Ownership,
+    unused: UnusedAddresses,
     link_ups: LinkUps,
     lost_interface: LostInterface,
     phase: Phase,
@@ -187,6 +199,7 @@ impl Announcer {
             members: MemberTable::new(node),
             availability: AvailabilityTracker::default(),
             ownership: Ownership::default(),
+            unused: UnusedAddresses::default(),
             link_ups: LinkUps::default(),
             lost_interface: LostInterface::default(),
             phase: Phase::Serving,
@@ -222,6 +235,7 @@ impl Announcer {
         let due = self.ownership.take_due(changes.is_full, now);
         let addresses = &changes.and(due).addresses;
         observation.view.answering = self.ownership.current_owners(&observation.view, addresses);
+        observation.view.unused = self.unused.handle_view(&observation.view, speakers, addresses, now);
 
         let (view, previous) = (&observation.view, self.emitted.announcements.take());
         self.emitted.elected.elect(view, addresses);
@@ -352,11 +366,12 @@ impl Announcer {
         let Observation { view, speakers, links, fitness, .. } = observation;
         let configuration = &view.configuration;
         self.outputs.extend(self.availability.handle_api_server(speakers, view, now).map(Output::ApiServer));
+        let is_stepping_down = self.phase != Phase::Serving || self.availability.has_stepped_down();
         let mut facts = MemberRecord {
             interfaces: links::admitted(links, configuration).map(|link| link.interface.clone()).collect(),
-            draining: self.phase != Phase::Serving
-                || fitness.cause == Some(Cause::Draining)
-                || self.availability.has_stepped_down(),
+            draining: is_stepping_down || fitness.cause == Some(Cause::Draining),
+            awaits_eviction: !is_stepping_down && observation.awaits_eviction(),
+            relays: observation.relays,
             kube_proxy: fitness.kube_proxy,
             fault: fitness.fault,
             keeps_addresses: view.outdated.is_some(),

@@ -17,6 +17,7 @@ use crate::incremental::{AddressSet, SharedMap};
 use crate::view::{Few, InterfaceName, NodeName, Pool, ServiceName, View};
 
 mod address;
+mod affinity;
 mod explain;
 mod node_address;
 mod rendezvous;
@@ -29,10 +30,9 @@ pub use unserved::{Cause, Unserved, UnservedByAddress};
 
 use address::{Candidates, Elected};
 
-/// The version of the election rule, which each member's record carries. There has only been one, so nothing reads it
-/// yet. A release that changes the election must take the next number, and keep using this rule for as long as any
-/// member reports 1.
-pub const ELECTION_RULE: u32 = 1;
+/// The highest version of the election rule that this release knows, which its record carries. All speakers use the
+/// lowest version among the live members. Rule 2 adds the affinity of an address to its pods.
+pub const ELECTION_RULE: u32 = 2;
 
 /// The result of an election, from this node's point of view. A clone is cheap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

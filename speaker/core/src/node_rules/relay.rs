@@ -25,8 +25,8 @@ mod lists;
 mod network;
 pub mod self_test;
 
+pub(crate) use lists::CAPACITY;
 use lists::Entries;
-pub(super) use lists::is_relayed;
 pub use lists::{Lists, SavedList};
 use network::Network;
 use self_test::{Faults, Plan};

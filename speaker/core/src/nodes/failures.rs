@@ -25,6 +25,10 @@ const RETURN_TIME: Duration = Duration::from_secs(10);
 /// may first have to start the only API server.
 pub(crate) const BOOT_TIME: Duration = Duration::from_secs(120);
 
+/// How long addresses wait for a node that has all of their pods. It covers an outage of 10 s and the rejoin, and bounds
+/// the harm if only a speaker has died, and a firewall hides its kubelet.
+const OWNER_WAIT: Duration = Duration::from_secs(15);
+
 /// Why the pods of a node may not answer, from the least to the most certain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
@@ -47,6 +51,9 @@ pub struct Outages {
     /// The nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus stays
     /// in this set without a gap if only its speaker stops.
     pub running: BTreeSet<NodeName>,
+    /// The nodes whose return is worth a wait if their speakers are down. A node leaves this set when it proves to run
+    /// without its speaker, or has been away for too long.
+    pub awaited: BTreeSet<NodeName>,
     /// The nodes whose routes may be gone. That needs no failure of the node, because sessions end with its speaker.
     pub stale_sessions: StaleSessions,
 }
@@ -68,6 +75,8 @@ struct Suspect {
     due: Instant,
     /// The failed checks in a row. A single one may be a late answer, so only two show that the node was gone.
     failures: u32,
+    was_gone: bool,
+    awaited_until: Option<Instant>,
 }
 
 /// See the crate's documentation for the interface.
@@ -98,7 +107,8 @@ impl NodeFailures {
         }
         for (node, &address) in down {
             let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
-            self.suspects.entry(node.clone()).or_insert(Suspect { check, due: now, failures: 0 });
+            let new = Suspect { check, due: now, failures: 0, was_gone: false, awaited_until: Some(now + OWNER_WAIT) };
+            self.suspects.entry(node.clone()).or_insert(new).awaited_until.take_if(|until| *until <= now);
         }
         for (_, until) in self.returning_until.iter_mut().filter(|(node, _)| view.node_state(node).reports_fault()) {
             *until = (now + RETURN_TIME).max(*until);
@@ -119,6 +129,12 @@ impl NodeFailures {
             self.returning_until.insert(check.node.clone(), now + BOOT_TIME);
         }
         suspect.failures = if is_connected { 0 } else { suspect.failures.saturating_add(1) };
+        suspect.was_gone |= suspect.failures > 1;
+
+        // After an outage, the kubelet answers a moment before the speaker has rejoined.
+        if is_connected && !suspect.was_gone {
+            suspect.awaited_until = None;
+        }
     }
 
     /// The next check that is due.
@@ -143,7 +159,11 @@ impl NodeFailures {
         let dead = failed.iter().filter(|(_, failure)| **failure == Failure::Dead);
         let mut stale_sessions = self.stale_sessions.clone();
         stale_sessions.dead = dead.map(|(node, _)| node.clone()).collect();
-        Outages { failed, running, stale_sessions }
+
+        let is_awaited =
+            |node: &&NodeName| self.suspects.get(*node).is_none_or(|suspect| suspect.awaited_until.is_some());
+        let awaited = self.addresses.keys().filter(is_awaited).cloned().collect();
+        Outages { failed, running, awaited, stale_sessions }
     }
 
     /// Each node has its most certain failure.

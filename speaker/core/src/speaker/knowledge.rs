@@ -25,6 +25,7 @@ pub(super) struct Knowledge {
     pub(super) health: Option<Assessment>,
     pub(super) elected: Option<Elected>,
     pub(super) outages: Outages,
+    pub(super) has_passed_self_test: bool,
 }
 
 impl Knowledge {
@@ -48,6 +49,8 @@ pub struct Observed {
     pub is_configured: bool,
     /// Whether this Node asks to be drained.
     pub is_drained: bool,
+    /// Whether it asks by `lbstack.dev/drain`. Unlike a cordon or a taint, that announces no eviction of its pods.
+    pub has_drain_mark: bool,
     /// The keys of this Node's taints.
     pub taints: Vec<String>,
     /// This node's network.

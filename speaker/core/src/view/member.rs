@@ -70,6 +70,11 @@ pub struct MemberRecord {
     /// The published form of the node's own [`Availability`]: it asks the others to take all of its addresses. The flag
     /// carries no cause. The election reads [`Member::availability`] instead.
     pub draining: bool,
+    /// Whether it drains only because its pods are about to be evicted. Only gossip carries this flag.
+    pub awaits_eviction: bool,
+    /// Whether its relay has passed the self-test, in a cluster where a segment can visit every node. Only gossip
+    /// carries this flag.
+    pub relays: bool,
     /// The health of its kube-proxy.
     pub kube_proxy: KubeProxy,
     /// Why the node may not forward, whatever its kube-proxy does.

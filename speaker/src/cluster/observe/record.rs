@@ -52,6 +52,8 @@ pub(crate) fn record(written: &Written, configuration: Option<u64>) -> MemberRec
         reaches_api_server: false,
         api_server_not_ready: written.api_server_not_ready,
         keeps_addresses: written.keeps_addresses,
+        awaits_eviction: false,
+        relays: false,
         own_pods: written.own_pods,
         configuration: configuration.unwrap_or_default(),
         election_rule: written.rule,

@@ -11,11 +11,12 @@ use std::sync::Arc;
 use resolved::paths::{Obstacle, Paths, Subnets};
 
 use super::Outcome;
+use super::affinity::{self, Affinity};
 use super::rendezvous::{Bid, Ticket};
 use crate::cluster::Cluster;
 use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
 use crate::nodes::NodeState;
-use crate::view::{InterfaceName, NodeName, View};
+use crate::view::{InterfaceName, NodeName};
 
 /// The result for one address.
 pub(super) struct Elected {
@@ -29,6 +30,7 @@ pub(super) struct Elected {
 pub(super) struct Candidates<'a> {
     paths: Rc<Paths<'a>>,
     nodes: Vec<Candidate<'a>>,
+    affinity: Option<Affinity<'a>>,
     /// The outcome if this node wins.
     announcement: Option<Outcome>,
 }
@@ -42,7 +44,7 @@ struct Candidate<'a> {
 }
 
 /// The order of the candidates for one address. An earlier field counts more, and the lowest value wins. No field
-/// excludes a node, because a poor path is better than none. All releases must agree on this order.
+/// excludes a node, because a poor path is better than none. All releases with one rule must agree on this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Precedence {
     path: PathQuality,
@@ -52,7 +54,15 @@ struct Precedence {
     /// Without preemption, the current owner comes first, together with the nodes that may preempt it. Fallbacks may be
     /// on different segments and not hear each other, so their addresses never stay.
     owns_or_preempts: Reverse<bool>,
+    preference: Reverse<Preference>,
     bid: Reverse<Bid>,
+}
+
+/// How well a node suits an address. The user's weight counts before the pods.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    weight: u32,
+    services_with_pod: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,25 +92,31 @@ impl<'a> Candidates<'a> {
             let off_subnet = !own.interfaces.iter().any(|it| it.is_on_link(address));
             Outcome::Announce { interfaces: names.into(), off_subnet }
         });
-        Self { nodes: paths.layer2.iter().filter_map(candidate).collect(), announcement, paths }
+        Self {
+            nodes: paths.layer2.iter().filter_map(candidate).collect(),
+            affinity: Affinity::of(cluster),
+            announcement,
+            paths,
+        }
     }
 
     fn get(&self, node: &NodeName) -> Option<&Candidate<'a>> {
         self.nodes.binary_search_by_key(&node, |it| it.node.name).ok().map(|position| &self.nodes[position])
     }
 
-    /// The weight of `owner`, if this node has a higher one and may preempt it.
-    ///
-    /// Only such nodes apply the preference. The owner answers until it hears one of them announce the address, so a
-    /// preferred node with an earlier release or configuration leaves no gap.
-    fn outranked_weight(&self, view: &View, owner: &NodeName) -> Option<u32> {
-        let own = self.get(&view.node).filter(|_| view.configuration.settings.returns_to_preferred)?;
-        Some(self.get(owner)?.weight).filter(|weight| *weight < own.weight)
-    }
-
     /// `was_elected` says whether this node won the previous election.
     pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>, was_elected: bool) -> Elected {
         let ballot = Ballot::new(cluster, holding, self, cluster.view.answering.get(&holding.address), was_elected);
+        if !ballot.is_local
+            && let Some(owner) = ballot.affinity.and_then(|affinity| affinity.absent_owner(holding))
+        {
+            return Elected {
+                owner: Some(owner.clone()),
+                outcome: Outcome::Withheld(Withheld::NotOwner),
+                monitored_on: None,
+            };
+        }
+
         let Some((best, winner)) = ballot.winner() else {
             return Elected { owner: None, outcome: Outcome::Withheld(ballot.reason(None)), monitored_on: None };
         };
@@ -129,8 +145,9 @@ struct Ballot<'a, 'c> {
     is_local: bool,
     current_owner: Option<&'a NodeName>,
     was_elected: bool,
-    /// The nodes with more than this weight may preempt the current owner.
-    preempts_above: Option<u32>,
+    affinity: Option<Affinity<'a>>,
+    /// The nodes with more than this preference may preempt the current owner.
+    preempts_above: Option<Preference>,
     /// Endpoints in the first state count as if they were in the second.
     promotion: Option<(EndpointState, EndpointState)>,
 }
@@ -143,19 +160,48 @@ impl<'a, 'c> Ballot<'a, 'c> {
         current_owner: Option<&'a NodeName>,
         was_elected: bool,
     ) -> Self {
-        let ballot = Self {
+        let is_api_server = cluster.is_api_server(holding);
+        let mut ballot = Self {
             cluster,
             holding,
             candidates,
             ticket: Ticket::of_address(holding.address),
-            is_api_server: cluster.is_api_server(holding),
+            is_api_server,
             is_local: holding.local().next().is_some(),
             current_owner,
             was_elected,
-            preempts_above: current_owner.and_then(|owner| candidates.outranked_weight(cluster.view, owner)),
+            affinity: if is_api_server { None } else { candidates.affinity },
+            preempts_above: None,
             promotion: None,
         };
-        Self { promotion: ballot.wait_for_arrival().map(|best| (EndpointState::Terminating, best)), ..ballot }
+        ballot.preempts_above = ballot.outranked_preference();
+        ballot.promotion = ballot.wait_for_arrival().map(|best| (EndpointState::Terminating, best));
+        ballot
+    }
+
+    /// The preference that a node must exceed to preempt the current owner, if this node does so.
+    ///
+    /// Only such nodes apply the preference. The owner answers until it hears one of them announce the address, so a
+    /// preferred node with an earlier release or another view leaves no gap.
+    fn outranked_preference(&self) -> Option<Preference> {
+        let view = self.cluster.view;
+        if !view.configuration.settings.returns_to_preferred {
+            return None;
+        }
+
+        let mut limit = self.preference(self.candidates.get(self.current_owner?)?);
+        let may_follow_pods = !self.is_local && self.affinity.is_some_and(|affinity| affinity.may_move(self.holding));
+        if !may_follow_pods {
+            limit.services_with_pod = usize::MAX;
+        }
+        (self.preference(self.candidates.get(&view.node)?) > limit).then_some(limit)
+    }
+
+    /// Every candidate of a `Local` address has its pods, and [`PathQuality`] ranks those.
+    fn preference(&self, candidate: &Candidate<'_>) -> Preference {
+        let counts_pods = self.affinity.is_some() && !self.is_local;
+        let services_with_pod = if counts_pods { affinity::services_on(self.holding, candidate.node.name) } else { 0 };
+        Preference { weight: candidate.weight, services_with_pod }
     }
 
     /// While the node that will win is still arriving, the departing nodes count like those in the best state, which this
@@ -197,7 +243,10 @@ impl<'a, 'c> Ballot<'a, 'c> {
 
     fn precedence(&self, candidate: &Candidate<'_>) -> Precedence {
         let Candidate { ref node, is_fallback, weight, ticket } = *candidate;
-        let owns_or_preempts = |owner| owner == node.name || self.preempts_above.is_some_and(|limit| weight > limit);
+        let preference = self.preference(candidate);
+        let stays_with_pods = || self.affinity.is_some() && affinity::stays_on(self.holding, node);
+        let owns_or_preempts =
+            |owner| owner == node.name || self.preempts_above.is_some_and(|limit| preference > limit);
         Precedence {
             path: PathQuality {
                 is_api_server_failing: self.is_api_server && node.is_api_server_failing(),
@@ -206,8 +255,9 @@ impl<'a, 'c> Ballot<'a, 'c> {
                 endpoints: if self.is_local { self.endpoints(node.name) } else { EndpointState::Steady },
             },
             prospect: if self.keeps_address(node) { Prospect::Works } else { node.prospect(self.holding) },
-            defers: node.defers(self.holding.address),
+            defers: node.defers(self.holding.address) && !stays_with_pods(),
             owns_or_preempts: Reverse(!is_fallback && self.current_owner.is_some_and(owns_or_preempts)),
+            preference: Reverse(preference),
             bid: Reverse(Bid::new(weight, ticket, self.ticket)),
         }
     }

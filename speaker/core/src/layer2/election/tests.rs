@@ -6,6 +6,7 @@ use crate::view::{
     L2Advertisement, Liveness, NodeAddress, NodeName, NodeRole, PreferredNodes, Selector, TrafficPolicy,
 };
 
+mod affinity;
 mod api_server;
 mod cluster;
 mod interfaces;

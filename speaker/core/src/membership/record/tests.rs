@@ -49,6 +49,8 @@ fn record() -> Record {
             reaches_api_server: false,
             api_server_not_ready: false,
             keeps_addresses: false,
+            awaits_eviction: false,
+            relays: false,
             own_pods: None,
             configuration: 1234,
             election_rule: 1,

@@ -17,7 +17,7 @@ use crate::layer2::election::{AddressDecision, Announcements};
 use crate::view::{NodeName, View};
 
 /// A segment can visit this many nodes, so only a longer list drops any.
-const CAPACITY: usize = MAX_HOPS as usize + 1;
+pub(crate) const CAPACITY: usize = MAX_HOPS as usize + 1;
 /// How long a node stays in a longer list after its last announcement.
 pub(super) const RETENTION: Duration = Duration::from_hours(1);
 
@@ -97,7 +97,7 @@ impl Lists {
         // Addresses with the same inputs share one result, so the cost does not grow with addresses times nodes.
         let mut results = BTreeMap::new();
         for address in self.changed(view, layer2, now) {
-            let holding = cluster.holding(address).filter(|holding| is_relayed(view, holding));
+            let holding = cluster.holding(address).filter(|holding| holding.is_relayed(view));
             let (Some(holding), Ok(pool)) = (holding, cluster.pools.announcing(address)) else {
                 lists.insert(address, None);
                 continue;
@@ -225,12 +225,4 @@ fn possibly_missed<'a>(cluster: &Cluster<'a>, is_uninformed_takeover: bool) -> V
     } else {
         Vec::new()
     }
-}
-
-/// The API server's address mostly moves because its server fails, and its clients should then reconnect.
-pub(crate) fn is_relayed(view: &View, holding: &Holding<'_>) -> bool {
-    !view.configuration.settings.skips_relay
-        && !holding.is_api_server(&view.configuration.settings)
-        && !view.node_addresses.contains_key(&holding.address)
-        && !holding.services().any(|service| service.skips_relay)
 }

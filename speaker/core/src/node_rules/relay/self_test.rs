@@ -241,6 +241,11 @@ impl SelfTest {
         self.outputs.pop_front()
     }
 
+    /// Whether there are tests, and each has passed and found no fault since.
+    pub(crate) fn has_passed(&self) -> bool {
+        !self.tests.is_empty() && self.tests.values().all(|test| test.passed > 0 && test.fault().is_none())
+    }
+
     /// The result. A network has no fault before its first test, so nothing waits for one.
     #[must_use]
     pub fn faults(&self) -> Faults {

@@ -170,6 +170,8 @@ fn record(node: usize) -> MemberRecord {
         reaches_api_server: true,
         api_server_not_ready: false,
         keeps_addresses: false,
+        awaits_eviction: false,
+        relays: false,
         own_pods: None,
         configuration: 1,
         election_rule: ELECTION_RULE,

@@ -156,6 +156,8 @@ impl Speaker {
             Verdict { cause: None, kube_proxy: KubeProxy::Healthy, fault: None }
         };
         let observation = Observation {
+            relays: false,
+            is_cordoned: false,
             view: site.view(&self.node),
             speakers: &site.speakers,
             membership: &self.state,

@@ -179,6 +179,7 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
+        is_tcp_only: false,
         ports: Default::default(),
         probing: Default::default(),
         health_check_port: None,

@@ -1,0 +1,70 @@
+//! Under a profile, an address prefers a node with its pods. A single pod then depends on one node, and not on two.
+//!
+//! - When an address needs a new owner, a node with its pods comes before others of the same weight.
+//! - Such a node takes an address from a working owner only if that breaks no flow.
+//! - The node with all pods keeps the address through a cordon, a hold-down and a short outage. No other node could
+//!   serve its clients without it.
+
+use crate::cluster::Cluster;
+use crate::eligibility::Holding;
+use crate::nodes::{NodeState, Rank};
+use crate::view::{NodeName, View};
+
+/// The first [election rule](super::ELECTION_RULE) with this preference.
+const FIRST_RULE: u32 = 2;
+
+/// The preference in a cluster whose speakers all apply it.
+#[derive(Clone, Copy)]
+pub(super) struct Affinity<'a> {
+    view: &'a View,
+    /// Whether this node is in service, and its unknown segments reach every other node.
+    can_relay: bool,
+}
+
+impl<'a> Affinity<'a> {
+    pub(super) fn of(cluster: &Cluster<'a>) -> Option<Self> {
+        let view = cluster.view;
+        let mut records = cluster.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
+        if !view.configuration.settings.returns_to_preferred
+            || records.clone().any(|record| record.election_rule < FIRST_RULE)
+        {
+            return None;
+        }
+
+        // A node in hold-down may have missed a change of the pods.
+        let is_serving = view.node_state(&view.node).rank == Rank::Serving;
+        let all_relay = view.configuration.settings.node_rules && records.all(|record| record.relays);
+        Some(Self { view, can_relay: is_serving && all_relay })
+    }
+
+    /// Whether this node can take the address from a working owner without breaking a flow. Each node keeps its own
+    /// session affinity, so a move would send pinned clients to other pods.
+    pub(super) fn may_move(self, holding: &Holding<'_>) -> bool {
+        if self.view.unused.contains(&holding.address) {
+            return true;
+        }
+
+        self.can_relay
+            && holding.is_relayed(self.view)
+            && holding.services().all(|service| service.is_tcp_only && !service.probing.is_pinned)
+    }
+
+    /// The node that has all pods and has just gone down, unless another node has the address. A takeover would serve
+    /// nobody, and would give each flow a new source when the node returns.
+    pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
+        let node = holding.node_with_all_pods()?;
+        let is_owner = self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
+        (is_owner && self.view.awaited.contains(node) && self.view.node_state(node).is_down()).then_some(node)
+    }
+}
+
+/// How many Services of the address have a ready pod on the node.
+pub(super) fn services_on(holding: &Holding<'_>, node: &NodeName) -> usize {
+    let endpoints = holding.services().map(|service| service.endpoints_for(holding.address));
+    endpoints.filter(|endpoints| endpoints.on(node) && !endpoints.terminating().contains(node)).count()
+}
+
+/// Whether a node that defers to others makes an exception for this address.
+pub(super) fn stays_on(holding: &Holding<'_>, node: &NodeState<'_>) -> bool {
+    (!node.is_draining() || node.awaits_eviction()) && holding.has_all_pods_on(node.name)
+}

@@ -1,0 +1,83 @@
+//! The election under a profile, where an address prefers the nodes of its pods.
+
+use super::*;
+
+const NODES: [&str; 3] = ["a", "b", "c"];
+
+/// The only pod is on node `a`, and the hash prefers [`FIRST`].
+fn single_pod() -> Facts {
+    let mut facts = Facts::new(&NODES);
+    facts.services = vec![service("web/shop", &[ADDRESS], TrafficPolicy::Cluster, &["a"])];
+    facts.configuration.settings.returns_to_preferred = true;
+    for node in NODES {
+        facts.record(node).election_rule = ELECTION_RULE;
+    }
+    facts
+}
+
+#[test]
+fn pods_count_after_the_weights_and_only_while_all_speakers_know_the_rule() {
+    assert_eq!(single_pod().owner().as_deref(), Some("a"));
+
+    let mut preferred = single_pod();
+    preferred.advertisement().preferred_nodes = vec![PreferredNodes { weight: 1, preference: hostname("c") }];
+    assert_eq!(preferred.owner().as_deref(), Some("c"));
+
+    let mut explicit = single_pod();
+    explicit.configuration.settings.returns_to_preferred = false;
+    assert_eq!(explicit.owner().as_deref(), Some(FIRST));
+
+    let mut in_rollout = single_pod();
+    in_rollout.record("c").election_rule = 1;
+    assert_eq!(in_rollout.owner().as_deref(), Some(FIRST));
+}
+
+#[test]
+fn pods_node_preempts_only_if_no_flow_breaks() {
+    let mut relayed = single_pod();
+    relayed.answering.insert(ip(ADDRESS), "c".into());
+    relayed.configuration.settings.node_rules = true;
+    relayed.services[0].is_tcp_only = true;
+    for node in NODES {
+        relayed.record(node).relays = true;
+    }
+    assert_eq!(relayed.withheld("a"), None);
+
+    let obstacles: [fn(&mut Facts); 5] = [
+        |facts| facts.services[0].is_tcp_only = false,
+        |facts| facts.services[0].skips_relay = true,
+        |facts| facts.services[0].probing.is_pinned = true,
+        |facts| facts.record("b").relays = false,
+        |facts| facts.set_availability("a", Availability::HoldDown),
+    ];
+    for add_obstacle in obstacles {
+        let mut facts = relayed.clone();
+        add_obstacle(&mut facts);
+        assert_eq!(facts.owner().as_deref(), Some("c"));
+        assert!(elect(&View { unused: [ip(ADDRESS)].into(), ..facts.view("a") }).announces(ip(ADDRESS)));
+    }
+}
+
+#[test]
+fn drained_node_keeps_the_address_only_while_all_pods_await_their_eviction() {
+    let mut facts = single_pod();
+    facts.answering.insert(ip(ADDRESS), "a".into());
+    facts.set_availability("a", Availability::Draining);
+    assert_eq!(facts.owner().as_deref(), Some(FIRST));
+
+    facts.record("a").awaits_eviction = true;
+    assert_eq!(facts.owner().as_deref(), Some("a"));
+
+    facts.services[0].endpoints = ["a", "c"].map(NodeName::from).into_iter().collect();
+    assert_eq!(facts.owner().as_deref(), Some("c"));
+}
+
+#[test]
+fn address_waits_for_its_pods_node_only_while_that_is_awaited() {
+    let mut facts = single_pod();
+    facts.answering.insert(ip(ADDRESS), "a".into());
+    facts.members.get_mut("a").unwrap().liveness = Liveness::Dead;
+
+    assert!(!elect(&View { awaited: ["a".into()].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
+    assert!(facts.announce(FIRST).announces(ip(ADDRESS)));
+}
