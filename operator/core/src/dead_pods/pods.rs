@@ -57,8 +57,6 @@ fn demand(service: Service, has_survivor: bool) -> Demand {
         _ if !has_survivor => Demand::Keep,
         _ if !service.is_ours => Demand::Nothing,
         Some(FastFailoverAnnotation::Include) => Demand::MarkAny,
-        // With `Local`, no other node forwards external traffic to the pod.
-        None if service.is_local => Demand::Nothing,
         None => Demand::MarkReplaceable,
     }
 }

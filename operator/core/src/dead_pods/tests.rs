@@ -317,8 +317,8 @@ fn service_and_owner_select_the_pod() {
         (annotated(ours(), " True "), "Cluster", true),
         (annotated(ours(), "false"), "ReplicaSet", false),
         (annotated(ours(), "off"), "ReplicaSet", false),
-        (local.clone(), "ReplicaSet", false),
-        (annotated(local, "true"), "ReplicaSet", true),
+        (local.clone(), "ReplicaSet", true),
+        (annotated(local, "false"), "ReplicaSet", false),
         (json!({"spec": {"type": "LoadBalancer"}}), "ReplicaSet", false),
         (annotated(cluster_ip(), "true"), "ReplicaSet", false),
     ] {

@@ -42,8 +42,6 @@ impl Cluster {
 pub struct Service {
     /// It has an address from lbstack.
     pub(super) is_ours: bool,
-    /// Its `externalTrafficPolicy` is `Local`.
-    pub(super) is_local: bool,
     /// It keeps endpoints that are not ready, so marking has no effect on it.
     pub(super) publishes_not_ready: bool,
     pub(super) annotation: Option<FastFailoverAnnotation>,
@@ -57,7 +55,6 @@ impl Service {
         let annotation = service["metadata"]["annotations"][annotation::FAST_FAILOVER].as_str();
         Self {
             is_ours: service["spec"]["type"] == "LoadBalancer" && allocated["status"] == "True",
-            is_local: service["spec"]["externalTrafficPolicy"] == "Local",
             publishes_not_ready: service["spec"]["publishNotReadyAddresses"] == true,
             annotation: annotation.map(FastFailoverAnnotation::parse),
         }
