@@ -228,7 +228,7 @@ pub struct Service {
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.
     pub probing: Probing,
-    /// Its ports and pods. A `Local` or exempt Service has no ports, and only a speaker with node rules stores pods.
+    /// Its ports and pods. An exempt Service has no ports, and only a speaker with node rules stores pods.
     pub backends: Backends,
     /// Changes whenever a service proxy must change its rules for the Service.
     pub proxy_input: ProxyInput,

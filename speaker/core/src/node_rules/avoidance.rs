@@ -1,8 +1,10 @@
-//! Sends the new connections of a `Cluster` Service to its other pods, while a ready one is on a failed node.
+//! Sends the new connections of a Service to its other pods, while a ready one is on a failed node.
 //!
 //! kube-proxy uses such a pod until its EndpointSlice changes, and that needs a working control plane. These rules
 //! translate a connection just as kube-proxy would, and leave the masquerading to it, so network policies see the same
 //! packets. They never refuse anything: a client outside `loadBalancerSourceRanges` goes on to kube-proxy's rules.
+//!
+//! For a `Local` Service, they take only the node's own connections. All others must keep their source address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -13,7 +15,7 @@ use ipnet::IpNet;
 use super::{Action, Chain, DataPath, Match, Rule, Table};
 use crate::incremental::Tracker;
 use crate::nodes::failures::FailedNodes;
-use crate::view::{Port, PortName, Service, View};
+use crate::view::{Port, PortName, Service, TrafficPolicy, View};
 
 /// How long kube-proxy may use a pod that has left its EndpointSlice. If its API server has died too, it gives up that
 /// connection after 45 s, and then lists again.
@@ -64,6 +66,7 @@ impl StaleFlows {
 struct Choice {
     /// `None` admits every client.
     sources: Option<Vec<IpNet>>,
+    policy: TrafficPolicy,
     used: Vec<SocketAddr>,
     avoided: BTreeSet<SocketAddr>,
     /// The avoided pods that are no longer ready, each with the time at which kube-proxy knows that too.
@@ -86,7 +89,8 @@ impl Choice {
         for (pod, node) in service.backends.pods(address, name) {
             ready.insert(pod, node.and_then(|node| failed.get(node)));
         }
-        let mut next = Self { sources: admitted_sources(service, address), ..Self::default() };
+        let mut next =
+            Self { sources: admitted_sources(service, address), policy: service.traffic_policy, ..Self::default() };
 
         // A pod stays silent until its unanswered flows expire. That time starts once it is no longer used on a failed node.
         for (&pod, expiry) in &self.silent {
@@ -134,7 +138,11 @@ impl Choice {
         let sources = self.sources.iter().flatten().map(|range| Some(Match::Source(*range)));
         for source in sources.chain(self.sources.is_none().then_some(None)) {
             let matches = Vec::from_iter([Match::Destination(address), Match::Port(port)].into_iter().chain(source));
-            table.append(Chain::PreroutingNat, Rule::new(matches, Action::PickPod(address, port)));
+            let rule = Rule::new(matches, Action::PickPod(address, port));
+            if self.policy == TrafficPolicy::Cluster {
+                table.append(Chain::PreroutingNat, rule.clone());
+            }
+            table.append(Chain::OutputNat, rule);
         }
         // The first of n pods gets one connection in n, the second one in n - 1 of the rest, and so on.
         for (pod, remaining) in self.used.iter().zip((1..=self.used.len()).rev()) {

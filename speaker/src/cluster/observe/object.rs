@@ -78,7 +78,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     let ServiceObject { metadata, spec, .. } = object;
     let exemption = Exemption::of(metadata, spec.session_affinity.as_deref(), spec.traffic_distribution.as_deref());
     let is_local = spec.external_traffic_policy.as_deref() == Some("Local");
-    let ports = spec.ports.iter().flatten().filter(|_| !is_local && exemption.is_none());
+    let ports = spec.ports.iter().flatten().filter(|_| exemption.is_none());
     (!addresses.is_empty()).then(|| ServiceFacts {
         labels: asked_for.map(|(key, value)| (key.as_str(), value.as_str())).collect(),
         addresses,

@@ -29,8 +29,8 @@ pub(crate) enum Decision {
 impl Node {
     /// Whether lbstack's own rules still lead some clients to pods, although those of kube-proxy are gone.
     pub(crate) fn hides_flush(&self) -> bool {
-        let mut chains = self.tables.values().flatten().flat_map(|table| table.chains.keys());
-        self.is_flushed && chains.any(|chain| matches!(chain, Chain::Pods(..)))
+        let chains = self.tables.values().flatten().filter_map(|table| table.chains.get(&Chain::PreroutingNat));
+        self.is_flushed && chains.flatten().any(|rule| matches!(rule.action, Action::PickPod(..)))
     }
 
     /// Returns `None` if every table accepts the packet. Of hooks with equal priority, Linux runs the newest first.

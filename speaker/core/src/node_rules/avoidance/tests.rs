@@ -128,3 +128,13 @@ fn unanswered_flows_to_the_only_pod_of_a_failed_node_are_deleted_when_that_pod_i
         assert_eq!(stale.contains(ADDRESS, Port::Tcp(80), (pod(2), 8080).into(), false), is_deleted);
     }
 }
+
+#[test]
+fn local_service_has_a_rule_only_for_the_nodes_own_connections() {
+    for (policy, expected) in [(TrafficPolicy::Cluster, [true, true]), (TrafficPolicy::Local, [true, false])] {
+        let mut world = World::new();
+        world.service.traffic_policy = policy;
+        let table = world.table(&[1, 2], &[(2, Dead)]);
+        assert_eq!([Chain::OutputNat, Chain::PreroutingNat].map(|chain| table.chains.contains_key(&chain)), expected);
+    }
+}

@@ -264,7 +264,7 @@ fn service_whose_meaning_no_rule_can_keep_has_no_ports_to_translate() {
         ("sessionAffinity", "None", 1),
         ("sessionAffinity", "ClientIP", 0),
         ("trafficDistribution", "PreferClose", 0),
-        ("externalTrafficPolicy", "Local", 0),
+        ("externalTrafficPolicy", "Local", 1),
     ] {
         assert_eq!(ports(json!({}), json!({field: value})), count, "{field}: {value}");
     }
