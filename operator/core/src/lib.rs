@@ -10,11 +10,13 @@
 //!    their addresses because they do not forward.
 //! 6. [`simulation`] runs [`stack`] and [`address`] without a cluster.
 //! 7. [`problems`] decides which states need attention, for the metrics and for `lbstack status`.
+//! 8. [`forecast`] predicts what the drain or death of a node would cost a Service.
 
 pub mod address;
 pub mod cluster;
 pub mod dead_pods;
 pub mod digest;
+pub mod forecast;
 pub mod json;
 pub mod paths;
 pub mod problems;

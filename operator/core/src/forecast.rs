@@ -1,0 +1,218 @@
+//! Predicts what the drain or the death of one node would cost the outside clients of a Service.
+//!
+//! Each figure is an upper bound for a healthy cluster with Kubernetes' default timers. `make sim` and `make chaos` fail
+//! if a client loses more.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+mod advice;
+mod facts;
+mod loss;
+#[cfg(test)]
+mod tests;
+
+pub use advice::Advice;
+use facts::Marking;
+pub use facts::{Cluster, Controller, Lifecycle, Pod, Service};
+pub use loss::{Cause, Event, Loss, Until};
+
+/// The seconds in which addresses and routes move, and in which a service proxy follows an EndpointSlice.
+const FAILOVER: u64 = 2;
+/// The seconds until the service proxies have dropped a marked pod.
+const MARKING: u64 = 5;
+/// The same for a pod that waits until its node is NotReady, which takes up to 50 s.
+const NOT_READY: u64 = 60;
+/// The further seconds if the node ran the control plane. New leaders must be elected, and a client of its API server
+/// gives its connection up only after 45 s.
+const CONTROL_PLANE_FAILOVER: u64 = 60;
+
+/// The costs of each event, the worst first. A node that no cost names is harmless.
+#[derive(Debug, Serialize)]
+pub struct Forecast {
+    /// Of `kubectl drain`.
+    pub drain: Vec<Cost>,
+    /// Of a power cut or a pulled cable.
+    pub death: Vec<Cost>,
+}
+
+/// A loss, and the nodes that would each cause it.
+#[derive(Debug, Serialize)]
+pub struct Cost {
+    /// Sorted by name.
+    pub nodes: Vec<String>,
+    /// The loss.
+    #[serde(flatten)]
+    pub loss: Loss,
+    /// The same in words.
+    pub message: String,
+}
+
+impl Forecast {
+    /// The forecast for one Service.
+    #[must_use]
+    pub fn new(cluster: &Cluster, service: &Service) -> Self {
+        Self { drain: costs(cluster, service, Event::Drain), death: costs(cluster, service, Event::Death) }
+    }
+
+    /// The loss if the event happens to this node.
+    #[must_use]
+    pub fn loss(&self, event: Event, node: &str) -> Option<Loss> {
+        let cost = self.costs(event).iter().find(|cost| cost.nodes.iter().any(|name| name == node))?;
+        Some(cost.loss)
+    }
+
+    /// The costs of an event in words, the worst first. There is at least one.
+    pub fn messages(&self, event: Event) -> impl Iterator<Item = &str> {
+        let costs = self.costs(event);
+        costs.iter().map(|cost| cost.message.as_str()).chain(costs.is_empty().then_some(event.without_loss()))
+    }
+
+    /// The changes that would lower the costs.
+    #[must_use]
+    pub fn advice(&self, cluster: &Cluster, service: &Service) -> Vec<Advice> {
+        let causes = self.drain.iter().chain(&self.death).map(|cost| cost.loss.cause);
+        advice::for_service(cluster, service, &causes.collect())
+    }
+
+    fn costs(&self, event: Event) -> &[Cost] {
+        match event {
+            Event::Drain => &self.drain,
+            Event::Death => &self.death,
+        }
+    }
+}
+
+fn costs(cluster: &Cluster, service: &Service, event: Event) -> Vec<Cost> {
+    let mut by_loss = BTreeMap::<Loss, Vec<String>>::new();
+    for node in service.nodes() {
+        let case = Case { cluster, service, node };
+        let losses = match event {
+            Event::Drain => [case.eviction(), case.planned_move()],
+            Event::Death => [case.dead_pods(), case.failover()],
+        };
+        if let Some(loss) = losses.into_iter().flatten().reduce(Loss::and) {
+            by_loss.entry(loss).or_default().push(node.to_owned());
+        }
+    }
+    by_loss.into_iter().rev().map(|(loss, nodes)| Cost { message: loss.describe(event, &nodes), nodes, loss }).collect()
+}
+
+/// One Service and one node.
+struct Case<'a> {
+    cluster: &'a Cluster,
+    service: &'a Service,
+    node: &'a str,
+}
+
+impl Case<'_> {
+    /// The loss in a drain through the node's pods.
+    fn eviction(&self) -> Option<Loss> {
+        let mut evicted = self.pods().filter(|pod| pod.controller != Controller::DaemonSet);
+        if let Some(cause) = self.has_all_pods() {
+            let can_move = evicted.next().is_some() && self.cluster.has_spare_node(self.node);
+            return Some(Loss::until(if can_move { Until::PodIsReady } else { Until::NodeReturns }, 0, cause));
+        }
+
+        let gets_clients = !self.service.is_local || self.service.enters(self.node);
+        (gets_clients && evicted.any(|pod| !pod.has_pre_stop)).then_some(Loss::lasting(FAILOVER, Cause::NoPreStop))
+    }
+
+    /// The loss in a drain through the traffic that enters the node.
+    fn planned_move(&self) -> Option<Loss> {
+        let is_kept = self.cluster.drains_on_cordon && self.is_relayed();
+        let loss = Loss { breaks_connections: true, ..Loss::lasting(0, Cause::TrafficEnters) };
+        (!is_kept && (self.forwards_to_other_nodes() || self.causes_rehash())).then_some(loss)
+    }
+
+    /// The loss in a death through the node's pods.
+    fn dead_pods(&self) -> Option<Loss> {
+        if let Some(cause) = self.has_all_pods() {
+            return Some(match self.seconds_to_replacement() {
+                Some(seconds) => Loss::until(Until::PodIsReady, seconds, cause),
+                None => Loss::until(Until::NodeReturns, 0, cause),
+            });
+        }
+
+        if self.service.is_local || self.pods().next().is_none() {
+            return None;
+        }
+        if self.cluster.has_node_rule && !self.service.is_exempt {
+            return Some(Loss::lasting(FAILOVER, Cause::PodAvoided));
+        }
+        let Some(delay) = self.control_plane_delay() else {
+            return Some(Loss::until(Until::NodeReturns, 0, Cause::PodStaysListed));
+        };
+        Some(if self.are_pods_marked() {
+            Loss::lasting(MARKING + delay, Cause::PodAvoided)
+        } else {
+            Loss::lasting(NOT_READY + delay, Cause::PodStaysListed)
+        })
+    }
+
+    /// The loss in a death through the traffic that enters the node.
+    fn failover(&self) -> Option<Loss> {
+        if !self.service.enters(self.node) {
+            return None;
+        }
+
+        let loss = match self.cluster.hold_time {
+            _ if !self.service.has_standby => Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer),
+            Some(seconds) if self.service.routing.contains(self.node) => {
+                Loss::lasting(seconds + FAILOVER, Cause::RouteStays)
+            }
+            _ => Loss::lasting(FAILOVER, Cause::TrafficEnters),
+        };
+        let breaks_connections = self.forwards_to_other_nodes() || (self.causes_rehash() && !self.is_relayed());
+        Some(Loss { breaks_connections, ..loss })
+    }
+
+    fn pods(&self) -> impl Iterator<Item = &Lifecycle> {
+        self.service.pods.iter().filter(|pod| pod.node == self.node).map(|pod| &pod.lifecycle)
+    }
+
+    fn has_all_pods(&self) -> Option<Cause> {
+        let cause = if self.service.pods.len() == 1 { Cause::OnlyPod } else { Cause::AllPods };
+        (self.service.node_with_all_pods() == Some(self.node)).then_some(cause)
+    }
+
+    fn forwards_to_other_nodes(&self) -> bool {
+        self.service.enters(self.node) && !self.service.is_local && self.has_all_pods().is_none()
+    }
+
+    /// A router that loses one of its paths may also move flows between the others.
+    fn causes_rehash(&self) -> bool {
+        self.service.routing.contains(self.node) && self.has_all_pods().is_none()
+    }
+
+    fn is_relayed(&self) -> bool {
+        self.cluster.keeps_connections && self.service.can_be_relayed
+    }
+
+    /// `None` if the control plane stops with the node, because etcd loses its majority.
+    fn control_plane_delay(&self) -> Option<u64> {
+        if !self.cluster.servers.contains(self.node) {
+            return Some(0);
+        }
+        (self.cluster.servers.len() > 2).then_some(CONTROL_PLANE_FAILOVER)
+    }
+
+    /// When Kubernetes creates a pod on another node; `None` if it may never do so.
+    fn seconds_to_replacement(&self) -> Option<u64> {
+        if !self.cluster.has_spare_node(self.node) {
+            return None;
+        }
+        let toleration = self.pods().filter(|pod| pod.can_leave_dead_node()).filter_map(|pod| pod.toleration).min()?;
+        Some(NOT_READY + self.control_plane_delay()? + toleration)
+    }
+
+    fn are_pods_marked(&self) -> bool {
+        let is_selected = match self.service.marking {
+            Marking::Never => false,
+            Marking::Replaceable => self.pods().all(|pod| pod.controller != Controller::Other),
+            Marking::All => true,
+        };
+        is_selected && self.cluster.marks_pods && self.cluster.node_with_all_operators.as_deref() != Some(self.node)
+    }
+}

@@ -1,0 +1,127 @@
+//! What clients lose, as data and in words. The names of fields and variants appear in JSON output.
+
+use serde::Serialize;
+
+use crate::text::listed;
+
+/// What happens to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Event {
+    /// `kubectl drain`.
+    Drain,
+    /// A power cut or a pulled cable.
+    Death,
+}
+
+impl Event {
+    pub(super) const fn without_loss(self) -> &'static str {
+        match self {
+            Self::Drain => "no new connection fails if a node is drained",
+            Self::Death => "no new connection fails if a node dies",
+        }
+    }
+}
+
+/// What the clients of a Service lose. A greater value is worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Loss {
+    /// What new connections still wait for after the `seconds`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Until>,
+    /// For how long new connections and datagrams may fail.
+    pub seconds: u64,
+    /// The cause of the longest failures.
+    pub cause: Cause,
+    /// Whether open connections to pods on other nodes may break, or UDP flows to them change their source.
+    pub breaks_connections: bool,
+}
+
+/// The end of an outage whose length lbstack cannot know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub enum Until {
+    /// A new pod has started.
+    PodIsReady,
+    /// The node is in service again.
+    NodeReturns,
+}
+
+/// Why a Service depends on a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub enum Cause {
+    /// The node has a pod, which a protection avoids.
+    PodAvoided,
+    /// The node announces an address.
+    TrafficEnters,
+    /// The node has a pod that may exit before the service proxies know.
+    NoPreStop,
+    /// The node has a pod, which only Kubernetes takes out of the Service.
+    PodStaysListed,
+    /// The routers notice the node's death only by the hold timer.
+    RouteStays,
+    /// No other node can announce the address.
+    OnlyAnnouncer,
+    /// The node has all of several pods.
+    AllPods,
+    /// The node has the only pod.
+    OnlyPod,
+}
+
+impl Cause {
+    const fn describe(self) -> &'static str {
+        match self {
+            Self::PodAvoided => "one of its pods is there",
+            Self::TrafficEnters => "its traffic enters there",
+            Self::NoPreStop => "its pod there has no preStop hook",
+            Self::PodStaysListed => "its pod there stays in the Service",
+            Self::RouteStays => "the router waits for the hold time",
+            Self::OnlyAnnouncer => "no other node can announce it",
+            Self::AllPods => "all its pods are there",
+            Self::OnlyPod => "its only pod is there",
+        }
+    }
+}
+
+impl Loss {
+    pub(super) const fn lasting(seconds: u64, cause: Cause) -> Self {
+        Self { until: None, seconds, cause, breaks_connections: false }
+    }
+
+    pub(super) const fn until(until: Until, seconds: u64, cause: Cause) -> Self {
+        Self { until: Some(until), ..Self::lasting(seconds, cause) }
+    }
+
+    /// The loss if both happen at once.
+    pub(super) fn and(self, other: Self) -> Self {
+        Self {
+            seconds: self.seconds.max(other.seconds),
+            breaks_connections: self.breaks_connections || other.breaks_connections,
+            ..self.max(other)
+        }
+    }
+
+    pub(super) fn describe(self, event: Event, nodes: &[String]) -> String {
+        let length = match (self.until, self.seconds) {
+            (None, 0) => None,
+            (Some(Until::NodeReturns), _) => Some("until the node is back".to_owned()),
+            (Some(Until::PodIsReady), 0) => Some("until a new pod is ready".to_owned()),
+            (Some(Until::PodIsReady), seconds) => Some(format!("for about {}", duration(seconds))),
+            (None, seconds) => Some(format!("for up to {}", duration(seconds))),
+        };
+        let is_total = matches!(self.cause, Cause::OnlyAnnouncer | Cause::AllPods | Cause::OnlyPod);
+        let effect = match length {
+            None => "open connections break".to_owned(),
+            Some(length) if is_total => format!("down {length}"),
+            Some(length) if self.breaks_connections => format!("open connections break and new ones fail {length}"),
+            Some(length) => format!("connections fail {length}"),
+        };
+
+        let subject = if nodes.len() == 1 { "node" } else { "one of the nodes" };
+        let verb = if event == Event::Drain { "is drained" } else { "dies" };
+        format!("{effect} if {subject} {} {verb}: {}", listed(nodes), self.cause.describe())
+    }
+}
+
+fn duration(seconds: u64) -> String {
+    if seconds < 120 { format!("{seconds} s") } else { format!("{} minutes", seconds.div_ceil(60)) }
+}

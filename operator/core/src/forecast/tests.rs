@@ -1,0 +1,79 @@
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::*;
+
+fn nodes(letters: &str) -> BTreeSet<String> {
+    letters.chars().map(String::from).collect()
+}
+
+fn workers() -> Cluster {
+    Cluster { schedulable: nodes("abc"), ..Cluster::default() }
+}
+
+/// A Service whose layer-2 address is on node `a`.
+fn with_pods_on(letters: &str) -> Service {
+    let pods = letters.chars().map(|node| Pod { node: node.into(), lifecycle: Lifecycle::default() });
+    Service { pods: pods.collect(), owners: nodes("a"), has_standby: true, ..Service::read(&json!({})) }
+}
+
+#[test]
+fn single_pod_with_its_address_depends_on_one_node() {
+    let service = with_pods_on("a");
+    let forecast = Forecast::new(&workers(), &service);
+    let messages = |event| Vec::from_iter(forecast.messages(event));
+
+    assert_eq!(messages(Event::Death), ["down for about 6 minutes if node a dies: its only pod is there"]);
+    assert_eq!(messages(Event::Drain), ["down until a new pod is ready if node a is drained: its only pod is there"]);
+    assert_eq!(
+        forecast.advice(&workers(), &service),
+        [Advice::Replicas, Advice::Spreading, Advice::PreStop, Advice::Toleration]
+    );
+}
+
+#[test]
+fn pods_spec_decides_when_it_leaves_a_dead_node() {
+    let soon = json!([{"key": "node.kubernetes.io/unreachable", "tolerationSeconds": 10}]);
+    for (kind, spec, seconds) in [
+        ("ReplicaSet", json!({"tolerations": soon}), Some(70)),
+        ("ReplicaSet", json!({"tolerations": [{"operator": "Exists"}]}), None),
+        ("ReplicaSet", json!({"tolerations": soon, "volumes": [{"persistentVolumeClaim": {}}]}), None),
+        ("StatefulSet", json!({"tolerations": soon}), None),
+    ] {
+        let pod = json!({"metadata": {"ownerReferences": [{"controller": true, "kind": kind}]}, "spec": spec});
+        let mut service = with_pods_on("a");
+        service.pods[0].lifecycle = Lifecycle::read(&pod);
+        let loss = Forecast::new(&workers(), &service).loss(Event::Death, "a").unwrap();
+        assert_eq!((loss.until == Some(Until::PodIsReady)).then_some(loss.seconds), seconds, "{pod}");
+    }
+}
+
+#[test]
+fn dead_pod_fails_clients_until_the_fastest_protection_acts() {
+    let marking = Cluster { marks_pods: true, ..workers() };
+    for (cluster, seconds) in [
+        (workers(), Some(60)),
+        (marking.clone(), Some(5)),
+        (Cluster { node_with_all_operators: Some("b".into()), ..marking.clone() }, Some(60)),
+        (Cluster { servers: nodes("abc"), ..marking.clone() }, Some(65)),
+        (Cluster { servers: nodes("b"), ..marking }, None),
+        (Cluster { servers: nodes("b"), has_node_rule: true, ..workers() }, Some(2)),
+    ] {
+        let loss = Forecast::new(&cluster, &with_pods_on("ab")).loss(Event::Death, "b").unwrap();
+        assert_eq!(loss.until.is_none().then_some(loss.seconds), seconds, "{cluster:?}");
+    }
+}
+
+#[test]
+fn routed_single_pod_without_bfd_is_advised_to_be_local_and_to_outbid() {
+    let cluster = Cluster { hold_time: Some(90), ..workers() };
+    let service = Service { owners: nodes(""), routing: nodes("abc"), ..with_pods_on("a") };
+    let forecast = Forecast::new(&cluster, &service);
+
+    let message = "open connections break and new ones fail for up to 92 s if one of the nodes b, c dies: \
+                   the router waits for the hold time";
+    let expected = json!({"nodes": ["b", "c"], "seconds": 92, "cause": "RouteStays", "breaksConnections": true, "message": message});
+    assert_eq!(json!(forecast.death[1]), expected);
+    assert!(forecast.advice(&cluster, &service).ends_with(&[Advice::Local, Advice::FastRoutes]));
+}
