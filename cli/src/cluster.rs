@@ -6,3 +6,4 @@ pub(crate) mod kubeconfig;
 pub(crate) mod leader;
 pub(crate) mod platform;
 mod tls;
+pub(crate) mod workloads;

@@ -70,6 +70,17 @@ impl Cluster {
         Ok(objects)
     }
 
+    /// Passes each object of a resource to `visit`, and holds only one page at a time.
+    pub(crate) fn visit(
+        &self,
+        api_version: &str,
+        plural: &str,
+        namespace: Option<&str>,
+        mut visit: impl FnMut(&Value),
+    ) -> anyhow::Result<()> {
+        self.pages(api_version, plural, namespace, |page: Page<Value>| page.items.iter().for_each(&mut visit))
+    }
+
     /// The objects of a namespace that match a label selector.
     pub(crate) fn select(
         &self,

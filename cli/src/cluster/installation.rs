@@ -17,6 +17,7 @@ use serde_json::Value;
 use crate::cluster::connection::Cluster;
 use crate::cluster::leader::Leadership;
 use crate::cluster::platform::{Finding, Platform, Usage};
+use crate::cluster::workloads::Workloads;
 
 /// The namespace into which the manifests and the documentation install lbstack.
 pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";
@@ -29,6 +30,8 @@ pub(crate) trait Source {
     fn config_map(&self, namespace: &str, name: &str) -> anyhow::Result<Option<Value>>;
     fn services(&self) -> anyhow::Result<Vec<ServiceView>>;
     fn platform(&self) -> Arc<Platform>;
+    /// Has at least the Services of `namespace`; see [`Workloads::read`].
+    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Arc<Workloads>;
     fn select(&self, api_version: &str, plural: &str, namespace: &str, labels: &str) -> anyhow::Result<Vec<Value>>;
     fn leadership(&self, namespace: &str) -> Leadership;
 }
@@ -48,6 +51,10 @@ impl Source for Cluster {
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
         self.list_as("v1", "services")
+    }
+
+    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Arc<Workloads> {
+        Arc::new(Workloads::read(self, namespace, operator_namespace))
     }
 
     fn platform(&self) -> Arc<Platform> {
@@ -128,11 +135,6 @@ impl<'a> Installation<'a> {
     }
 
     /// The platform's findings for this installation. With `addresses`, only the findings that concern them.
-    pub(crate) fn findings(&self, addresses: Option<&[IpAddr]>) -> anyhow::Result<Vec<Finding>> {
-        self.findings_on(&self.cluster.platform(), addresses)
-    }
-
-    /// Like [`Self::findings`], for a caller that has already read the platform.
     pub(crate) fn findings_on(
         &self,
         platform: &Platform,

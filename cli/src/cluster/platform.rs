@@ -214,6 +214,11 @@ impl Platform {
             .collect()
     }
 
+    /// Empty if the account may not read them.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Value> {
+        self.of_kind("Node")
+    }
+
     pub(crate) fn runs_calico(&self) -> bool {
         self.workload("calico-node").is_some()
     }

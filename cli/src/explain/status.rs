@@ -16,19 +16,20 @@ use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::map::{PoolMap, pool_maps};
 use operator_core::address::status::holdings::is_full;
+use operator_core::forecast::Forecast;
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::approval;
-use operator_core::stack::status::degraded::{NodesDown, reports_missing_net_admin};
+use operator_core::stack::status::degraded::NodesDown;
 use operator_core::stack::status::report::is_current;
 use serde::{Deserialize as _, Serialize};
 
 use super::dead_nodes::{self, DeadNodes, Death};
+use super::{forecast, protections};
 use crate::cluster::installation::{Installation, reports};
 use crate::cluster::leader::Leadership;
 use crate::cluster::platform;
 
-mod protections;
 pub(crate) mod render;
 
 #[derive(Debug, Default, Serialize)]
@@ -53,7 +54,7 @@ pub(crate) struct Status {
     conditions: Vec<Condition>,
     /// The problems of the stack and its pools, except for those that `Ready` or a node already shows.
     attention: Vec<Shown>,
-    /// The speakers' remarks that affect no condition.
+    /// Remarks that affect no condition.
     notes: Vec<String>,
     /// Settings of the network plugin, the service proxy or another load balancer that get in the way.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -76,6 +77,15 @@ pub(crate) struct Status {
     unreachable: Vec<ServiceProblem>,
     /// The waiting Services that are not meant to be announced, such as those without a pod.
     idle: Vec<ServiceProblem>,
+    /// What the drain or death of a node would cost each Service that is announced and has pods.
+    forecasts: Vec<ServiceForecast>,
+}
+
+#[derive(Debug, Serialize)]
+struct ServiceForecast {
+    service: String,
+    #[serde(flatten)]
+    forecast: Forecast,
 }
 
 /// The JSON form of a [`Problem`].
@@ -183,21 +193,22 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
     status.notes = announcements.warnings().iter().filter(|it| !it.degrades()).map(ToString::to_string).collect();
     let platform = live.cluster.platform();
     status.platform = live.findings_on(&platform, None)?;
-    speakers.into_iter().for_each(|speaker| status.add_speaker(speaker, &announcements, &dead));
+    let ours = Vec::from_iter(services.iter().filter(|service| is_ours(&service.facts(), live.class())));
     if let Some(active) = &live.configuration {
-        let excluded = platform.excluded_nodes();
-        let may_announce = |node: &str| active.content.speakers.ignore_exclude_label || !excluded.contains(node);
-        status.protections = protections::evaluate(&protections::Facts {
-            content: &active.content,
-            conditions: &status.conditions,
-            lacks_net_admin: reports_missing_net_admin(&reported),
-            warnings: announcements.warnings(),
-            speakers: status.nodes.len(),
-            announcers: status.nodes.iter().filter(|node| may_announce(&node.name)).count(),
-            platform: &platform,
-        });
+        let protections =
+            protections::Facts::new(&active.content, &reported, &speakers, announcements.warnings(), &platform);
+        status.protections = protections::evaluate(&protections);
+        let workloads = live.cluster.workloads(None, &live.namespace);
+        let facts = forecast::Facts {
+            protections: &protections,
+            speakers: &speakers,
+            announcements: &announcements,
+            workloads: &workloads,
+        };
+        status.add_forecasts(&facts, &ours);
     }
-    for service in services.iter().filter(|service| is_ours(&service.facts(), live.class())) {
+    speakers.into_iter().for_each(|speaker| status.add_speaker(speaker, &announcements, &dead));
+    for service in ours {
         status.add_service(service, &announcements);
     }
     match live.cluster.leadership(&live.namespace) {
@@ -260,6 +271,15 @@ impl Status {
                     self.full_pools.push(full);
                 }
             }
+        }
+    }
+
+    fn add_forecasts(&mut self, facts: &forecast::Facts<'_>, services: &[&ServiceView]) {
+        let cluster = facts.cluster();
+        self.notes.extend(facts.notes(&cluster));
+        for (view, service) in facts.services(services.iter().copied()) {
+            self.forecasts
+                .push(ServiceForecast { service: view.key().to_string(), forecast: Forecast::new(&cluster, &service) });
         }
     }
 

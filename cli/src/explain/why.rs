@@ -14,7 +14,7 @@ use serde::Deserialize as _;
 use self::blame::Blamer;
 use self::chain::{Chain, Facts, Link, State};
 use self::connect::Attempts;
-use super::dead_nodes;
+use super::{dead_nodes, forecast, protections};
 use crate::cluster::installation::Installation;
 use crate::cluster::leader::Leadership;
 use crate::output::list;
@@ -22,6 +22,7 @@ use crate::output::list;
 mod blame;
 mod chain;
 mod connect;
+mod costs;
 mod nodes;
 mod pods;
 mod redirect;
@@ -62,18 +63,18 @@ pub(crate) fn explain(
     let stack = live.stack.as_ref().and_then(|stack| LoadBalancerStackStatus::deserialize(&stack["status"]).ok());
     let stack = stack.unwrap_or_default();
     let dead = dead_nodes::find(&stack, &speakers, announcements.liveness());
-    let speakers = speakers.into_iter().map(|speaker| {
+    let reports = speakers.iter().map(|speaker| {
         let node = speaker.name_any();
-        let status = speaker.status.filter(|_| announcements.liveness().is_live(&node));
+        let status = speaker.status.clone().filter(|_| announcements.liveness().is_live(&node));
         (node, status)
     });
     let content = live.configuration.clone().unwrap_or_default().content;
-    let mut slow_failover = stack.conditions;
+    let mut slow_failover = stack.conditions.clone();
     let slow = [ConditionType::MembershipPartial, ConditionType::FastFailoverUnavailable].map(ConditionType::as_str);
     slow_failover.retain(|found| slow.contains(&found.type_.as_str()));
     let facts = Facts {
         content: &content,
-        speakers: speakers.collect(),
+        speakers: reports.collect(),
         dead,
         announcements,
         ledger: live.ledger()?,
@@ -86,8 +87,8 @@ pub(crate) fn explain(
         let service = find(&services, subject, namespace, default_namespace)?;
         (trace::service(&facts, service), vec![service])
     };
-    let holders = holders.into_iter().filter(|_| !chain.targets.is_empty());
-    let mut behind_node: Vec<_> = holders.flat_map(|holder| pods::links(live.cluster, &facts, holder)).collect();
+    let holders = if chain.targets.is_empty() { Vec::new() } else { holders };
+    let mut behind_node: Vec<_> = holders.iter().flat_map(|holder| pods::links(live.cluster, &facts, holder)).collect();
     let attempts = connect.then(|| Attempts::make(&facts, &chain.targets));
     attempts.iter().for_each(|attempts| attempts.overrule_probes(&mut behind_node));
     chain.fails_behind_node = behind_node.iter().any(|link| link.state == State::Broken);
@@ -104,7 +105,18 @@ pub(crate) fn explain(
         chain.links.iter_mut().for_each(|link| link.source = link.rule.as_ref().and_then(|rule| blamer.source(rule)));
     }
     let addresses: Vec<_> = chain.targets.iter().map(|target| target.address).collect();
-    chain.links.extend(live.findings(Some(&addresses))?.into_iter().map(warnings::of_platform));
+    let platform = live.cluster.platform();
+    chain.links.extend(live.findings_on(&platform, Some(&addresses))?.into_iter().map(warnings::of_platform));
+
+    // A Service that fails today needs its fix, and no advice.
+    if chain.announced && !chain.fails_behind_node {
+        let protections = &protections::Facts::new(&content, &stack, &speakers, announcements.warnings(), &platform);
+        for holder in &holders {
+            let workloads = live.cluster.workloads(Some(holder.key().namespace()), &live.namespace);
+            let facts = forecast::Facts { protections, speakers: &speakers, announcements, workloads: &workloads };
+            chain.links.extend(costs::links(&facts, holder, holders.len() > 1));
+        }
+    }
     Ok(chain)
 }
 

@@ -76,7 +76,9 @@ impl Forecast {
         advice::for_service(cluster, service, &causes.collect())
     }
 
-    fn costs(&self, event: Event) -> &[Cost] {
+    /// The costs of an event, the worst first.
+    #[must_use]
+    pub fn costs(&self, event: Event) -> &[Cost] {
         match event {
             Event::Drain => &self.drain,
             Event::Death => &self.death,
@@ -121,6 +123,11 @@ impl Case<'_> {
 
     /// The loss in a drain through the traffic that enters the node.
     fn planned_move(&self) -> Option<Loss> {
+        let loses_last_pod = self.service.is_local && self.service.enters(self.node) && self.is_only_announcer();
+        if loses_last_pod {
+            return Some(Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer));
+        }
+
         let is_kept = self.cluster.drains_on_cordon && self.is_relayed();
         let loss = Loss { breaks_connections: true, ..Loss::lasting(0, Cause::TrafficEnters) };
         (!is_kept && (self.forwards_to_other_nodes() || self.causes_rehash())).then_some(loss)
@@ -158,7 +165,7 @@ impl Case<'_> {
         }
 
         let loss = match self.cluster.hold_time {
-            _ if !self.service.has_standby => Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer),
+            _ if self.is_only_announcer() => Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer),
             Some(seconds) if self.service.routing.contains(self.node) => {
                 Loss::lasting(seconds + FAILOVER, Cause::RouteStays)
             }
@@ -175,6 +182,14 @@ impl Case<'_> {
     fn has_all_pods(&self) -> Option<Cause> {
         let cause = if self.service.pods.len() == 1 { Cause::OnlyPod } else { Cause::AllPods };
         (self.service.node_with_all_pods() == Some(self.node)).then_some(cause)
+    }
+
+    /// If all pods leave with the node, their successors can bring the address to any candidate.
+    fn is_only_announcer(&self) -> bool {
+        if self.has_all_pods().is_some() {
+            return self.service.candidates.iter().all(|node| node == self.node);
+        }
+        !self.service.has_standby(self.node)
     }
 
     fn forwards_to_other_nodes(&self) -> bool {

@@ -1,14 +1,16 @@
 //! Shows the status on a terminal.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crds::speaker::SessionState;
 use crds::stack_status::PoolStatus;
 use k8s_openapi::jiff::Timestamp;
+use operator_core::forecast::Event;
 
-use super::protections::Protection;
-use super::{Node, ServiceProblem, Session, Shown, Status, is_ready};
+use super::{Node, ServiceForecast, ServiceProblem, Session, Shown, Status, is_ready};
 use crate::cluster::platform::Severity;
+use crate::explain::protections::Protection;
 use crate::output::{Tone, list, safe, table};
 
 /// Without `--all`, a table shows this many rows, problems first.
@@ -42,6 +44,8 @@ pub(crate) fn text(status: &Status, all: bool) -> String {
             sessions.into_iter().map(session_row).collect(),
         ),
         section(&["PROTECTION", "STATE", "DETAILS"], status.protections.iter().map(protection_row).collect()),
+        section(&["SERVICE", "COST OF A DEATH"], cost_rows(&status.forecasts, Event::Death)),
+        section(&["SERVICE", "COST OF A DRAIN"], cost_rows(&status.forecasts, Event::Drain)),
         services("WAITING SERVICE", waiting),
         services("UNREACHABLE SERVICE", unreachable),
         services("IDLE SERVICE", idle),
@@ -102,6 +106,14 @@ fn service_counts(status: &Status) -> String {
     let rare = [(unreachable, "unreachable"), (idle, "idle")].into_iter().filter(|(all, _)| !all.is_empty());
     let rare: String = rare.map(|(all, state)| format!(", {} {state}", all.len())).collect();
     format!("{served} served, {} waiting{rare} ({services} in total)", waiting.len())
+}
+
+/// The worst cost of each Service, and the worst of those first.
+fn cost_rows(forecasts: &[ServiceForecast], event: Event) -> Vec<Vec<String>> {
+    let mut sorted = Vec::from_iter(forecasts);
+    sorted.sort_by_key(|entry| Reverse(entry.forecast.costs(event).first().map(|cost| cost.loss)));
+    let row = |entry: &ServiceForecast| vec![entry.service.clone(), entry.forecast.messages(event).take(1).collect()];
+    sorted.into_iter().map(row).collect()
 }
 
 fn service_row(ServiceProblem { service, problem }: &ServiceProblem) -> Vec<String> {

@@ -15,6 +15,7 @@ use crate::cluster::connection::Cluster;
 use crate::cluster::installation::Source;
 use crate::cluster::leader::Leadership;
 use crate::cluster::platform::Platform;
+use crate::cluster::workloads::Workloads;
 
 /// Copies share their objects, so a request can keep one while the watches go on.
 #[derive(Clone)]
@@ -26,17 +27,19 @@ pub(crate) struct Cache {
     /// By plural and name.
     objects: BTreeMap<&'static str, BTreeMap<String, Arc<Value>>>,
     platform: Arc<Platform>,
+    workloads: Arc<Workloads>,
     leadership: Leadership,
     /// Reads the endpoints and pods of one Service on demand. Watching all of them would cost too much.
     pub(super) cluster: Option<Arc<Cluster>>,
 }
 
-/// An event of one watch, or a new reading of the platform or the Lease.
+/// An event of one watch, or a new reading of the platform, the workloads or the Lease.
 pub(super) enum Change {
     Service(Event<ServiceView>),
     /// With the plural of the resource.
     Object(&'static str, Event<DynamicObject>),
     Platform(Arc<Platform>),
+    Workloads(Arc<Workloads>),
     Leadership(Leadership),
 }
 
@@ -45,7 +48,11 @@ impl Change {
     pub(super) fn completes_list(&self) -> bool {
         matches!(
             self,
-            Self::Service(Event::InitDone) | Self::Object(_, Event::InitDone) | Self::Platform(_) | Self::Leadership(_)
+            Self::Service(Event::InitDone)
+                | Self::Object(_, Event::InitDone)
+                | Self::Platform(_)
+                | Self::Workloads(_)
+                | Self::Leadership(_)
         )
     }
 }
@@ -59,6 +66,7 @@ impl Cache {
             services: BTreeMap::new(),
             objects: BTreeMap::new(),
             platform: Arc::default(),
+            workloads: Arc::default(),
             leadership: Leadership::default(),
             cluster: None,
         }
@@ -83,6 +91,7 @@ impl Cache {
                 }
             }
             Change::Platform(platform) => self.platform = platform,
+            Change::Workloads(workloads) => self.workloads = workloads,
             Change::Leadership(leadership) => self.leadership = leadership,
         }
     }
@@ -107,6 +116,10 @@ impl Source for Cache {
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
         Ok(self.services.values().map(|service| ServiceView::clone(service)).collect())
+    }
+
+    fn workloads(&self, _: Option<&str>, _: &str) -> Arc<Workloads> {
+        Arc::clone(&self.workloads)
     }
 
     fn platform(&self) -> Arc<Platform> {

@@ -5,7 +5,7 @@
 use std::convert::Infallible;
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use crds::names::{GROUP, VERSION, label, object};
@@ -38,6 +38,9 @@ const RETRY: Duration = Duration::from_secs(2);
 const RETRY_FORBIDDEN: Duration = Duration::from_secs(30);
 /// The platform's settings rarely change, and the account need not be allowed to watch them.
 const PLATFORM_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A watch of all pods would cost too much. A large cluster gets a longer pause than this.
+const WORKLOADS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// What is known about the cluster.
 #[derive(Clone)]
@@ -103,6 +106,7 @@ async fn follow(
 ) -> anyhow::Result<Infallible> {
     let mut watches = watches(&cluster.client, &cache.namespace);
     watches.push(poll_platform(Arc::clone(cluster)));
+    watches.push(poll_workloads(Arc::clone(cluster), cache.namespace.clone()));
     watches.push(poll_leadership(Arc::clone(cluster), cache.namespace.clone()));
     for watch in &mut watches {
         while let Some(change) = watch.try_next().await? {
@@ -161,6 +165,23 @@ fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Cha
         }
     });
     readings.boxed()
+}
+
+/// Yields the first reading and each change, and reads for at most a fiftieth of the time.
+fn poll_workloads(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
+    let read = move || cluster.workloads(None, &namespace);
+    let changes = stream::try_unfold((read, None, Duration::ZERO), async |(read, known, mut pause)| {
+        loop {
+            sleep(pause).await;
+            let began = Instant::now();
+            let workloads = spawn_blocking(read.clone()).await?;
+            pause = WORKLOADS_INTERVAL.max(50 * began.elapsed());
+            if known.as_ref() != Some(&workloads) {
+                return Ok(Some((Change::Workloads(Arc::clone(&workloads)), (read, Some(workloads), pause))));
+            }
+        }
+    });
+    changes.boxed()
 }
 
 /// Yields the first reading and each change. A watch would redraw the page at every renewal, and show nothing at expiry.

@@ -49,8 +49,8 @@ pub struct Service {
     pub owners: BTreeSet<String>,
     /// The nodes that announce them by BGP.
     pub routing: BTreeSet<String>,
-    /// Whether another node can announce in place of each of those.
-    pub has_standby: bool,
+    /// The nodes that its advertisements admit.
+    pub candidates: BTreeSet<String>,
     pub(super) is_local: bool,
     pub(super) can_be_relayed: bool,
     /// See [`Exemption`].
@@ -95,6 +95,13 @@ impl Service {
     /// The nodes that its clients depend on.
     pub(super) fn nodes(&self) -> BTreeSet<&str> {
         self.pods.iter().map(|pod| &pod.node).chain(&self.owners).chain(&self.routing).map(String::as_str).collect()
+    }
+
+    /// Whether another node can announce in place of this one.
+    pub(super) fn has_standby(&self, lost: &str) -> bool {
+        let can_serve =
+            |node: &String| !self.is_local || self.pods.is_empty() || self.pods.iter().any(|pod| pod.node == *node);
+        self.candidates.iter().any(|node| node != lost && can_serve(node))
     }
 
     pub(super) fn enters(&self, node: &str) -> bool {

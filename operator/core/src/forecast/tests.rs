@@ -15,7 +15,7 @@ fn workers() -> Cluster {
 /// A Service whose layer-2 address is on node `a`.
 fn with_pods_on(letters: &str) -> Service {
     let pods = letters.chars().map(|node| Pod { node: node.into(), lifecycle: Lifecycle::default() });
-    Service { pods: pods.collect(), owners: nodes("a"), has_standby: true, ..Service::read(&json!({})) }
+    Service { pods: pods.collect(), owners: nodes("a"), candidates: nodes("abc"), ..Service::read(&json!({})) }
 }
 
 #[test]

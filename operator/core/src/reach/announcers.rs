@@ -184,6 +184,15 @@ pub struct Announcement<'r> {
     paths: Rc<Paths<'r>>,
 }
 
+impl Announcement<'_> {
+    /// The nodes that may announce the address, unless they are down.
+    #[must_use]
+    pub fn live_nodes(&self) -> BTreeSet<&str> {
+        let speakers = self.outlets.iter().map(|outlet| outlet.speaker);
+        speakers.filter(|speaker| speaker.state != NodeState::Down).map(|speaker| speaker.name).collect()
+    }
+}
+
 /// An interface or a session on which one node may announce an address.
 #[derive(Debug)]
 struct Outlet<'r> {

@@ -22,6 +22,13 @@ interface Status {
   waiting: (Cause & { service: string })[];
   unreachable: Status["waiting"];
   idle: Status["waiting"];
+  forecasts: Forecast[];
+}
+
+interface Forecast {
+  service: string;
+  drain: { message: string }[];
+  death: { message: string }[];
 }
 
 interface Cause {

@@ -5,7 +5,8 @@ import { button, byId, count, el, fill, number, redraw, sinceLabel, table, whyLi
 
 /**
  * @typedef {import("./address.js").Span} Span
- * @typedef {{name: string, addresses: string[], numbers: bigint[], problem?: Cause, isFailing: boolean}} Service
+ * @typedef {{name: string, addresses: string[], numbers: bigint[], problem?: Cause, isFailing: boolean,
+ *   forecast?: Forecast}} Service
  * @typedef {{name: string, layer2: Span[], bgp: Span[]}} Announcer
  * @typedef {Map<bigint, string[]>} Holders The names of the Services that hold each address.
  * @typedef {ReturnType<typeof index>} Index
@@ -27,10 +28,12 @@ filter.addEventListener("input", () => {
 export function index(status) {
   const failing = new Map([...status.unreachable, ...status.waiting].map((it) => [it.service, it]));
   const idle = new Map(status.idle.map((it) => [it.service, it]));
+  const forecasts = new Map(status.forecasts.map((forecast) => [forecast.service, forecast]));
   /** @type {Service[]} */
   const services = status.served.map(({ service: name, addresses }) => {
     const problem = failing.get(name) ?? idle.get(name);
-    return { name, addresses, numbers: addresses.map(parse), problem, isFailing: failing.has(name) };
+    const forecast = forecasts.get(name);
+    return { name, addresses, numbers: addresses.map(parse), problem, isFailing: failing.has(name), forecast };
   });
   services.sort((a, b) => Number(b.isFailing) - Number(a.isFailing));
   /** @type {Holders} */
@@ -83,7 +86,7 @@ export function drawServices({ services, announcers }) {
   const shown = lastPage > 0 ? `${number(start + 1)}–${number(start + rows.length)} of ` : "";
   fill(
     byId("service-list"),
-    rows.length > 0 && table(["Service", "Address", "Layer 2", "BGP", "Problem"], rows),
+    rows.length > 0 && table(["Service", "Address", "Layer 2", "BGP", "Problem", "Cost of a death or drain"], rows),
     el("footer", {}, turn("Previous", -1), turn("Next", 1), shown + count(found.length, "Service")),
   );
 }
@@ -122,5 +125,7 @@ function row(service, announcers) {
   const badge =
     problem && el("span", { class: isFailing ? "badge bad" : "badge", title: problem.message }, problem.reason);
   const state = el("div", {}, badge, " ", sinceLabel(problem?.since));
-  return [whyLink("list", name), el("code", {}, addresses.join(", ")), nodes("layer2"), nodes("bgp"), state];
+  const worst = [service.forecast?.death[0], service.forecast?.drain[0]];
+  const costs = el("div", { class: "muted" }, ...worst.map((cost) => cost && el("div", {}, cost.message)));
+  return [whyLink("list", name), el("code", {}, addresses.join(", ")), nodes("layer2"), nodes("bgp"), state, costs];
 }

@@ -8,9 +8,12 @@ use crds::announcement::AnnouncementReason::{
 use crds::condition::{self, ConditionType, Reason};
 use crds::configuration::Content;
 use crds::stack::Rollout;
+use crds::{LoadBalancerStackStatus, Speaker};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt as _;
 use operator_core::address::status::warnings::Warning;
 use operator_core::dead_pods::Checks;
+use operator_core::stack::status::degraded::reports_missing_net_admin;
 use serde::Serialize;
 
 use crate::cluster::platform::{Platform, Product};
@@ -19,7 +22,7 @@ use crate::output::list;
 /// The active configuration, and what the cluster reports about it.
 pub(super) struct Facts<'a> {
     pub(super) content: &'a Content,
-    /// The stack's conditions that need attention.
+    /// The stack's conditions.
     pub(super) conditions: &'a [Condition],
     pub(super) lacks_net_admin: bool,
     pub(super) warnings: &'a [Warning],
@@ -88,7 +91,29 @@ fn require_switch(is_on: bool, setting: &str, profile: &str) -> Result<(), Gap> 
     require(is_on, State::Off, &format!("set spec.{setting} (part of profile {profile})"))
 }
 
-impl Facts<'_> {
+impl<'a> Facts<'a> {
+    pub(super) fn new(
+        content: &'a Content,
+        stack: &'a LoadBalancerStackStatus,
+        speakers: &[Speaker],
+        warnings: &'a [Warning],
+        platform: &'a Platform,
+    ) -> Self {
+        let excluded = platform.excluded_nodes();
+        let may_announce = |speaker: &&Speaker| {
+            content.speakers.ignore_exclude_label || !excluded.contains(speaker.name_any().as_str())
+        };
+        Self {
+            content,
+            conditions: &stack.conditions,
+            lacks_net_admin: reports_missing_net_admin(stack),
+            warnings,
+            speakers: speakers.len(),
+            announcers: speakers.iter().filter(may_announce).count(),
+            platform,
+        }
+    }
+
     fn guard(&self) -> Result<&'static str, Gap> {
         require_switch(self.content.rollout == Rollout::Guarded, "rollout: Guarded", "Recommended")?;
         Ok("a change that would withdraw an address by mistake is held back")
@@ -99,7 +124,7 @@ impl Facts<'_> {
         Ok("a removal is held back until a commit approves it")
     }
 
-    fn kept_connections(&self) -> Result<&'static str, Gap> {
+    pub(super) fn kept_connections(&self) -> Result<&'static str, Gap> {
         self.require_second_announcer()?;
         self.require_node_rules()?;
         require(!self.content.skips_relay, State::Off, "remove the stack's annotation lbstack.dev/keep-connections")?;
@@ -113,8 +138,7 @@ impl Facts<'_> {
     fn dead_pods(&self) -> Result<&'static str, Gap> {
         require(self.speakers > 1, State::TooFewNodes, "it needs two nodes with a speaker")?;
         require_switch(self.content.fast_failover.pods, "fastFailover.pods: true", "Production")?;
-        let rule = self.require_node_rules().and_then(|()| self.require_no_warning(&[PodsNotAvoided]));
-        match (rule, self.require_marking()) {
+        match (self.require_avoidance(), self.require_marking()) {
             (Ok(()), Ok(()) | Err((State::TooFewNodes, _))) => Ok("new connections avoid the pods of a failed node"),
             (Ok(()), Err((_, why))) => Err((State::Partial, format!("only by node rules; {why}"))),
             (Err((_, why)), Ok(())) => Err((State::Partial, format!("only while the control plane works; {why}"))),
@@ -142,20 +166,20 @@ impl Facts<'_> {
         let fix = &format!("{when}set spec.speakers.preempt: false, or leave it unset with profile Recommended");
         require(self.content.speakers.addresses_stay, State::Off, fix)?;
         Ok(if self.content.speakers.returns_to_preferred {
-            "only a preferred node takes a layer-2 address back"
+            "only a preferred node takes a layer-2 address back, or one with its pods if that breaks nothing"
         } else {
             "no node takes a layer-2 address back"
         })
     }
 
-    fn drain_on_cordon(&self) -> Result<&'static str, Gap> {
+    pub(super) fn drain_on_cordon(&self) -> Result<&'static str, Gap> {
         self.require_second_announcer()?;
         let is_on = self.content.speakers.drain_on.as_ref().is_some_and(|it| it.cordon == Some(true));
         require_switch(is_on, "speakers.drainOn.cordon: true", "Production")?;
         Ok("`kubectl drain` moves the addresses too")
     }
 
-    fn fast_bgp_failover(&self) -> Result<&'static str, Gap> {
+    pub(super) fn fast_bgp_failover(&self) -> Result<&'static str, Gap> {
         self.require_second_announcer()?;
         match self.require_bfd() {
             Ok(()) => Ok("routers notice a dead node by BFD"),
@@ -193,8 +217,14 @@ impl Facts<'_> {
         refused.map_or(Ok(()), |it| Err((State::Unknown, it.problem())))
     }
 
-    fn require_marking(&self) -> Result<(), Gap> {
-        let found = condition::get(self.conditions, ConditionType::FastFailoverUnavailable);
+    pub(super) fn require_avoidance(&self) -> Result<(), Gap> {
+        self.require_node_rules()?;
+        self.require_no_warning(&[PodsNotAvoided])
+    }
+
+    pub(super) fn require_marking(&self) -> Result<(), Gap> {
+        let found = condition::get(self.conditions, ConditionType::FastFailoverUnavailable)
+            .filter(|condition| condition.status == "True");
         let is = |reason: Reason| found.is_some_and(|it| it.reason == reason.as_str());
         let has_majority = self.speakers >= Checks::MIN_SPEAKERS && !is(Reason::TooFewSpeakers);
         require(has_majority, State::TooFewNodes, "marking pods as not ready needs three nodes")?;

@@ -1,0 +1,153 @@
+//! Gathers the facts from which `status` and `why` predict what the drain or death of a node would cost.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use crds::Speaker;
+use crds::names::label;
+use crds::speaker::Protocol;
+use kube::ResourceExt as _;
+use operator_core::address::Announcements;
+use operator_core::address::input::view::ServiceView;
+use operator_core::forecast::{Cluster, Service};
+use operator_core::json::{items, name};
+use operator_core::reach::{self, Announcers, Reach, SpeakerNodes};
+use resolved::{AddressRange, Labels};
+use serde_json::Value;
+
+use super::protections;
+use crate::cluster::workloads::Workloads;
+
+/// The state of a cluster, as far as a forecast depends on it.
+pub(super) struct Facts<'a> {
+    pub(super) protections: &'a protections::Facts<'a>,
+    pub(super) speakers: &'a [Speaker],
+    pub(super) announcements: &'a Announcements,
+    pub(super) workloads: &'a Workloads,
+}
+
+impl Facts<'_> {
+    pub(super) fn cluster(&self) -> Cluster {
+        let Self { protections, workloads, .. } = self;
+        let names = |is_wanted: fn(&&Value) -> bool| {
+            protections.platform.nodes().filter(is_wanted).map(|node| name(node).to_owned()).collect()
+        };
+        let knows_nodes = protections.platform.nodes().next().is_some();
+
+        let reach = Reach::new(protections.content);
+        let hold_time = reach.peers().iter().map(|peer| peer.resolved.config.hold_time.as_secs()).max();
+        let avoids_pods = protections.content.fast_failover.pods;
+        let operators = &workloads.operator_nodes;
+        Cluster {
+            schedulable: if knows_nodes { names(|node| takes_pods(node)) } else { self.live_speakers() },
+            servers: names(|node| node["metadata"]["labels"][label::CONTROL_PLANE].is_string()),
+            node_with_all_operators: operators
+                .first()
+                .filter(|first| operators.iter().all(|node| node == *first))
+                .cloned(),
+            keeps_connections: protections.kept_connections().is_ok(),
+            drains_on_cordon: protections.drain_on_cordon().is_ok(),
+            has_node_rule: avoids_pods && protections.require_avoidance().is_ok(),
+            marks_pods: avoids_pods && protections.require_marking().is_ok(),
+            hold_time: if protections.fast_bgp_failover().is_ok() { None } else { hold_time },
+        }
+    }
+
+    /// Adds the nodes to each of these Services that is announced and has what it needs to serve.
+    pub(super) fn services<'s>(
+        &self,
+        views: impl IntoIterator<Item = &'s ServiceView>,
+    ) -> Vec<(&'s ServiceView, Service)> {
+        let reach = Reach::new(self.protections.content);
+        let nodes = self.speaker_nodes();
+        let speaker_nodes = SpeakerNodes::new(&reach, Some(&Vec::from_iter(&nodes)));
+        let announcers = Announcers::new(&speaker_nodes);
+        let layer2 = self.ranges(Protocol::Layer2);
+        let bgp = self.ranges(Protocol::Bgp);
+
+        let mut services = Vec::new();
+        for view in views {
+            let key = view.key();
+            let Some(mut service) = self.workloads.services.get(&key).cloned() else { continue };
+            let holder = [(&key, Labels::from_iter(view.labels().clone()))];
+            for address in view.observed_status().addresses {
+                service.owners.extend(nodes_with(&layer2, address));
+                service.routing.extend(nodes_with(&bgp, address));
+                if self.is_node_address(address) {
+                    continue;
+                }
+                if nodes.is_empty() {
+                    service.candidates = self.live_speakers();
+                } else {
+                    service
+                        .candidates
+                        .extend(announcers.announcement(address, &holder).live_nodes().into_iter().map(str::to_owned));
+                }
+            }
+
+            let is_announced = !service.owners.is_empty() || !service.routing.is_empty();
+            if is_announced && (!service.pods.is_empty() || view.selector().is_empty()) {
+                services.push((view, service));
+            }
+        }
+        services
+    }
+
+    /// What could not be read, and whether one node has all operators.
+    pub(super) fn notes(&self, cluster: &Cluster) -> Vec<String> {
+        let mut notes = self.workloads.notes.clone();
+        if let Some(node) = &cluster.node_with_all_operators
+            && self.workloads.operator_nodes.len() > 1
+            && cluster.schedulable.len() > 1
+        {
+            notes.push(format!(
+                "all operators run on node {node}, so its death would stop new addresses and the marking of dead pods \
+                 for minutes; delete one of their pods to spread them"
+            ));
+        }
+        notes
+    }
+
+    fn live_speakers(&self) -> BTreeSet<String> {
+        self.speakers.iter().map(Speaker::name_any).filter(|node| self.announcements.liveness().is_live(node)).collect()
+    }
+
+    /// The Nodes with a live speaker. Empty if the account may not read Nodes.
+    fn speaker_nodes(&self) -> Vec<reach::Node> {
+        let mut nodes = Vec::new();
+        for node in self.protections.platform.nodes().map(operator_core::cluster::Node::read) {
+            let speaker = self.speakers.iter().find(|speaker| speaker.metadata.name.as_ref() == Some(&node.name));
+            let record = speaker.and_then(|speaker| speaker.status.as_ref()?.member.as_ref());
+            if self.announcements.liveness().is_live(&node.name) {
+                nodes.push(reach::Node::new(&node, record.map(|record| record.interfaces.clone()), &Value::Null));
+            }
+        }
+        nodes
+    }
+
+    /// A node's own address cannot fail over.
+    fn is_node_address(&self, address: IpAddr) -> bool {
+        let mut all =
+            self.speakers.iter().flat_map(|speaker| &speaker.status).flat_map(|status| &status.node_addresses);
+        all.any(|own| own.address.parse() == Ok(address))
+    }
+
+    /// The ascending ranges that each node announces.
+    fn ranges(&self, protocol: Protocol) -> Vec<(String, Vec<AddressRange>)> {
+        let nodes = self.live_speakers().into_iter();
+        nodes.map(|node| (node.clone(), self.announcements.announced_by(&node, protocol))).collect()
+    }
+}
+
+fn nodes_with(ranges: &[(String, Vec<AddressRange>)], address: IpAddr) -> impl Iterator<Item = String> {
+    let announcing = ranges.iter().filter(move |(_, ranges)| {
+        let starting_before = &ranges[..ranges.partition_point(|range| range.first() <= address)];
+        starting_before.last().is_some_and(|range| range.contains(address))
+    });
+    announcing.map(|(node, _)| node.clone())
+}
+
+/// A cordoned or unready Node has such a taint too.
+fn takes_pods(node: &Value) -> bool {
+    items(&node["spec"]["taints"]).all(|taint| taint["effect"] == "PreferNoSchedule")
+}
