@@ -49,7 +49,11 @@ impl Facts<'_> {
             drains_on_cordon: protections.drain_on_cordon().is_ok(),
             has_node_rule: avoids_pods && protections.require_avoidance().is_ok(),
             marks_pods: avoids_pods && protections.require_marking().is_ok(),
-            hold_time: if protections.fast_bgp_failover().is_ok() { None } else { hold_time },
+            hold_time: if protections.require_bfd().is_ok() { None } else { hold_time },
+            outbids: protections.content.fast_failover.routes,
+            has_heartbeats: avoids_pods
+                || protections.content.fast_failover.routes
+                || !protections.content.l2_advertisements.is_empty(),
         }
     }
 

@@ -179,7 +179,7 @@ impl<'a> Facts<'a> {
         Ok("`kubectl drain` moves the addresses too")
     }
 
-    pub(super) fn fast_bgp_failover(&self) -> Result<&'static str, Gap> {
+    fn fast_bgp_failover(&self) -> Result<&'static str, Gap> {
         self.require_second_announcer()?;
         match self.require_bfd() {
             Ok(()) => Ok("routers notice a dead node by BFD"),
@@ -188,7 +188,7 @@ impl<'a> Facts<'a> {
         }
     }
 
-    fn require_bfd(&self) -> Result<(), Gap> {
+    pub(super) fn require_bfd(&self) -> Result<(), Gap> {
         let peers = &self.content.bgp_peers;
         let without = Vec::from_iter(peers.iter().filter(|it| it.spec.bfd_profile.is_none()).map(|it| &it.name));
         let state = if without.len() == peers.len() { State::Off } else { State::Partial };

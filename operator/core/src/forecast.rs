@@ -148,13 +148,9 @@ impl Case<'_> {
         if self.cluster.has_node_rule && !self.service.is_exempt {
             return Some(Loss::lasting(FAILOVER, Cause::PodAvoided));
         }
-        let Some(delay) = self.control_plane_delay() else {
-            return Some(Loss::until(Until::NodeReturns, 0, Cause::PodStaysListed));
-        };
-        Some(if self.are_pods_marked() {
-            Loss::lasting(MARKING + delay, Cause::PodAvoided)
-        } else {
-            Loss::lasting(NOT_READY + delay, Cause::PodStaysListed)
+        Some(match self.control_plane_delay() {
+            Some(delay) if self.are_pods_marked() => Loss::lasting(MARKING + delay, Cause::PodAvoided),
+            _ => self.until_not_ready(Cause::PodStaysListed),
         })
     }
 
@@ -164,15 +160,39 @@ impl Case<'_> {
             return None;
         }
 
+        let loss = if self.is_only_announcer() {
+            Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer)
+        } else if self.service.routing.contains(self.node) {
+            self.rerouting()
+        } else {
+            Loss::lasting(FAILOVER, Cause::TrafficEnters)
+        };
+        let breaks_connections = self.forwards_to_other_nodes() || (self.causes_rehash() && !self.is_relayed());
+        Some(Loss { breaks_connections, ..loss })
+    }
+
+    /// If the node has the last route, any other must come from a drained node. That one first has to notice the death,
+    /// and its GRACEFUL_SHUTDOWN keeps it from outbidding.
+    fn rerouting(&self) -> Loss {
+        let needs_drained_node =
+            self.service.routing.len() == 1 && (!self.service.is_local || self.has_all_pods().is_none());
         let loss = match self.cluster.hold_time {
-            _ if self.is_only_announcer() => Loss::until(Until::NodeReturns, 0, Cause::OnlyAnnouncer),
-            Some(seconds) if self.service.routing.contains(self.node) => {
+            Some(seconds) if needs_drained_node || !self.cluster.outbids => {
                 Loss::lasting(seconds + FAILOVER, Cause::RouteStays)
             }
             _ => Loss::lasting(FAILOVER, Cause::TrafficEnters),
         };
-        let breaks_connections = self.forwards_to_other_nodes() || (self.causes_rehash() && !self.is_relayed());
-        Some(Loss { breaks_connections, ..loss })
+        if needs_drained_node && !self.cluster.has_heartbeats {
+            return loss.and(self.until_not_ready(Cause::OnlyAnnouncer));
+        }
+        loss
+    }
+
+    fn until_not_ready(&self, cause: Cause) -> Loss {
+        match self.control_plane_delay() {
+            Some(delay) => Loss::lasting(NOT_READY + delay, cause),
+            None => Loss::until(Until::NodeReturns, 0, cause),
+        }
     }
 
     fn pods(&self) -> impl Iterator<Item = &Lifecycle> {

@@ -73,7 +73,7 @@ pub(super) fn for_service(cluster: &Cluster, service: &Service, causes: &BTreeSe
     if !service.is_local && (takes_detour || causes.contains(&Cause::PodStaysListed)) {
         advice.push(Advice::Local);
     }
-    if causes.contains(&Cause::RouteStays) {
+    if service.routing.len() > 1 && cluster.hold_time.is_some() && !cluster.outbids {
         advice.push(Advice::FastRoutes);
     }
     advice

@@ -30,8 +30,12 @@ pub struct Cluster {
     pub has_node_rule: bool,
     /// Whether the operator marks those pods as not ready.
     pub marks_pods: bool,
-    /// The seconds for which a router uses a dead node; `None` with BFD or `fastFailover.routes`.
+    /// The seconds for which a router keeps the routes of a dead node; `None` with BFD.
     pub hold_time: Option<u64>,
+    /// `fastFailover.routes`.
+    pub outbids: bool,
+    /// Whether the speakers notice a death before Kubernetes does.
+    pub has_heartbeats: bool,
 }
 
 impl Cluster {
