@@ -14,6 +14,7 @@ use runtime::health::Readiness;
 use speaker_core::bgp::{Peer, Session, State};
 use speaker_core::layer2::announcer;
 use speaker_core::membership::MembershipState;
+use speaker_core::node_rules::DataPath;
 use speaker_core::speaker::{Input, Output, Setup, Speaker, probing};
 use speaker_core::view::{Interface, NodeName};
 use tokio::sync::watch;
@@ -38,6 +39,7 @@ pub struct OfflineSpeaker {
     watches: Watches,
     snapshot: Option<Snapshot>,
     links: [Link; 1],
+    data_path: DataPath,
     membership: MembershipState,
 
     advertiser: Advertiser,
@@ -56,7 +58,7 @@ pub struct OfflineSpeaker {
 
 impl OfflineSpeaker {
     /// A speaker that has not listed any object yet.
-    pub fn new(setup: Setup, interface: &Interface, now: Instant) -> Self {
+    pub fn new(setup: Setup, interface: &Interface, data_path: DataPath, now: Instant) -> Self {
         let node = setup.node.clone();
         let sessions = watch::Sender::default();
         let (desired, peers) = watch::channel(None);
@@ -69,6 +71,7 @@ impl OfflineSpeaker {
             core: Speaker::new(setup, now),
             snapshot: None,
             links: [link(interface)],
+            data_path,
             membership: MembershipState::default(),
             advertiser: Advertiser::new(node.clone(), sessions.subscribe(), outputs, no_passwords),
             sessions,
@@ -206,7 +209,9 @@ impl OfflineSpeaker {
 
     fn observe(&mut self, now: Instant) {
         if let Some(snapshot) = &self.snapshot {
-            self.core.handle_input(Input::Cluster(Box::new(observe::all(snapshot, &self.node, &self.links))), now);
+            let mut observed = observe::all(snapshot, &self.node, &self.links);
+            observed.host.data_path = self.data_path;
+            self.core.handle_input(Input::Cluster(Box::new(observed)), now);
         }
     }
 

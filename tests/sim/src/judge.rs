@@ -1,7 +1,9 @@
 //! Checks docs/concepts/guarantees.md. The judge reads the models and the published status, and calls no decision.
 
 pub(crate) mod comparison;
+mod forecast;
 pub(crate) mod healing;
+mod inner_clients;
 mod new_connections;
 mod open_connections;
 mod status;
@@ -37,6 +39,8 @@ pub enum Check {
     OpenConnections,
     /// The conditions of a Service agree with its clients.
     Status,
+    /// No client loses more than `lbstack status` has predicted.
+    Forecast,
     /// Everything works again after the repair, and every warning clears.
     Healing,
     /// No client does better without the protections.
@@ -69,10 +73,20 @@ pub(crate) struct ScheduledFault {
 #[derive(Debug, Clone, Copy)]
 struct Events {
     profile: Profile,
+    has_node_rules: bool,
     operation: Option<Operation>,
     stopped_node: Option<NodeId>,
     overloaded_node: Option<NodeId>,
     fault: Option<ScheduledFault>,
+}
+
+impl Events {
+    /// The fault and its node, if nothing but a death happens in the step.
+    fn plain_death(&self) -> Option<(ScheduledFault, NodeId)> {
+        let fault = self.fault?;
+        let is_death = matches!(fault.injection.fault, Fault::PowerCut(_) | Fault::Unplug(_));
+        (is_death && self.operation.is_none()).then_some((fault, fault.victim?))
+    }
 }
 
 /// What the clients of one Service have seen in a step.
@@ -82,6 +96,9 @@ struct Experience {
     lost: Duration,
     /// The part of that whose length can differ by chance between two runs.
     lost_by_chance: Duration,
+    last_failure: Option<Instant>,
+    /// The nodes that had an endpoint at any time during the step.
+    listed_nodes: BTreeSet<NodeId>,
     /// The nodes that its packets entered and those that had its pods, just before the fault.
     exposure: [Vec<NodeId>; 2],
     /// The nodes that had a serving pod at any time during the fault.
@@ -100,6 +117,7 @@ impl Experience {
         if share == 0.0 {
             return;
         }
+        self.last_failure = Some(cluster.now);
         self.lost += TICK.mul_f64(share);
 
         // A session returns after a random backoff, before or after its node's kube-proxy. Preemption can lead an
@@ -155,6 +173,7 @@ pub(crate) struct Judge {
     allowances: Vec<Allowance>,
     conditions: Vec<status::Agreement>,
     traced: Vec<String>,
+    prediction: Option<forecast::Prediction>,
 }
 
 impl Judge {
@@ -171,6 +190,7 @@ impl Judge {
             allowances: vec![Allowance::new(cluster.now); services],
             conditions: vec![status::Agreement::default(); services],
             traced: vec![String::new(); services],
+            prediction: None,
         }
     }
 
@@ -198,11 +218,15 @@ impl Judge {
         if step.has_guarantees() && protections == Protections::On {
             judge.events = Some(Events {
                 profile: cluster.layout.profile,
+                has_node_rules: cluster.layout.has_node_rules(),
                 operation: step.operation,
                 stopped_node: step.stopped_node().map(node),
                 overloaded_node,
                 fault: judge.faults.first().copied(),
             });
+        }
+        if let (Some(Operation::Drain(place)), [], Protections::On) = (step.operation, &step.faults[..], protections) {
+            judge.prediction = Some(forecast::Prediction::of_drain(cluster, node(place)));
         }
         judge.note_exposure(cluster);
         judge
@@ -224,12 +248,23 @@ impl Judge {
             self.note_exposure(cluster);
         }
 
+        if let (Some(events), None) = (&self.events, &self.finding) {
+            self.prediction = self.prediction.take().or_else(|| forecast::Prediction::of_death(cluster, events));
+            let exceeded = self.prediction.as_mut().and_then(|prediction| prediction.check(world));
+            self.finding = exceeded.or_else(|| inner_clients::check(cluster, events));
+            if let Some(finding) = &self.finding {
+                trace!(cluster, "FINDING {finding}");
+            }
+        }
+
         for (number, &failing) in world.clients.failing.iter().enumerate() {
             self.experiences[number].add_tick(cluster, &cluster.services[number], failing, &self.troubled_nodes);
             if paths_have_changed {
                 let entries = &mut self.experiences[number].entries;
                 entries.push(cluster.entry_nodes(&cluster.services[number]));
                 entries.dedup();
+                let listed = cluster.api.endpoints(cluster.services[number].workload);
+                self.experiences[number].listed_nodes.extend(listed.iter().map(|pod| pod.node));
             }
             if paths_have_changed
                 && self

@@ -17,6 +17,7 @@ pub(crate) const NAMESPACE: &str = "lbstack-system";
 pub struct Layout {
     pub(crate) size: Size,
     pub(crate) profile: Profile,
+    pub(crate) proxy: Proxy,
     pub(crate) has_bfd: bool,
     /// `fastFailover.routes`.
     pub(crate) outbids: bool,
@@ -32,6 +33,16 @@ pub(crate) enum Profile {
     Production,
 }
 
+/// The service proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proxy {
+    Nftables,
+    /// With VXLAN, and without a health port.
+    Cilium,
+    /// With direct server return, Maglev and a health port.
+    CiliumDsr,
+}
+
 /// A Deployment whose pods run on different nodes, and keep serving while they terminate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Application {
@@ -45,6 +56,7 @@ pub(crate) struct Application {
 pub(crate) struct Exposure {
     pub(crate) is_routed: bool,
     pub(crate) is_local: bool,
+    pub(crate) is_udp: bool,
     /// It shares an address with the others of its kind: a `Local` one within its application, and others across all.
     pub(crate) is_shared: bool,
 }
@@ -91,6 +103,7 @@ impl Layout {
         Self {
             size,
             profile: weighted(random, &[(Profile::None, 1), (Profile::Recommended, 3), (Profile::Production, 6)]),
+            proxy: weighted(random, &[(Proxy::Nftables, 3), (Proxy::Cilium, 2), (Proxy::CiliumDsr, 1)]),
             has_bfd: is_routed && random.random_ratio(1, 3),
             outbids: is_routed && random.random_ratio(1, 3),
             has_api_address: servers > 0 && !is_routed && random.random_ratio(1, 4),
@@ -103,6 +116,15 @@ impl Layout {
         let size @ Size { nodes, servers } = shape.size();
         let replicated = format!("lan-cluster,lan-local,routed-cluster,routed-local:{}", size.replicas());
         format!("nodes:{nodes} servers:{servers} production bfd {replicated} lan-cluster,routed-cluster:1").parse()
+    }
+
+    pub(crate) fn has_cilium(&self) -> bool {
+        self.proxy != Proxy::Nftables
+    }
+
+    /// Whether the relay and the rule for dead pods work.
+    pub(crate) fn has_node_rules(&self) -> bool {
+        self.profile == Profile::Production && !self.has_cilium()
     }
 
     /// Whether the speakers exchange heartbeats.
@@ -155,6 +177,7 @@ impl Application {
         let service = Exposure {
             is_routed,
             is_local: random.random_ratio(local_percent, 100),
+            is_udp: !is_ingress && random.random_ratio(1, 4),
             is_shared: random.random_ratio(6, 100),
         };
 
@@ -178,6 +201,7 @@ impl Exposure {
         let service = Self {
             is_routed: word.starts_with("routed"),
             is_local: word.contains("local"),
+            is_udp: word.contains("udp"),
             is_shared: word.ends_with("shared"),
         };
         ensure!(service.to_string() == word, "{word} is no Service; write it like lan-local or routed-cluster-shared");
@@ -197,7 +221,8 @@ fn weighted<T: Copy>(random: &mut Random, choices: &[(T, usize)]) -> T {
 impl fmt::Display for Exposure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let policy = if self.is_local { "local" } else { "cluster" };
-        write!(f, "{}-{policy}{}", self.pool(), if self.is_shared { "-shared" } else { "" })
+        let protocol = if self.is_udp { "-udp" } else { "" };
+        write!(f, "{}-{policy}{protocol}{}", self.pool(), if self.is_shared { "-shared" } else { "" })
     }
 }
 
@@ -207,6 +232,8 @@ impl fmt::Display for Layout {
         let settings = [
             (self.profile == Profile::Recommended, "recommended"),
             (self.profile == Profile::Production, "production"),
+            (self.proxy == Proxy::Cilium, "cilium"),
+            (self.proxy == Proxy::CiliumDsr, "cilium-dsr"),
             (self.has_bfd, "bfd"),
             (self.outbids, "fast-routes"),
             (self.has_api_address, "api-server"),
@@ -236,6 +263,7 @@ impl FromStr for Layout {
         let mut layout = Self {
             size: text.parse()?,
             profile: Profile::None,
+            proxy: Proxy::Nftables,
             has_bfd: false,
             outbids: false,
             has_api_address: false,
@@ -248,6 +276,8 @@ impl FromStr for Layout {
                 "nodes" | "servers" => {}
                 "recommended" => layout.profile = Profile::Recommended,
                 "production" => layout.profile = Profile::Production,
+                "cilium" => layout.proxy = Proxy::Cilium,
+                "cilium-dsr" => layout.proxy = Proxy::CiliumDsr,
                 "bfd" => layout.has_bfd = true,
                 "fast-routes" => layout.outbids = true,
                 "api-server" => layout.has_api_address = true,

@@ -58,6 +58,7 @@ pub(crate) struct Service {
     pub(crate) workload: Workload,
     pub(crate) is_routed: bool,
     pub(crate) is_local: bool,
+    pub(crate) is_udp: bool,
 }
 
 /// Prints an event of a replay.

@@ -69,7 +69,9 @@ impl Run {
 
         // TCP gives each connection up in the end. Without the node rules, nothing else could end one that is stalled.
         self.world.clients.prompt(&mut self.world.cluster, |_| true);
-        while self.world.cluster.api.configuration.content.node_rules && self.world.clients.any_is_stalled() {
+        let cluster = &self.world.cluster;
+        let has_node_rules = cluster.api.configuration.content.node_rules && !cluster.layout.has_cilium();
+        while has_node_rules && self.world.clients.any_is_stalled() {
             self.tick();
         }
         Ok(())

@@ -65,6 +65,9 @@ impl Scenario {
                 steps = varied;
             }
         }
+        if layout.has_cilium() {
+            steps = steps.into_iter().filter_map(Step::on_cilium).collect();
+        }
         Self { seed, layout, steps }
     }
 

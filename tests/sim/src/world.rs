@@ -231,7 +231,7 @@ impl World {
         );
 
         let Some(Segment { source, destination, .. }) = Segment::decode(&bytes) else { return };
-        let mut packet = Packet { source, destination, is_syn: false, ttl: bytes[TTL_OFFSET] };
+        let mut packet = Packet { source, destination, is_syn: false, is_udp: false, ttl: bytes[TTL_OFFSET] };
         if let Some(Decision::PassTo(neighbor)) = self.cluster.nodes[to].run_hook(&Chain::PreroutingRaw, &mut packet)
             && let Some(next) = node::with_address(neighbor)
         {

@@ -105,6 +105,14 @@ impl Step {
         }
     }
 
+    /// The step without the faults of netfilter, which Cilium bypasses; `None` if nothing is left.
+    pub fn on_cilium(mut self) -> Option<Self> {
+        if self.faults.iter().any(|injection| injection.fault.stops_forwarding()) {
+            self.faults.clear();
+        }
+        (self.operation.is_some() || !self.faults.is_empty()).then_some(self)
+    }
+
     /// The first fault.
     pub fn fault(&self) -> Option<Injection> {
         self.faults.first().copied()

@@ -44,7 +44,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
             || without.entries.len() > 1
             || !without.lost.is_zero();
-        if (had_to_move && events.profile != Profile::Production) || service.workload == Workload::ApiServer {
+        if (had_to_move && (!events.has_node_rules || service.is_udp)) || service.workload == Workload::ApiServer {
             continue;
         }
 

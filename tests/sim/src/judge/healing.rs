@@ -32,10 +32,11 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         return Some("a kube-proxy has not reconnected".to_owned());
     }
 
+    let is_lasting = |reason: &str| reason == "PodsNotAvoided" && cluster.layout.has_cilium();
     for (id, status) in &api.speakers {
         let is_draining = status.member.as_ref().is_none_or(|record| record.draining);
         let mut sessions = status.bgp.iter().flat_map(|bgp| &bgp.sessions);
-        let problem = if let Some(warning) = status.warnings.first() {
+        let problem = if let Some(warning) = status.warnings.iter().find(|warning| !is_lasting(&warning.reason)) {
             &warning.reason
         } else if status.configuration != Some(api.configuration.number) {
             "an old configuration"
@@ -65,13 +66,22 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         if !service.is_local && cluster.entry_nodes(service).iter().any(|node| cluster.avoids_pod(*node, service)) {
             return Some(format!("a pod of {} stays avoided", service.name));
         }
+        // With direct server return, the node of the only pod gets no answer from it.
+        let lacks_prober = api.nodes.len() == 1 || (api.nodes.len() == 2 && cluster.layout.has_cilium());
         for condition in [&conditions.announced, &conditions.reachable] {
             let reason = condition.as_ref().map_or("no condition", |condition| &condition.reason);
-            let is_clean = matches!(reason, "Announced" | "Answered") || (reason == "NoProber" && api.nodes.len() == 1);
+            let is_clean = matches!(reason, "Announced" | "Answered")
+                || (reason == "NoProber" && lacks_prober)
+                || (reason == "NotTCP" && service.is_udp);
             if !is_clean {
                 return Some(format!("{} has {reason}", service.name));
             }
         }
     }
-    leader.holdings.warnings.first().map(|warning| format!("the stack has the warning {}", warning.reason))
+    leader
+        .holdings
+        .warnings
+        .iter()
+        .find(|warning| !is_lasting(&warning.reason))
+        .map(|warning| format!("the stack has the warning {}", warning.reason))
 }

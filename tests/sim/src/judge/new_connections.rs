@@ -113,7 +113,7 @@ impl Allowance {
         let Some(fault) = events.fault.filter(|fault| fault.from <= cluster.now) else { return false };
         let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
         // The other nodes may have lost their API server with the victim. Only the node rule helps them meanwhile.
-        let unprotected_from = if events.profile == Profile::Production { fault.until } else { fault.from };
+        let unprotected_from = if events.has_node_rules { fault.until } else { fault.from };
         let has_booted = matches!(fault.injection.fault, Fault::PowerCut(_));
         let api_returns_at = if has_booted { fault.until + node::API_SERVER_START } else { fault.until };
         if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
@@ -183,6 +183,8 @@ impl Allowance {
                 fault.from + FAILOVER_DURING_JOIN
             }
             Fault::PowerCut(_) | Fault::Unplug(_) => fault.from + FAILOVER,
+            // Only the probes of TCP ports can find these.
+            Fault::Firewall(_) | Fault::Flush(_) if service.is_udp => fault.until,
             Fault::Firewall(_) if self.possible_nodes < 2 && uses_host_network(cluster, service) => fault.until,
             Fault::Firewall(_) | Fault::Flush(_) if events.profile == Profile::None || !has_other_operator => {
                 fault.until
@@ -227,12 +229,14 @@ fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
             && (!endpoint.is_terminating || cluster.api_on_segment() != Reach::Answers);
         let has_booted = events.fault.is_some_and(|fault| cluster.nodes[endpoint.node].booted_at > Some(fault.from));
         let needs_node_rule =
-            Some(endpoint.node) == victim && (!service.is_local || has_booted) && events.profile != Profile::Production;
+            Some(endpoint.node) == victim && (!service.is_local || has_booted) && !events.has_node_rules;
         let has_missed_death =
             |node: &NodeId| Some(*node) != victim && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
         let is_unknown_death =
             has_booted && !service.is_local && cluster.entry_nodes(service).iter().any(has_missed_death);
-        is_overloaded || has_exited_unseen || needs_node_rule || is_unknown_death
+        // A speaker recognizes the pods from before its boot by their TCP ports.
+        let is_unchecked = has_booted && service.is_udp;
+        is_unchecked || is_overloaded || has_exited_unseen || needs_node_rule || is_unknown_death
     })
 }
 

@@ -1,7 +1,8 @@
-//! Checks what the profile `Production` promises for an open connection.
+//! Checks the promises for an open connection or a UDP flow.
 
 use std::time::{Duration, Instant};
 
+use steps::limits::FAILOVER;
 use steps::{Fault, Operation};
 
 use super::{Check, Events, Experience, Finding};
@@ -28,8 +29,29 @@ pub(super) fn check(
     events: &Events,
     cluster: &Cluster,
 ) -> Option<Finding> {
+    let finding = |problem| {
+        Some(Finding::new(Check::OpenConnections, format!("{} {problem}", connection.describe(&cluster.services))))
+    };
+    if matches!(connection.state, State::Reset { .. } | State::TimedOut)
+        && stays_with_its_pod(connection, experience, events, cluster)
+    {
+        return finding("breaks, although its address should stay with its pod");
+    }
+
+    if cluster.services[connection.service].is_udp {
+        let is_death =
+            events.fault.is_some_and(|fault| matches!(fault.injection.fault, Fault::PowerCut(_) | Fault::Unplug(_)));
+        let limit = experience.last_failure? + FAILOVER;
+        let is_late = connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to);
+        return if is_death && is_late && events.operation.is_none() {
+            finding("recovers later than new flows")
+        } else {
+            None
+        };
+    }
+
     // The relay leaves the API server's address out, because its clients should reconnect.
-    if events.profile != Profile::Production || cluster.services[connection.service].workload == Workload::ApiServer {
+    if !events.has_node_rules || cluster.services[connection.service].workload == Workload::ApiServer {
         return None;
     }
 
@@ -59,7 +81,29 @@ pub(super) fn check(
         }
         _ => return None,
     };
-    Some(Finding::new(Check::OpenConnections, format!("{} {problem}", connection.describe(&cluster.services))))
+    finding(problem)
+}
+
+/// Whether the connection needs no relay to survive the step: its layer-2 address is on the node of its only pod, and
+/// that node is at most cordoned or briefly away.
+fn stays_with_its_pod(connection: &Connection, experience: &Experience, events: &Events, cluster: &Cluster) -> bool {
+    let node = connection.listener.node;
+    let has_affinity =
+        events.profile != Profile::None && !cluster.services[connection.service].is_routed && !experience.has_partner;
+    let pod_remains = connection.listener.pod.is_some_and(|pod| cluster.pods.contains_key(&pod));
+    let is_only_pod = experience.listed_nodes.iter().eq([&node]) && events.overloaded_node != Some(node);
+    let is_spared = events.fault.is_none_or(|fault| match fault.injection.fault {
+        Fault::OtherAnnouncer(_) => false,
+        Fault::Unplug(_) if fault.injection.is_short() => true,
+        Fault::PowerCut(_)
+        | Fault::Unplug(_)
+        | Fault::Firewall(_)
+        | Fault::Flush(_)
+        | Fault::SlowApi
+        | Fault::FrozenApi
+        | Fault::RouterRestart => fault.victim != Some(node),
+    });
+    has_affinity && pod_remains && is_only_pod && connection.first_node == node && is_spared
 }
 
 pub(super) fn promise(connection: &Connection, experience: &Experience, events: &Events) -> Promise {

@@ -15,6 +15,7 @@ use speaker_core::reachability::{Kind, Segment};
 use speaker_core::speaker::{Input, health, probing, resets};
 
 use super::speaker::{Process, Surroundings};
+use crate::layout::Proxy;
 use crate::model::forwarding::{DEFAULT_TTL, Fate, Packet, TTL_OFFSET};
 use crate::model::objects::FIRST_HEALTH_PORT;
 use crate::model::pod::Workload;
@@ -52,13 +53,27 @@ impl Process {
                 let is_listening =
                     cluster.nodes[self.node].proxy.as_ref().is_some_and(|proxy| proxy.starts_at <= cluster.now);
                 let answer = health::Answer::OwnNode {
-                    proxy: if is_listening { Check::Good } else { Check::Refused },
-                    agents: AgentPorts { is_closed: true, is_open_elsewhere: Some(false), has_interface: false },
+                    proxy: if is_listening && cluster.layout.proxy != Proxy::Cilium {
+                        Check::Good
+                    } else {
+                        Check::Refused
+                    },
+                    agents: self.agent_ports(cluster),
                     all_pods_exist: pods.map(|pods| self.all_exist(&pods, cluster)),
                 };
                 self.speaker.handle_input(Input::Health(answer), cluster.now);
             }
         }
+    }
+
+    fn agent_ports(&self, cluster: &Cluster) -> AgentPorts {
+        let has_interface = cluster.layout.has_cilium();
+        let is_open = |node: usize| {
+            has_interface && cluster.nodes[node].proxy.as_ref().is_some_and(|proxy| proxy.programmed.is_some())
+        };
+        let mut others =
+            (0..cluster.nodes.len()).filter(|node| *node != self.node && cluster.are_connected(self.node, *node));
+        AgentPorts { is_closed: !is_open(self.node), is_open_elsewhere: Some(others.any(is_open)), has_interface }
     }
 
     pub(super) fn repeat_checks(&mut self, cluster: &Cluster) {
@@ -101,9 +116,21 @@ impl Process {
         let (kind, hops) = if node::with_address(syn.destination.ip()) == Some(through) {
             (if cluster.nodes[through].runs_kubelet(cluster.now) { Kind::SynAck } else { Kind::Refusal }, 0)
         } else {
-            let packet = Packet { source: syn.source, destination: syn.destination, is_syn: true, ttl: DEFAULT_TTL };
+            let packet = Packet {
+                source: syn.source,
+                destination: syn.destination,
+                is_syn: true,
+                is_udp: false,
+                ttl: DEFAULT_TTL,
+            };
             let fates = cluster.translate(through, packet);
             match fates[around.network.random.random_range(0..fates.len())] {
+                // A pod cannot reply to its own node from the Service's address.
+                Fate::Reaches { listener, .. }
+                    if cluster.layout.proxy == Proxy::CiliumDsr && listener.node == self.node =>
+                {
+                    return;
+                }
                 Fate::Reaches { hops, .. } => (Kind::SynAck, hops),
                 Fate::Reset { hops } => (Kind::Refusal, hops),
                 Fate::Lost => return,
@@ -142,7 +169,7 @@ impl Process {
     }
 
     fn connections(&self, cluster: &Cluster) -> impl Iterator<Item = (Connection, Progress)> {
-        cluster.nodes[self.node].conntrack.iter().map(|(client, entry)| {
+        cluster.nodes[self.node].conntrack.iter().filter(|(_, entry)| !entry.is_udp).map(|(client, entry)| {
             let progress = match entry.unacknowledged_since {
                 None => Progress::Acknowledged,
                 Some(since) if cluster.now < since + Duration::from_secs(2) => Progress::Sending,

@@ -8,9 +8,10 @@ use rand::RngExt as _;
 use speaker::offline::OfflineSpeaker;
 use speaker_core::incremental::AddressSet;
 use speaker_core::layer2::announcer;
+use speaker_core::node_rules::DataPath;
 use speaker_core::node_rules::relay::Lists;
 use speaker_core::speaker::{Input, NodeHistory, Output, Setup, rules};
-use speaker_core::view::Interface;
+use speaker_core::view::{Interface, Port};
 
 use super::checks::RepeatedChecks;
 use super::gossip::{Gossip, GossipClock};
@@ -88,12 +89,13 @@ impl Process {
             default_route: true,
         };
 
+        let data_path = if cluster.layout.has_cilium() { DataPath::Ebpf } else { DataPath::Nat };
         trace!(cluster, "{}: a speaker starts", setup.node);
         Self {
             pod: pod.id,
             node: pod.node,
             wake_at: now,
-            speaker: OfflineSpeaker::new(setup, &interface, now),
+            speaker: OfflineSpeaker::new(setup, &interface, data_path, now),
             gossip: Gossip::default(),
             responding: Some(Responding::new(interface.mac, seed)),
             peering: None,
@@ -199,6 +201,10 @@ impl Process {
         if around.cluster.nodes[self.node].tables.get(&self.pod) != Some(&tables) {
             around.cluster.change_node(self.node).tables.insert(self.pod, tables);
         }
+        around.cluster.nodes[self.node].conntrack.retain(|_, flow| {
+            !(flow.is_udp
+                && update.stale_flows.contains(flow.service.ip(), Port::Udp(flow.service.port()), flow.pod, true))
+        });
         self.lists = update.lists;
         self.answer_after(Duration::from_millis(5), Input::RulesApplied(update.relay.self_test), around);
     }

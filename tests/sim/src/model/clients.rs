@@ -1,7 +1,8 @@
 //! The clients of every Service, for the time of one step.
 //!
 //! New connections are not sampled: the model follows every way that one can take, and records the share that fails.
-//! Each of those ways also has a busy and an idle open connection.
+//! Each of those ways also has a busy and an idle open connection. A UDP flow is a connection too, which counts as reset
+//! once it reaches another pod, or has another source there.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -12,11 +13,13 @@ use super::arp::CLIENT_ADDRESS;
 use super::forwarding::{DEFAULT_TTL, Decision, Fate, Listener, Packet};
 use super::node::{self, NodeId, Translation};
 use super::{Cluster, Service, trace};
+use crate::layout::Proxy;
 
 /// Linux's retransmission timeouts, and the time after which it gives a connection up.
 const FIRST_RETRANSMISSION: Duration = Duration::from_millis(200);
 const LONGEST_RETRANSMISSION: Duration = Duration::from_secs(120);
 pub(crate) const GIVE_UP: Duration = Duration::from_secs(924);
+const DATAGRAM_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Connection {
@@ -126,8 +129,8 @@ impl Clients {
 
 impl Connection {
     fn track(&self, cluster: &mut Cluster) {
-        let service = cluster.services[self.service].socket;
-        let translation = Translation { service, pod: self.listener.socket, unacknowledged_since: None };
+        let Service { socket: service, is_udp, .. } = cluster.services[self.service];
+        let translation = Translation { service, pod: self.listener.socket, is_udp, unacknowledged_since: None };
         cluster.nodes[self.first_node].conntrack.insert(self.client, translation);
     }
 
@@ -145,7 +148,9 @@ impl Connection {
 
         let since = stalled_since.unwrap_or(now);
         if fate == Fate::Lost && now < since + GIVE_UP {
-            let timeout = (now - since + FIRST_RETRANSMISSION).min(LONGEST_RETRANSMISSION);
+            let longest =
+                if cluster.services[self.service].is_udp { DATAGRAM_INTERVAL } else { LONGEST_RETRANSMISSION };
+            let timeout = (now - since + FIRST_RETRANSMISSION).min(longest);
             self.state = State::Stalled { since, retry_at: now + timeout };
             return;
         }
@@ -203,6 +208,13 @@ impl Connection {
     /// Masquerading changes the segment's source, so only the pod of a `Local` Service can recognize it.
     fn translate_again(&self, cluster: &mut Cluster, node: NodeId, packet: Packet) -> Fate {
         let fates = cluster.translate(node, packet);
+        let own_pod =
+            fates.iter().find(|fate| matches!(fate, Fate::Reaches { listener, .. } if *listener == self.listener));
+        if let (Proxy::CiliumDsr, Some(fate)) = (cluster.layout.proxy, own_pod) {
+            // Every node picks the same pod, and keeps the client's address.
+            return *fate;
+        }
+
         match fates[usize::from(self.client.port()) % fates.len()] {
             fate @ Fate::Reaches { listener, .. }
                 if listener == self.listener && cluster.services[self.service].is_local =>
@@ -222,8 +234,14 @@ impl Connection {
     }
 }
 
-pub(super) fn syn(service: &Service) -> Packet {
-    Packet { source: (CLIENT_ADDRESS, 1_024).into(), destination: service.socket, is_syn: true, ttl: DEFAULT_TTL }
+pub(crate) fn syn(service: &Service) -> Packet {
+    Packet {
+        source: (CLIENT_ADDRESS, 1_024).into(),
+        destination: service.socket,
+        is_syn: true,
+        is_udp: service.is_udp,
+        ttl: DEFAULT_TTL,
+    }
 }
 
 fn failing_share(cluster: &Cluster, service: &Service) -> f64 {

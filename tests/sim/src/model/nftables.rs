@@ -1,4 +1,4 @@
-//! Runs a TCP segment through the tables that the speakers have written.
+//! Runs a TCP segment or a UDP datagram through the tables that the speakers have written.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,7 +12,9 @@ use super::node::Node;
 pub(crate) struct Packet {
     pub(crate) source: SocketAddr,
     pub(crate) destination: SocketAddr,
+    /// Also set for the first datagram of a flow.
     pub(crate) is_syn: bool,
+    pub(crate) is_udp: bool,
     pub(crate) ttl: u8,
 }
 
@@ -81,14 +83,17 @@ fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
         Match::Destination(address) => *address == destination,
         Match::DestinationIn(set) => table.sets[set].contains(&destination),
         Match::DestinationNotIn(set) => !table.sets[set].contains(&destination),
+        Match::Port(port) if packet.is_udp => *port == Port::Udp(packet.destination.port()),
         Match::Port(port) => *port == Port::Tcp(packet.destination.port()),
         Match::SourcePort(port) => *port == packet.source.port(),
         Match::Source(range) => range.contains(&packet.source.ip()),
-        Match::TcpSyn => packet.is_syn,
-        Match::TcpWithoutSyn => !packet.is_syn,
+        Match::Tcp => !packet.is_udp,
+        Match::Udp => packet.is_udp,
+        Match::TcpSyn => packet.is_syn && !packet.is_udp,
+        Match::TcpWithoutSyn => !packet.is_syn && !packet.is_udp,
         Match::HopLimitIn(_, range) => range.contains(&packet.ttl),
         Match::HopLimitNotIn(_, range) => !range.contains(&packet.ttl),
-        Match::Tcp | Match::New | Match::DestinationRemote | Match::ArrivedOn(_) | Match::OneIn(_) => true,
-        Match::Udp | Match::Invalid | Match::EchoRequest(_) | Match::TooBig(_) | Match::FrameFrom(..) => false,
+        Match::New | Match::DestinationRemote | Match::ArrivedOn(_) | Match::OneIn(_) => true,
+        Match::Invalid | Match::EchoRequest(_) | Match::TooBig(_) | Match::FrameFrom(..) => false,
     }
 }

@@ -41,6 +41,7 @@ pub(crate) struct Node {
 pub(crate) struct Translation {
     pub(crate) service: SocketAddr,
     pub(crate) pod: SocketAddr,
+    pub(crate) is_udp: bool,
     /// Since when the pod has not acknowledged the client's data.
     pub(crate) unacknowledged_since: Option<Instant>,
 }

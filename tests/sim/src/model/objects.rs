@@ -102,7 +102,7 @@ pub(crate) fn manifest(service: &Service) -> Value {
             "type": "LoadBalancer",
             "externalTrafficPolicy": if service.is_local { "Local" } else { "Cluster" },
             "ipFamilies": ["IPv4"],
-            "ports": [{"port": service.socket.port(), "protocol": "TCP"}],
+            "ports": [{"port": service.socket.port(), "protocol": if service.is_udp { "UDP" } else { "TCP" }}],
             "selector": {"app": service.workload.target_port().to_string()},
         },
     })

@@ -1,4 +1,4 @@
-//! kube-proxy: follows the EndpointSlices with a delay, and picks the pods for new connections.
+//! kube-proxy or Cilium: follows the EndpointSlices with a delay, and picks the pods for new connections.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -70,6 +70,12 @@ impl Cluster {
             proxy.programmed.clone_from(&proxy.received);
             proxy.next_sync = self.now + SYNC_PERIOD;
             self.path_version += 1;
+
+            // The proxy deletes the UDP flows to the pods that no longer serve.
+            let endpoints = || proxy.programmed.iter().flat_map(|slices| slices.values()).flatten();
+            node.conntrack.retain(|_, flow| {
+                !flow.is_udp || endpoints().any(|pod| pod.is_serving && pod.address == flow.pod.ip())
+            });
         }
 
         let longest_wait = if node.is_unplugged { LONGEST_RETRANSMISSION } else { LONGEST_BACKOFF };

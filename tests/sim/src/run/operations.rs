@@ -155,7 +155,7 @@ impl Run {
         let new = self.world.add_node(false);
         self.wait_for("the new node to be fit", |world| {
             let status = &world.cluster.api.speakers[&new];
-            status.member.is_some() && status.warnings.is_empty()
+            status.member.is_some() && status.warnings.iter().all(|warning| warning.reason == "PodsNotAvoided")
         })?;
         self.drain(old)?;
         self.shut_down(old)?;

@@ -37,6 +37,7 @@ pub(crate) fn install(layout: &Layout, stack: &Value, now: Instant) -> Installat
                 workload: Workload::Application(number),
                 is_routed: exposure.is_routed,
                 is_local: exposure.is_local,
+                is_udp: exposure.is_udp,
             };
             commit.services.push(request(&service, *exposure));
             services.push(service);
@@ -50,6 +51,7 @@ pub(crate) fn install(layout: &Layout, stack: &Value, now: Instant) -> Installat
             workload: Workload::ApiServer,
             is_routed: false,
             is_local: true,
+            is_udp: false,
         });
     }
 

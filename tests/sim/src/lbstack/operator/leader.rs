@@ -192,7 +192,8 @@ impl Leader {
         }
 
         if let Some(announced) = &stored.announced {
-            let ports = [ServicePort { protocol: Protocol::Tcp, number: service.socket.port() }];
+            let protocol = if service.is_udp { Protocol::Udp } else { Protocol::Tcp };
+            let ports = [ServicePort { protocol, number: service.socket.port() }];
             let measured =
                 announcements.reachability(&addresses, &ports, &reachability.evidence(stored.reachable.as_ref()));
             *reachability =

@@ -1,0 +1,140 @@
+//! Checks the forecast of `lbstack status` in the steps that are a plain drain or death. The forecast is the claim under
+//! test, and excuses nothing in the other checks.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use operator_core::forecast::{self, Event, Forecast, Lifecycle, Loss, Until};
+use steps::limits::FAILOVER;
+
+use super::{Check, Events, Finding};
+use crate::layout::Profile;
+use crate::model::clients::State;
+use crate::model::node::{self, NodeId};
+use crate::model::objects::manifest;
+use crate::model::pod::Workload;
+use crate::model::{Cluster, Service, TICK, router};
+use crate::world::World;
+
+/// The model's kubelet starts a pod within this time.
+const POD_START: Duration = Duration::from_secs(3);
+
+pub(super) struct Prediction {
+    node: NodeId,
+    from: Instant,
+    /// The forecast says nothing about the node's return.
+    until: Option<Instant>,
+    /// For each Service.
+    losses: Vec<Option<Loss>>,
+    /// When each Service last had no ready pod on another node.
+    without_pod_at: Vec<Instant>,
+}
+
+impl Prediction {
+    pub(super) fn of_drain(cluster: &Cluster, node: NodeId) -> Self {
+        Self::new(cluster, Event::Drain, node)
+    }
+
+    /// Returns the prediction in the tick before the death.
+    pub(super) fn of_death(cluster: &Cluster, events: &Events) -> Option<Self> {
+        let (fault, node) = events.plain_death()?;
+        let is_next = (cluster.now..cluster.now + TICK).contains(&fault.from);
+        is_next.then(|| Self { from: fault.from, until: Some(fault.until), ..Self::new(cluster, Event::Death, node) })
+    }
+
+    fn new(cluster: &Cluster, event: Event, node: NodeId) -> Self {
+        let facts = cluster_facts(cluster);
+        let loss = |service| Forecast::new(&facts, &service_facts(cluster, service)).loss(event, node::name(node));
+        Self {
+            node,
+            from: cluster.now,
+            until: None,
+            losses: cluster.services.iter().map(loss).collect(),
+            without_pod_at: vec![cluster.now; cluster.services.len()],
+        }
+    }
+
+    pub(super) fn check(&mut self, World { cluster, clients, .. }: &World) -> Option<Finding> {
+        if self.until.is_some_and(|until| until <= cluster.now) {
+            return None;
+        }
+
+        for (number, service) in cluster.services.iter().enumerate() {
+            if service.workload == Workload::ApiServer {
+                continue;
+            }
+            if !cluster.api.endpoints(service.workload).iter().any(|pod| pod.is_ready() && pod.node != self.node) {
+                self.without_pod_at[number] = cluster.now;
+            }
+
+            let loss = self.losses[number];
+            let finding = |what| Some(Finding::new(Check::Forecast, format!("{what}, but the forecast was {loss:?}")));
+            if clients.failing[number] > 0.0 && !self.may_fail(number, cluster.now) {
+                return finding(format!("new connections to {} fail", service.name));
+            }
+
+            // A connection may have been opened through an earlier owner, which the status no longer shows.
+            let mut spared = clients.connections.iter().filter(|open| {
+                open.service == number
+                    && open.listener.node != self.node
+                    && (self.until.is_none() || open.first_node != self.node)
+            });
+            let broken = spared.find(|open| matches!(open.state, State::Reset { at } if self.from < at));
+            if let Some(open) = broken
+                && !loss.is_some_and(|loss| loss.breaks_connections)
+            {
+                return finding(format!("{} breaks", open.describe(&cluster.services)));
+            }
+        }
+        None
+    }
+
+    fn may_fail(&self, service: usize, now: Instant) -> bool {
+        let Some(loss) = self.losses[service] else { return false };
+        let end = self.from + Duration::from_secs(loss.seconds);
+        match loss.until {
+            None => now <= end,
+            Some(Until::PodIsReady) if self.until.is_some() && end + POD_START < now => false,
+            Some(Until::PodIsReady) => now <= self.without_pod_at[service] + FAILOVER,
+            Some(Until::NodeReturns) => true,
+        }
+    }
+}
+
+fn names(nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<String> {
+    nodes.into_iter().map(|id| node::name(id).to_owned()).collect()
+}
+
+fn cluster_facts(cluster: &Cluster) -> forecast::Cluster {
+    let layout = &cluster.layout;
+    let mut operators = names(cluster.pods_of(Workload::Operator).map(|pod| pod.node));
+    forecast::Cluster {
+        schedulable: names(cluster.api.nodes.iter().filter(|(_, node)| !node.is_cordoned).map(|(id, _)| *id)),
+        servers: names(0..layout.size.servers.into()),
+        node_with_all_operators: if operators.len() == 1 { operators.pop_first() } else { None },
+        keeps_connections: layout.has_node_rules(),
+        drains_on_cordon: true,
+        has_node_rule: layout.has_node_rules(),
+        marks_pods: layout.profile == Profile::Production && layout.size.nodes > 2,
+        hold_time: (!layout.has_bfd).then_some(router::HOLD_TIME.as_secs()),
+        outbids: layout.outbids,
+        has_heartbeats: layout.has_membership(),
+    }
+}
+
+fn service_facts(cluster: &Cluster, service: &Service) -> forecast::Service {
+    let mut facts = forecast::Service::read(&manifest(service));
+    let lifecycle = Lifecycle { has_pre_stop: true, ..Lifecycle::default() };
+    for pod in cluster.api.endpoints(service.workload).iter().filter(|pod| pod.is_ready()) {
+        facts.pods.push(forecast::Pod { node: node::name(pod.node).to_owned(), lifecycle });
+    }
+
+    let nodes = cluster.api.nodes.keys().copied();
+    facts.candidates = names(nodes.clone());
+    if service.is_routed {
+        facts.routing = names(nodes.filter(|node| cluster.router.has_route(*node, service.socket.ip())));
+    } else {
+        facts.owners = names(cluster.entry_nodes(service));
+    }
+    facts
+}
