@@ -157,9 +157,10 @@ docs: ## Generate the tables of docs/reference/conditions.md and docs/reference/
 
 ##@ Lint
 
-fmt: ## Check the formatting
+fmt: ## Check the formatting, and vet the lab's UDP server
 	@$(CARGO) fmt --all --check
 	@! gofmt -d tests/e2e/tools | grep .
+	@CGO_ENABLED=0 go -C tests/e2e/tools/sets/udp-echo vet -trimpath -gcflags='all=-l -dwarf=false' .
 
 # The fuzz targets have their own workspace and lock file. The variable keeps libFuzzer's C++ from being compiled.
 clippy: ## Lint everything; a warning fails

@@ -6,6 +6,7 @@
 pub mod report;
 #[cfg(test)]
 mod tests;
+pub mod udp;
 
 use std::io;
 use std::net::SocketAddr;

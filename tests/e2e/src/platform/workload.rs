@@ -2,8 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::image::PODINFO;
+use crate::cluster::image::{PAUSE, PODINFO};
+use crate::lab::Lab;
 use crate::network::PodNetwork;
+use crate::observers::probe::udp;
 
 /// Builds a podinfo Deployment that spreads its pods over the nodes and has a termination grace period of one second.
 #[must_use]
@@ -62,6 +64,32 @@ pub fn service(namespace: &str, name: &str) -> Value {
             "ports": [{"port": 80, "targetPort": 9898}],
         },
     })
+}
+
+/// Adds a UDP server to the pods, which ends together with podinfo. The lab needs the tool set `udp-echo`.
+#[must_use]
+pub fn with_udp_server(lab: &Lab, mut workload: Value) -> Value {
+    let spec = &mut workload["spec"]["template"]["spec"];
+    let podinfo = spec["containers"][0].take();
+    let server = json!({
+        "name": "udp",
+        "image": PAUSE,
+        "command": ["/udp-echo"],
+        "lifecycle": podinfo["lifecycle"],
+        "volumeMounts": [{"name": "program", "mountPath": "/udp-echo", "readOnly": true}],
+    });
+    spec["containers"] = json!([podinfo, server]);
+    spec["volumes"] = json!([{"name": "program", "hostPath": {"path": lab.site().tools.path("udp-echo")}}]);
+    workload
+}
+
+/// Adds the port of that server to a [`service`]. Its address then never follows a pod through the relay.
+#[must_use]
+pub fn with_udp_port(mut service: Value) -> Value {
+    let mut http = service["spec"]["ports"][0].take();
+    http["name"] = json!("http");
+    service["spec"]["ports"] = json!([http, {"name": "udp", "port": udp::PORT, "protocol": "UDP"}]);
+    service
 }
 
 /// The EndpointSlice of a Service without a selector: one ready endpoint for each entry of `nodes`. No pod is behind

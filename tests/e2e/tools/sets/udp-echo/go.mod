@@ -1,0 +1,3 @@
+module udp-echo
+
+go 1.22
