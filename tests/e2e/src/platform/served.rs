@@ -66,8 +66,16 @@ impl<'p> Served<'p> {
         service["metadata"]["annotations"] = json!({"lbstack.dev/address-pool": NAMESPACE});
         service["spec"]["ipFamilyPolicy"] = json!("RequireDualStack");
         service["spec"]["ipFamilies"] = json!(["IPv4", "IPv6"]);
+        // The relay would let a TCP address follow its pods.
+        let spec = platform.stack()?["spec"].take();
+        if !platform.preempts()? && (spec["nodeRules"] == true || spec["profile"] == "Production") {
+            service = workload::with_udp_port(service);
+        }
         let [pool, advertisement] = own_pool();
         let served = Self::deploy(platform, &[pool, advertisement, pods, service], ADDRESSES.len())?;
+        if !served.preempts && served.owner().ok().as_deref() != Some(OWNER) {
+            platform.give_to(OWNER, &served.addresses)?;
+        }
         // If that node has just recovered, the addresses are still moving back to it.
         served.wait_owner_is(OWNER, DEFAULT_TIMEOUT)?;
         Ok(served)
@@ -231,6 +239,31 @@ fn own_pool() -> [Value; 2] {
 }
 
 impl Platform<'_> {
+    /// Moves the addresses to a node. They stay there under a profile, unless the relay lets them follow their pods.
+    ///
+    /// # Errors
+    /// The node does not take them.
+    pub fn give_to(&self, node: &str, addresses: &[IpAddr]) -> Result<()> {
+        let nodes = self.lab.all_nodes();
+        let others = || nodes.iter().map(|other| other.name()).filter(|other| *other != node);
+        others().try_for_each(|other| self.lab.set_draining(other, true))?;
+        for address in addresses {
+            until(&format!("node {node} to own {address}"), DEFAULT_TIMEOUT, || {
+                let owner = self.owner(&address.to_string())?;
+                ensure!(owner == node, "node {owner} does");
+                Ok(())
+            })?;
+        }
+
+        others().try_for_each(|other| self.lab.set_draining(other, false))?;
+        until("the drains to end", DEFAULT_TIMEOUT, || {
+            let flags =
+                self.lab.kubectl(&["get", "speakers", "-n", super::NAMESPACE, "-o", "jsonpath={..member.draining}"])?;
+            ensure!(!flags.contains("true"), "the speakers have {flags}");
+            Ok(())
+        })
+    }
+
     /// The node with this MAC on the segment.
     ///
     /// # Errors

@@ -28,11 +28,11 @@ pub(super) fn spread(name: &str) -> Value {
     service
 }
 
-/// A Service for the pod of one node.
+/// A Service for the pod of one node. Its UDP port lets a test keep the address on another node.
 pub(super) fn single(name: &str, node: &str) -> Value {
     let mut service = spread(name);
     service["spec"]["selector"]["node"] = json!(node);
-    service
+    workload::with_udp_port(service)
 }
 
 pub(super) fn local(mut service: Value) -> Value {
@@ -67,15 +67,8 @@ impl<'lab> Cluster<'lab> {
 
     /// Moves the addresses to a node. They stay there, because a profile turns preemption off.
     pub(super) fn give_to(&self, owner: &str, addresses: &[IpAddr]) -> Result<()> {
-        let others = || NODES.into_iter().filter(|node| *node != owner);
-        others().try_for_each(|node| self.lab.set_draining(node, true))?;
-        addresses.iter().try_for_each(|address| self.wait_owner(*address, owner))?;
-        others().try_for_each(|node| self.lab.set_draining(node, false))?;
+        self.platform.give_to(owner, addresses)?;
         self.lab.settle()
-    }
-
-    pub(super) fn wait_owner(&self, address: IpAddr, node: &str) -> Result<()> {
-        until(&format!("node {node} to own {address}"), DEFAULT_TIMEOUT, || self.ensure_owner(address, node))
     }
 
     pub(super) fn ensure_owner(&self, address: IpAddr, node: &str) -> Result<()> {
