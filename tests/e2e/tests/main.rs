@@ -24,6 +24,7 @@ mod quiet;
 mod reachability;
 mod reconfiguration;
 mod single_node;
+mod single_pods;
 mod stack;
 mod upgrade;
 
@@ -48,6 +49,7 @@ fn main() {
         reachability::SUITE,
         reconfiguration::SUITE,
         single_node::SUITE,
+        single_pods::SUITE,
         stack::SUITE,
         stack::restore::SUITE,
     ];

@@ -9,6 +9,8 @@ use e2e::faults::firewall::Firewall;
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::observers::connections::{Counts, RESET_LIMIT, State, TOLERATED_ABSENCE};
+use e2e::observers::probe::Probe;
+use e2e::platform::served::probes::url;
 use e2e::platform::service::{ANNOUNCED, REACHABLE};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, workload};
 use e2e::system::command;
@@ -35,6 +37,7 @@ const CONNECTIONS: &[(&str, Test)] = &[
 ];
 const ADDRESSES: &[(&str, Test)] = &[
     ("long::closed_health_port_moves_only_the_addresses_of_changed_services", closed_health_port),
+    ("long::pods_and_nodes_avoid_the_dead_pod_of_a_local_service", inner_clients),
     ("long::wrong_target_port_keeps_no_restarted_speaker_unfit", wrong_target_port),
     ("long::local_partner_on_another_node_leaves_the_address_with_its_first_holder", local_partner),
 ];
@@ -249,4 +252,39 @@ fn local_partner(lab: &Lab) -> Result<()> {
     expect(lab, "its new connections", cluster.open(&[address])?.check(), State::Working)?;
     cluster.platform.wait_degraded(&["NoCommonNode", &format!("{OTHER}/chart")])?;
     cluster.platform.wait_reason((APP, "chart"), ANNOUNCED, "Announced").map(drop)
+}
+
+/// Node `a` has a kube-proxy that learns nothing, so only the node rule can help its own connections.
+fn inner_clients(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::start(lab, "Production")?;
+    let page = url(cluster.expose(&local(spread("ingress")))?);
+    cluster.platform.wait_marking_possible()?;
+    let dead_pod = cluster.platform.pod_on((APP, APP), "c")?;
+    let mut client = workload::deployment("client", "client", 1);
+    client["spec"]["template"]["spec"]["nodeName"] = json!("b");
+    lab.apply(&workload::manifest(&[workload::namespace("client"), client]))?;
+    lab.kubectl(&["rollout", "status", "-n", "client", "deployment/client", "--timeout=60s"])?;
+    let pod = lab.workload_netns("client")?.pop().context("the client has no pod")?;
+    let node = lab.node("a")?;
+
+    lab.signal_on(&node, "kube-proxy", Signal::SIGSTOP)?;
+    lab.node("c")?.power_off()?;
+    cluster.platform.wait_pod_ready(APP, &dead_pod, false)?;
+    sleep(steps::limits::FAILOVER);
+    let interval = Duration::from_millis(50);
+    let probes = [Probe::start(&pod, &page, interval)?, Probe::start(&node.netns()?, &page, interval)?];
+    sleep(Duration::from_secs(3));
+    let reports = probes.map(Probe::stop);
+    lab.signal_on(&node, "kube-proxy", Signal::SIGCONT)?;
+
+    ensure!(
+        e2e::platform::condition(&lab.get_json(&["node", "c"])?, "Ready").0 == "True",
+        "Kubernetes has noticed the death first"
+    );
+    for (client, report) in ["a pod", "a node"].into_iter().zip(reports) {
+        let report = report?;
+        lab.log(format_args!("{client}: {report}"));
+        ensure!(report.failed() == 0, "{client}: {report}");
+    }
+    Ok(())
 }

@@ -49,6 +49,7 @@ impl Release {
 
 const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
 const RELEASE_0_6: Release = Release { version: "0.6.0", commit: "6374903e" };
+const RELEASE_0_7: Release = Release { version: "0.7.0", commit: "a629e566" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -67,11 +68,13 @@ const ROUTER: &str = "router bgp 64501
 const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
 const FROM_0_6: (&str, Test) =
     ("long::from_0_6_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_6));
+const FROM_0_7: (&str, Test) = ("long::from_0_7_and_back_no_address_of_a_single_pod_changes_its_owner", from_0_7);
 
 /// Each release takes minutes to build, so each test has a kind of lab with only its own release.
-pub(crate) const SUITES: [Suite; 2] = [
+pub(crate) const SUITES: [Suite; 3] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_6])], lab: || RELEASE_0_6.lab() },
+    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_7])], lab: || RELEASE_0_7.lab() },
 ];
 
 fn from_0_1(lab: &Lab) -> Result<()> {
@@ -95,6 +98,39 @@ fn and_back(lab: &Lab, release: Release) -> Result<()> {
     upgrade_with_sessions(&platform, &router, release)?;
     let roll_back = || roll_out(&platform, "Roll back", &release.kustomization(), release.commit);
     keeps_sessions(&platform, &router, roll_back)
+}
+
+/// The two releases have different election rules, and `Recommended` has no relay that could hide a move.
+fn from_0_7(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    install(&platform, RELEASE_0_7, &json!({"profile": "Recommended", "pools": [spec::usual_pool()]}))?;
+    let mut pod = workload::deployment(SHOP, "web", 1);
+    pod["spec"]["template"]["spec"]["nodeName"] = json!("a");
+    lab.apply(&pod.to_string())?;
+    until("a single pod", DEFAULT_TIMEOUT, || {
+        let nodes = lab.kubectl(&["get", "pods", "-n", SHOP, "-o", "jsonpath={..nodeName} {..ready}"])?;
+        ensure!(nodes.trim() == "a true", "the pods have {nodes}");
+        Ok(())
+    })?;
+
+    let owners = |names: &[&str]| -> Result<Vec<String>> {
+        let owner =
+            |name: &&str| platform.wait_owner(&platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?, DEFAULT_TIMEOUT);
+        names.iter().map(owner).collect()
+    };
+    let old_services = SERVICES.map(|(name, _)| name);
+    let before = owners(&old_services)?;
+    ensure!(before.iter().any(|owner| owner != "a"), "every address is with the pod already");
+    let ensure_owners = || {
+        let (old, new) = (owners(&old_services)?, owners(&["new", "deleted"])?);
+        ensure!(old == before && new == ["a", "a"], "{before:?} became {old:?}, and the new Services have {new:?}");
+        Ok(())
+    };
+
+    upgrade(&platform)?;
+    ensure_owners()?;
+    roll_out(&platform, "Roll back", &RELEASE_0_7.kustomization(), RELEASE_0_7.commit)?;
+    ensure_owners()
 }
 
 fn routed_spec() -> Value {
