@@ -3,10 +3,12 @@
 mod clients;
 mod commits;
 mod faults;
+mod forecast;
 mod operations;
 mod pods;
 mod promise;
 mod servers;
+mod variant;
 mod world;
 
 use std::sync::LazyLock;
@@ -16,14 +18,17 @@ use std::{env, thread};
 use anyhow::{Context, Result, anyhow, ensure};
 use e2e::faults::status;
 use e2e::harness::Suite;
-use e2e::lab::Lab;
+use e2e::lab::{Lab, LabOptions};
 use e2e::network::MAX_NODES;
+use e2e::observers::checker::Span;
 use jiff::Timestamp;
 use steps::{Shape, Size, Step};
 
 use clients::Clients;
 use faults::Effects;
+use forecast::Prediction;
 use promise::Events;
+use variant::Variant;
 use world::{World, lock};
 
 /// The variable with the length of the run. The suite exists only if it is set.
@@ -31,11 +36,12 @@ pub(crate) const MINUTES: &str = "LBSTACK_CHAOS_MINUTES";
 
 pub(crate) const SUITE: Suite = Suite {
     name: "chaos",
-    areas: &[("production", &[("long::guarantees_hold", run)])],
+    areas: &[("production", &[("long::guarantees_hold @cilium @cilium-dsr", run)])],
     lab: || {
         // The test itself reports a wrong variable.
         let size = Settings::read().map_or(Shape::Workers.size(), |settings| settings.size);
-        crate::failed_nodes::shape(size.nodes, size.servers.into())
+        let options = crate::failed_nodes::shape(size.nodes, size.servers.into());
+        LabOptions { tool_sets: [options.tool_sets, &["udp-echo"]].concat().leak(), ..options }
     },
 };
 
@@ -69,9 +75,11 @@ impl Settings {
 fn run(lab: &Lab) -> Result<()> {
     let Settings { seed, shape, size, replay, length } = Settings::read()?;
     eprintln!("chaos: SHAPE='{shape}' SEED={seed}");
-    let (world, began) = (World::start(lab, size)?, Instant::now());
+    let (world, began) = (World::start(lab, size, Variant::of(&shape)?)?, Instant::now());
     let random = steps::random(seed, size, MAX_NODES - size.nodes).take_while(|_| began.elapsed() < length);
-    for step in replay.into_iter().chain(random) {
+    let first_steps = if replay.is_empty() { predicted_steps(seed, size)? } else { replay };
+    let adapt = |step: Step| if world.variant.has_cilium { step.on_cilium() } else { Some(step) };
+    for step in first_steps.into_iter().chain(random).filter_map(adapt) {
         world.begin(&step);
         let taken = if step.has_guarantees() { take(&world, &step) } else { take_without_clients(&world, &step) };
         if let Err(error) = taken {
@@ -91,6 +99,12 @@ fn run(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
+/// Only a plain drain or death has a forecast, and a short run rarely draws one.
+fn predicted_steps(seed: u64, size: Size) -> Result<Vec<Step>> {
+    let nodes = u64::from(size.nodes);
+    Ok(vec![format!("+power-cut:{}@1500", seed / 4 % nodes).parse()?, format!("drain:{}", seed / 16 % nodes).parse()?])
+}
+
 fn number(variable: &str) -> Result<Option<u64>> {
     let text = env::var(variable).ok().filter(|text| !text.is_empty());
     text.map(|text| text.parse().with_context(|| format!("{variable}={text}: write a whole number"))).transpose()
@@ -98,13 +112,19 @@ fn number(variable: &str) -> Result<Option<u64>> {
 
 /// Reports the step's findings. An error means that the cluster is not fit for another step.
 fn take(world: &World<'_>, step: &Step) -> Result<()> {
+    let prediction = Prediction::read(world, step)?;
     let (mark, clients) = (world.lab.observers().begin()?, Clients::start(world, step)?);
     let stopped_node = step.stopped_node().map(|place| world.node(place));
     let began = Timestamp::now();
     let work = || carry_out(world, step);
     let ((effects, history), seen) = clients.during(|| pods::History::record(world, work))?;
     history.delete_excused_flows(world, &effects)?;
-    let events = Events { fault: step.fault(), stopped_node, failed_node: effects.failed_node.clone() };
+    if let Some(prediction) = &prediction {
+        let event = effects.failed_node.as_ref().map_or(Span { from: began, to: Timestamp::now() }, |(_, span)| *span);
+        let new_pod_at = history.single_pod_ready_outside(&prediction.node);
+        seen.report_unpredicted(world, |target, attempt| prediction.covers(target, attempt, event, new_pod_at));
+    }
+    let events = Events { fault: step.fault(), stopped_node, failed_node: effects.failed_node.clone(), prediction };
     let mut outages = history.outages(effects);
     outages.extend(operations::outage(step.operation, began));
     seen.report(world, &outages, &events)?;

@@ -8,7 +8,8 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use e2e::observers::connections::{Connections, RESPONSE_LIMIT};
 use e2e::observers::probe::Probe;
-use e2e::observers::probe::report::{Attempt, Report};
+use e2e::observers::probe::report::{Attempt, Failure, Report};
+use e2e::observers::probe::udp::Ports;
 use jiff::Timestamp;
 use steps::Step;
 
@@ -41,6 +42,7 @@ struct Long {
     /// The index in [`World::targets`].
     target: usize,
     pod: String,
+    pod_node: String,
     /// `None` if the first node died while the connection opened.
     path: Option<Path>,
     /// A second node remembers an earlier connection from the same port, and delays a reset until that entry expires.
@@ -62,9 +64,12 @@ struct History {
 impl<'w, 'lab> Clients<'w, 'lab> {
     pub(super) fn start(world: &'w World<'lab>, step: &'w Step) -> Result<Self> {
         let url = |target: &Target| format!("http://{}/", SocketAddr::new(target.address, 80));
-        let short = world.targets.iter().map(|it| Probe::start(&it.client, &url(it), SHORT_INTERVAL));
+        let short = world.targets.iter().map(|target| match target.udp {
+            None => Probe::start(&target.client, &url(target), SHORT_INTERVAL),
+            Some(ports) => Probe::start_udp(&target.client, target.address, ports, SHORT_INTERVAL),
+        });
         let (short, long) = (short.collect::<Result<_>>()?, open(world, step));
-        let missing = world.targets.len() * PAUSES.len() - long.len();
+        let missing = world.tcp_targets().count() * PAUSES.len() - long.len();
         world.report((missing > 0).then(|| format!("{missing} long connections did not open before the step")));
         Ok(Self { world, step, short, long })
     }
@@ -86,7 +91,7 @@ fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
     let opened: Vec<_> = thread::scope(|scope| {
         let open =
             |target: &Target, pause| Some((Connections::open(&target.client, &[target.address], 1).ok()?, pause));
-        let threads = world.targets.iter().flat_map(|it| PAUSES.map(|pause| scope.spawn(move || open(it, pause))));
+        let threads = world.tcp_targets().flat_map(|it| PAUSES.map(|pause| scope.spawn(move || open(it, pause))));
         Vec::from_iter(threads).into_iter().filter_map(|thread| thread.join().ok()?).collect()
     });
     let tables = Vec::from_iter(world.lab.all_nodes().iter().filter_map(|node| {
@@ -113,8 +118,9 @@ fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
             connection.node
         );
         let limit = hang_limit(world, step, &world.targets[target], &connection.node);
+        let pod_node = connection.node.clone();
         let thread = thread::spawn(move || keep_using(held, pause, limit, &ended));
-        Some(Long { description, target, pod, path, has_stale_entry: entries.len() > 1, end, thread })
+        Some(Long { description, target, pod, pod_node, path, has_stale_entry: entries.len() > 1, end, thread })
     };
     opened.into_iter().filter_map(hold).collect()
 }
@@ -146,16 +152,54 @@ impl History {
     }
 }
 
+/// The failures of new connections. Without the relay, a move also resets a connection that has only just opened.
+fn failures<'r>(world: &World<'_>, report: &'r Report) -> impl Iterator<Item = &'r Attempt> + use<'r> {
+    let has_relay = world.variant.has_node_rules();
+    report.attempts().iter().filter(move |attempt| match &attempt.outcome {
+        Ok(_) => false,
+        Err(failure) => has_relay || !matches!(failure, Failure::Reset | Failure::Truncated),
+    })
+}
+
+impl Long {
+    /// Without the node rules, only a forecast promises anything.
+    fn promise(&self, world: &World<'_>, events: &Events, pod_remains: bool) -> Option<Promise> {
+        let target = &world.targets[self.target];
+        let first_node = self.path.as_ref().map(|path| &path.first_node);
+        let has_lost_first_node = events.failed_node.as_ref().is_some_and(|(node, _)| Some(node) == first_node);
+        if let Some(prediction) = &events.prediction
+            && prediction.node != self.pod_node
+            && prediction.keeps_connections(target)
+            && !has_lost_first_node
+        {
+            return Some(Promise::Survives);
+        }
+
+        let promise = self.path.as_ref().map_or(Promise::DoesNotHang, |path| events.promise(path, pod_remains));
+        world.variant.has_node_rules().then_some(promise)
+    }
+}
+
 impl Seen {
+    /// Reports the failures that `lbstack status` has not predicted.
+    pub(super) fn report_unpredicted(&self, world: &World<'_>, is_predicted: impl Fn(&Target, &Attempt) -> bool) {
+        for (target, report) in world.targets.iter().zip(&self.short) {
+            let failed = Vec::from_iter(failures(world, report).filter(|attempt| !is_predicted(target, attempt)));
+            world.report(describe(target, &failed).map(|text| format!("beyond the forecast, {text}")));
+        }
+    }
+
     /// Reports what the page does not allow.
     pub(super) fn report(self, world: &World<'_>, outages: &[Outage], events: &Events) -> Result<()> {
         let (mut replicated, mut single) = (Duration::ZERO, Duration::ZERO);
         for (target, report) in world.targets.iter().zip(&self.short) {
             let covers = |it: &Outage, attempt: &Attempt| it.from <= attempt.end() && attempt.at <= it.to;
             let has_answer = |it: &Outage| report.attempts().iter().any(|one| one.outcome.is_ok() && covers(it, one));
-            let own = outages.iter().filter(|it| (it.affects)(target) && (!it.is_partial || has_answer(it)));
+            let own = outages.iter().filter(|it| {
+                (it.affects)(target) && (!it.is_partial || target.udp == Some(Ports::Same) || has_answer(it))
+            });
             let is_allowed = |attempt: &&Attempt| own.clone().any(|it| covers(it, attempt));
-            let failed = report.attempts().iter().filter(|it| it.outcome.is_err());
+            let failed = failures(world, report);
             let (allowed, others): (Vec<_>, Vec<_>) = failed.partition(is_allowed);
             describe(target, &allowed).inspect(|text| world.lab.log(format_args!("allowed: {text}")));
             world.report(describe(target, &others));
@@ -167,11 +211,10 @@ impl Seen {
         let step = world.current_step();
         eprintln!("chaos: {step}: the longest allowed outage was {replicated:.1?}, and {single:.1?} with one replica");
         let pods = world.pods("app")?;
-        let ending = Vec::from_iter(self.long.into_iter().map(|long| {
+        let ending = Vec::from_iter(self.long.into_iter().filter_map(|long| {
+            let promise = long.promise(world, events, pods.contains_key(&long.pod))?;
             drop(long.end);
-            let pod_remains = pods.contains_key(&long.pod);
-            let promise = long.path.map_or(Promise::DoesNotHang, |path| events.promise(&path, pod_remains));
-            (promise, long.has_stale_entry, long.description, long.target, long.thread)
+            Some((promise, long.has_stale_entry, long.description, long.target, long.thread))
         }));
         let surviving = ending.iter().filter(|(promise, ..)| *promise == Promise::Survives).count();
         let timed = ending.iter().filter(|(promise, ..)| matches!(promise, Promise::AnsweredBy(_))).count();
@@ -199,8 +242,13 @@ fn length(mut failures: impl Iterator<Item = Timestamp>) -> Duration {
     failures.last().unwrap_or(first).duration_since(first).unsigned_abs() + SHORT_INTERVAL
 }
 
-fn describe(Target { service, address, .. }: &Target, failed: &[&Attempt]) -> Option<String> {
+fn describe(Target { service, address, udp, .. }: &Target, failed: &[&Attempt]) -> Option<String> {
     let (first, last) = (failed.first()?, failed.last()?);
     let (count, from, to, how) = (failed.len(), clock(first.at), clock(last.at), last.outcome.as_ref().err()?);
-    Some(format!("{count} new connections to {service} at {address} failed from {from} to {to}: {how}"))
+    let kind = match udp {
+        None => "new connections",
+        Some(Ports::New) => "datagrams from new ports",
+        Some(Ports::Same) => "datagrams of one flow",
+    };
+    Some(format!("{count} {kind} to {service} at {address} failed from {from} to {to}: {how}"))
 }

@@ -1,5 +1,6 @@
 //! Injects a fault, repairs it, and returns the outages that its row of docs/concepts/guarantees.md allows.
 
+use std::collections::BTreeSet;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
@@ -15,10 +16,11 @@ use steps::{Fault, Injection, Operation, Step};
 use super::operations::{boot, wait_ready};
 use super::servers;
 use super::world::{OPERATORS, Target, World, eventually, lock};
-use crate::production::router_configuration;
 
 /// BFD comes up within this time of a new session. FRR reports a session's age in whole seconds.
 const BFD_START: Duration = Duration::from_secs(4);
+/// A kubelet corrects the status of its pods this often.
+const STATUS_SYNC: Duration = Duration::from_secs(10);
 
 /// A time in which new connections to some targets may fail.
 pub(super) struct Outage {
@@ -40,7 +42,7 @@ pub(super) struct Effects {
 pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Operation>) -> Result<Effects> {
     sleep(injection.delay);
     let length = injection.length;
-    let effects = match injection.fault {
+    let mut effects = match injection.fault {
         Fault::PowerCut(place) => death(world, &world.node(place), |node| power_cut(world, node, injection)),
         Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, injection)),
         Fault::Firewall(place) | Fault::Flush(place) => stop_forwarding(world, &world.node(place), injection),
@@ -51,9 +53,36 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
         Fault::RouterRestart => {
             restart_router(world, operation).map(|outages| Effects { outages, ..Effects::default() })
         }
-    };
+    }?;
     world.note("the fault has ended");
-    effects
+    if let Some((node, span)) = &effects.failed_node
+        && !world.variant.has_node_rules()
+    {
+        let is_in_maintenance =
+            matches!(operation, Some(Operation::Drain(_) | Operation::Reboot(_) | Operation::NewNode(_)));
+        let is_marked = world.variant.is_production
+            && world.size.nodes > 2 + u8::from(is_in_maintenance)
+            && !world.lab.node(node)?.has_api_server();
+        effects.outages.extend(dead_pods(
+            *span,
+            is_marked && span.from + CATCH_UP < span.to,
+            world.variant.is_production,
+        ));
+    }
+    Ok(effects)
+}
+
+/// Without the node rule, a dead pod fails its share until it is marked, or else until its kubelet has reported again.
+/// Without `nodeRules` at all, a node that has booted also attracts `Local` traffic for its earlier pods.
+fn dead_pods(span: Span, is_marked: bool, waits_after_boot: bool) -> Vec<Outage> {
+    let reported = Timestamp::now() + STATUS_SYNC + CATCH_UP;
+    let to = if is_marked { span.from + CATCH_UP } else { reported };
+    let mut outages =
+        vec![Outage { from: span.from, to, affects: |target| !target.is_single && !target.is_local, is_partial: true }];
+    if !waits_after_boot {
+        outages.push(Outage { from: span.to, to: reported, affects: |target| target.is_local, is_partial: true });
+    }
+    outages
 }
 
 /// How long a request on an open connection may wait. TCP's backoff can double the longest outage.
@@ -96,6 +125,9 @@ fn death(world: &World<'_>, node: &str, cause: impl FnOnce(&str) -> Result<()>) 
 
 /// The hold time, if the router keeps the session of a node that dies now, and that session was too new to have BFD.
 fn hold_time_without_bfd(world: &World<'_>, node: &str) -> Result<Option<Duration>> {
+    if !world.variant.has_bfd {
+        return Ok(None);
+    }
     sleep(FAILOVER);
     let address = world.lab.node(node)?.host().ipv4().to_string();
     let neighbor = lock(&world.router).as_ref().context("no router")?.daemon.neighbor(&address)?;
@@ -171,7 +203,9 @@ fn announce_from(world: &World<'_>, node: &str, length: Duration) -> Result<Effe
     let _unknown = status::unknown("another load balancer answers");
     let (netns, from) = (world.lab.node(node)?.netns()?, Timestamp::now());
     let affects = |target: &Target| !target.is_routed && target.address.is_ipv4();
-    let addresses = world.targets.iter().filter(|target| affects(target)).map(|target| target.address.to_string());
+    let addresses = BTreeSet::from_iter(
+        world.targets.iter().filter(|target| affects(target)).map(|target| target.address.to_string()),
+    );
 
     world.note(format_args!("another load balancer announces on node {node}"));
     for address in addresses.clone() {
@@ -207,7 +241,7 @@ fn pause_api_servers(world: &World<'_>, pause: Duration, length: Duration) -> Re
 fn restart_router(world: &World<'_>, operation: Option<Operation>) -> Result<Vec<Outage>> {
     let (mut router, from) = (lock(&world.router), Timestamp::now());
     world.note("the router restarts");
-    *router = Some(router.take().context("no router")?.restart(&router_configuration())?);
+    *router = Some(router.take().context("no router")?.restart(&world.variant.router_configuration())?);
     let mut to = Timestamp::now() + RECONNECT;
     if matches!(operation, Some(Operation::Mistake(_))) {
         // Only running sessions have the last correct settings. The lock is free again after the revert.

@@ -1,5 +1,6 @@
 //! Carries out an operation as the manual describes it. Only an overload may fail a new connection.
 
+use std::collections::BTreeSet;
 use std::thread::sleep;
 
 use anyhow::{Result, ensure};
@@ -12,7 +13,7 @@ use steps::limits::CATCH_UP;
 use steps::{OVERLOAD_LENGTH, Operation, Place};
 
 use super::faults::Outage;
-use super::world::{APP, OPERATORS, World, eventually, lock};
+use super::world::{APP, OPERATORS, SINGLE, World, eventually, lock};
 use super::{commits, servers};
 
 pub(super) fn run(world: &World<'_>, operation: Operation) -> Result<()> {
@@ -83,10 +84,17 @@ fn drain(world: &World<'_>, node: &str) -> Result<()> {
     wait_withdrawn(world, node)
 }
 
+/// The single pod keeps its layer-2 addresses on its node until it is evicted.
 fn wait_withdrawn(world: &World<'_>, node: &str) -> Result<()> {
-    eventually(&format!("node {node} to announce nothing"), || {
+    let has_single_pod = world.pods(&format!("app={SINGLE}"))?.values().any(|pod_node| pod_node == node);
+    let kept = world.targets.iter().filter(|target| has_single_pod && target.is_single && !target.is_routed);
+    let kept = BTreeSet::from_iter(kept.map(|target| target.address)).len();
+    eventually(&format!("node {node} to withdraw"), || {
         let status = &world.lab.get_json(&["speaker", "-n", NAMESPACE, node])?["status"];
-        ensure!(status["announcingCount"] == 0 && status["bgp"]["announcingCount"] == 0, "it has {status}");
+        ensure!(
+            (0..=kept).any(|count| status["announcingCount"] == count) && status["bgp"]["announcingCount"] == 0,
+            "it has {status}"
+        );
         Ok(())
     })
 }

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use e2e::observers::checker::Span;
+use e2e::observers::probe::udp::Ports;
 use e2e::platform::condition;
 use jiff::Timestamp;
 use serde_json::Value;
-use steps::limits::CATCH_UP;
+use steps::limits::{CATCH_UP, FAILOVER};
 
 use super::faults::{Effects, Outage};
 use super::world::{APP, SINGLE, Target, World, eventually};
@@ -56,8 +57,26 @@ impl History {
     pub(super) fn outages(&self, effects: Effects) -> Vec<Outage> {
         let mut outages = effects.outages;
         outages.extend(self.without_single_pod(effects.failed_node.as_ref()));
+        outages.extend(self.ends_of_flows());
         outages.extend(effects.api_outage.into_iter().flat_map(|span| self.unseen_terminations(span)));
         outages
+    }
+
+    /// When the single pod was first seen ready on another node than this one.
+    pub(super) fn single_pod_ready_outside(&self, node: &str) -> Option<Timestamp> {
+        let is_ready = |sample: &&Sample| sample.single.as_ref().is_some_and(|pod| pod.is_ready && pod.node != node);
+        self.0.iter().find(is_ready).map(|sample| sample.at)
+    }
+
+    /// A UDP flow keeps its terminating pod, until the service proxy learns that the pod has exited.
+    fn ends_of_flows(&self) -> impl Iterator<Item = Outage> {
+        let terminating = self.0.iter().filter(|sample| sample.is_replica_terminating || sample.is_single_terminating);
+        terminating.map(|sample| Outage {
+            from: sample.at,
+            to: sample.at + FAILOVER,
+            affects: |target| target.udp == Some(Ports::Same),
+            is_partial: false,
+        })
     }
 
     /// Deletes the flows to a pod that exited unseen. They would fail a client of a later step that reuses their port.

@@ -28,6 +28,7 @@ pub(super) struct Events {
     pub(super) fault: Option<Injection>,
     pub(super) stopped_node: Option<String>,
     pub(super) failed_node: Option<(String, Span)>,
+    pub(super) prediction: Option<super::forecast::Prediction>,
 }
 
 impl Events {

@@ -14,6 +14,7 @@ use e2e::faults::status;
 use e2e::lab::Lab;
 use e2e::network::netns::Netns;
 use e2e::network::router::{Frr, Router};
+use e2e::observers::probe::udp::{self, Ports};
 use e2e::platform::rolling::with_pre_stop;
 use e2e::platform::service::{ANNOUNCED, REACHABLE};
 use e2e::platform::{NAMESPACE, Platform, condition, workload};
@@ -24,8 +25,9 @@ use steps::{Place, Size, Step};
 
 use super::pods::is_ready;
 use super::servers::{self, Servers};
+use super::variant::Variant;
 use crate::bgp::cluster::items;
-use crate::production::{install_by_flux, router_configuration, stack};
+use crate::production::install_by_flux;
 
 /// The name of the application, and of its namespace.
 pub(super) const APP: &str = "web";
@@ -39,17 +41,22 @@ const POD_WEIGHT: u32 = 4;
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// One address of a Service, and where its clients are.
+#[derive(Clone)]
 pub(super) struct Target {
     pub(super) service: String,
     pub(super) address: IpAddr,
     pub(super) is_routed: bool,
     pub(super) is_single: bool,
+    pub(super) is_local: bool,
+    /// `None` for TCP.
+    pub(super) udp: Option<Ports>,
     pub(super) client: Netns,
 }
 
 pub(super) struct World<'lab> {
     pub(super) lab: &'lab Lab,
     pub(super) size: Size,
+    pub(super) variant: Variant,
     pub(super) platform: Platform<'lab>,
     pub(super) targets: Vec<Target>,
     /// `None` during a restart.
@@ -83,23 +90,28 @@ pub(super) fn eventually<T>(what: &str, mut check: impl FnMut() -> Result<T>) ->
 }
 
 impl<'lab> World<'lab> {
-    pub(super) fn start(lab: &'lab Lab, size: Size) -> Result<Self> {
+    pub(super) fn start(lab: &'lab Lab, size: Size, variant: Variant) -> Result<Self> {
         set_pod_weight(lab.site(), POD_WEIGHT)?;
-        let (platform, stack) = (Platform::new(lab)?, stack()?);
-        let mut router = Router::<Frr>::start(lab, 2, &router_configuration())?;
+        let (platform, stack) = (Platform::new(lab)?, variant.stack()?);
+        let mut router = Router::<Frr>::start(lab, 2, &variant.router_configuration())?;
         let behind_router = router.add_client()?;
         install_by_flux(&platform, &stack)?;
-        let (replicated, single) = (application(APP, size.replicas()), application(SINGLE, 1));
+        let [replicated, single] = [application(APP, size.replicas()), application(SINGLE, 1)]
+            .map(|pods| workload::with_udp_server(lab, pods));
         lab.apply(&workload::manifest(&[workload::namespace(APP), replicated, single]))?;
         let mut targets = Vec::new();
         for (pool, client) in [("lan", lab.client()), ("routed", behind_router)] {
             for (app, policy) in [(APP, "Cluster"), (APP, "Local"), (SINGLE, "Cluster")] {
                 targets.extend(expose(&platform, app, pool, policy, client.netns())?);
             }
+            for app in [APP, SINGLE] {
+                targets.extend(expose_udp(&platform, app, pool, client.netns())?);
+            }
         }
         let world = Self {
             lab,
             size,
+            variant,
             platform,
             targets,
             router: Mutex::new(Some(router)),
@@ -110,8 +122,12 @@ impl<'lab> World<'lab> {
             findings: Mutex::default(),
             timeline: Mutex::default(),
         };
-        world.platform.wait_node_rules(true)?;
+        world.platform.wait_node_rules(variant.is_production)?;
         world.wait_healthy().map(|()| world)
+    }
+
+    pub(super) fn tcp_targets(&self) -> impl Iterator<Item = &Target> {
+        self.targets.iter().filter(|target| target.udp.is_none())
     }
 
     pub(super) fn node(&self, place: Place) -> String {
@@ -180,7 +196,8 @@ impl<'lab> World<'lab> {
             for node in nodes {
                 let speaker = self.lab.get_json(&["speaker", "-n", NAMESPACE, node.name()])?;
                 let (status, session) = (&speaker["status"], &speaker["status"]["bgp"]["sessions"][0]);
-                let is_connected = session["state"] == "Established" && session["bfd"] == "Up";
+                let is_connected =
+                    session["state"] == "Established" && (session["bfd"] == "Up" || !self.variant.has_bfd);
                 let is_cordoned = self.lab.get_json(&["node", node.name()])?["spec"]["unschedulable"] == true;
                 ensure!(
                     is_connected && (is_cordoned || status["member"]["draining"] != true),
@@ -190,7 +207,8 @@ impl<'lab> World<'lab> {
             }
             for service in items(&self.lab.get_json(&["services", "-n", APP])?["items"]) {
                 for (status, reason, message) in [ANNOUNCED, REACHABLE].map(|type_| condition(service, type_)) {
-                    let is_clean = status == "True" && matches!(&*reason, "Announced" | "Answered");
+                    let is_clean =
+                        reason == "NotTCP" || (status == "True" && matches!(&*reason, "Announced" | "Answered"));
                     ensure!(is_clean, "Service {} has {reason}: {message}", service["metadata"]["name"]);
                 }
             }
@@ -236,7 +254,34 @@ fn expose(platform: &Platform<'_>, app: &str, pool: &str, policy: &str, client: 
     platform.lab.apply(&service.to_string())?;
     platform.wait_address(APP, &name, DEFAULT_TIMEOUT)?;
     let target = |it: &String| {
-        Ok(Target { service: name.clone(), address: it.parse()?, is_routed, is_single, client: client.clone() })
+        Ok(Target {
+            service: name.clone(),
+            address: it.parse()?,
+            is_routed,
+            is_single,
+            is_local: policy == "Local",
+            udp: None,
+            client: client.clone(),
+        })
     };
     platform.addresses(APP, &name)?.iter().map(target).collect()
+}
+
+/// A `Cluster` Service in IPv4, with a client of each kind.
+fn expose_udp(platform: &Platform<'_>, app: &str, pool: &str, client: &Netns) -> Result<[Target; 2]> {
+    let name = format!("{pool}-{app}-udp");
+    let mut service = workload::service(APP, app);
+    service["metadata"] = json!({"name": name, "namespace": APP, "annotations": {ADDRESS_POOL: pool}});
+    service["spec"]["ports"] = json!([{"port": udp::PORT, "protocol": "UDP"}]);
+    platform.lab.apply(&service.to_string())?;
+    let target = Target {
+        address: platform.wait_address(APP, &name, DEFAULT_TIMEOUT)?.parse()?,
+        service: name,
+        is_routed: pool == "routed",
+        is_single: app == SINGLE,
+        is_local: false,
+        udp: Some(Ports::New),
+        client: client.clone(),
+    };
+    Ok([Target { udp: Some(Ports::Same), ..target.clone() }, target])
 }
