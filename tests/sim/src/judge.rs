@@ -135,7 +135,9 @@ impl Experience {
         } else {
             cluster.entry_nodes(service).iter().any(|node| troubled_nodes.contains(node))
         };
-        if is_chance {
+        // A marked pod returns with its kubelet's next sync, which matters only if the other pods have failed meanwhile.
+        let awaits_kubelet = !has_pod && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked);
+        if is_chance || awaits_kubelet {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }
