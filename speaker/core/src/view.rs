@@ -78,7 +78,7 @@ pub struct View {
     /// The addresses that have no flows yet, because their first pod has only just begun to serve.
     pub unused: BTreeSet<IpAddr>,
     /// See [`crate::nodes::failures::Outages::awaited`].
-    pub awaited: BTreeSet<NodeName>,
+    pub awaited: BTreeMap<NodeName, Wait>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.
     pub arriving: BTreeMap<ServiceName, Vec<NodeName>>,
     /// See [`crate::eligibility::Arrivals::departing`].
@@ -93,6 +93,15 @@ impl View {
     pub fn nodes_by_mac(&self) -> BTreeMap<Mac, &NodeName> {
         self.members.iter().flat_map(|(node, member)| member.macs().map(move |mac| (mac, node))).collect()
     }
+}
+
+/// Whether the addresses of a node's pods wait for its return.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wait {
+    /// They will if its speaker goes down. The election is the first to see that.
+    IfDown,
+    /// Its speaker has gone down a moment ago, and may be back.
+    Running,
 }
 
 /// The part of the accepted configuration that speakers act on.

@@ -133,6 +133,16 @@ fn single_pod_on_the_broken_node_hides_no_witness_without_a_control() {
     replay(146_007, "nodes:3 servers:1 production lan-local:2 lan-local:1 lan-cluster:1", "+130s-firewall:0@5990");
 }
 
+#[test]
+fn address_stays_with_its_only_pod_through_a_short_outage() {
+    assert_eq!(
+        entry_nodes(500_129, "nodes:3 servers:3 recommended lan-cluster:1 lan-cluster:1", "+5s-unplug:1@5879")
+            .concat()
+            .trim_matches('b'),
+        ""
+    );
+}
+
 mod long {
     use super::*;
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use crate::view::{NodeName, SpeakerEndpoint, View};
+use crate::view::{NodeName, SpeakerEndpoint, View, Wait};
 
 pub(crate) mod stale;
 
@@ -51,9 +51,9 @@ pub struct Outages {
     /// The nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus stays
     /// in this set without a gap if only its speaker stops.
     pub running: BTreeSet<NodeName>,
-    /// The nodes whose return is worth a wait if their speakers are down. A node leaves this set when it proves to run
-    /// without its speaker, or has been away for too long.
-    pub awaited: BTreeSet<NodeName>,
+    /// The nodes whose return is worth a wait. A node leaves this map when it proves to run without its speaker, or has
+    /// been away for too long.
+    pub awaited: BTreeMap<NodeName, Wait>,
     /// The nodes whose routes may be gone. That needs no failure of the node, because sessions end with its speaker.
     pub stale_sessions: StaleSessions,
 }
@@ -76,7 +76,6 @@ struct Suspect {
     /// The failed checks in a row. A single one may be a late answer, so only two show that the node was gone.
     failures: u32,
     was_gone: bool,
-    awaited_until: Option<Instant>,
 }
 
 /// See the crate's documentation for the interface.
@@ -86,6 +85,7 @@ pub struct NodeFailures {
     addresses: BTreeMap<NodeName, IpAddr>,
     suspects: BTreeMap<NodeName, Suspect>,
     returning_until: BTreeMap<NodeName, Instant>,
+    awaited_until: BTreeMap<NodeName, Instant>,
     taken_out: Vec<NodeName>,
     stale_sessions: StaleSessions,
 }
@@ -106,13 +106,16 @@ impl NodeFailures {
             }
         }
         for (node, &address) in down {
-            let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
-            let new = Suspect { check, due: now, failures: 0, was_gone: false, awaited_until: Some(now + OWNER_WAIT) };
-            self.suspects.entry(node.clone()).or_insert(new).awaited_until.take_if(|until| *until <= now);
+            if !self.suspects.contains_key(node) {
+                let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
+                self.suspects.insert(node.clone(), Suspect { check, due: now, failures: 0, was_gone: false });
+                self.awaited_until.insert(node.clone(), now + OWNER_WAIT);
+            }
         }
         for (_, until) in self.returning_until.iter_mut().filter(|(node, _)| view.node_state(node).reports_fault()) {
             *until = (now + RETURN_TIME).max(*until);
         }
+        self.awaited_until.retain(|_, until| now < *until);
         self.returning_until.retain(|_, until| now < *until);
         self.taken_out = view.taken_out.keys().filter(|node| **node != view.node).cloned().collect();
     }
@@ -133,7 +136,7 @@ impl NodeFailures {
 
         // After an outage, the kubelet answers a moment before the speaker has rejoined.
         if is_connected && !suspect.was_gone {
-            suspect.awaited_until = None;
+            self.awaited_until.remove(&check.node);
         }
     }
 
@@ -149,7 +152,8 @@ impl NodeFailures {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         let checks = self.suspects.values().map(|suspect| suspect.due);
-        checks.chain(self.returning_until.values().copied()).chain(self.stale_sessions.poll_timeout()).min()
+        let waits = self.returning_until.values().chain(self.awaited_until.values()).copied();
+        checks.chain(waits).chain(self.stale_sessions.poll_timeout()).min()
     }
 
     /// The result.
@@ -160,9 +164,14 @@ impl NodeFailures {
         let mut stale_sessions = self.stale_sessions.clone();
         stale_sessions.dead = dead.map(|(node, _)| node.clone()).collect();
 
-        let is_awaited =
-            |node: &&NodeName| self.suspects.get(*node).is_none_or(|suspect| suspect.awaited_until.is_some());
-        let awaited = self.addresses.keys().filter(is_awaited).cloned().collect();
+        let mut awaited = BTreeMap::new();
+        for node in self.addresses.keys() {
+            if self.awaited_until.contains_key(node) {
+                awaited.insert(node.clone(), Wait::Running);
+            } else if !self.suspects.contains_key(node) {
+                awaited.insert(node.clone(), Wait::IfDown);
+            }
+        }
         Outages { failed, running, awaited, stale_sessions }
     }
 

@@ -8,7 +8,7 @@
 use crate::cluster::Cluster;
 use crate::eligibility::Holding;
 use crate::nodes::{NodeState, Rank};
-use crate::view::{NodeName, View};
+use crate::view::{NodeName, View, Wait};
 
 /// The first [election rule](super::ELECTION_RULE) with this preference.
 const FIRST_RULE: u32 = 2;
@@ -54,7 +54,14 @@ impl<'a> Affinity<'a> {
     pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
         let node = holding.node_with_all_pods()?;
         let is_owner = self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
-        (is_owner && self.view.awaited.contains(node) && self.view.node_state(node).is_down()).then_some(node)
+        let wait = *self.view.awaited.get(node)?;
+
+        // A node can rejoin before its kernel reports the carrier.
+        let state = self.view.node_state(node);
+        let has_carrier =
+            || state.record.iter().flat_map(|record| &record.interfaces).any(|interface| interface.carrier);
+        let is_absent = state.is_down() || (wait == Wait::Running && !has_carrier());
+        (is_owner && is_absent).then_some(node)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The election under a profile, where an address prefers the nodes of its pods.
 
 use super::*;
+use crate::view::Wait;
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 
@@ -78,6 +79,6 @@ fn address_waits_for_its_pods_node_only_while_that_is_awaited() {
     facts.answering.insert(ip(ADDRESS), "a".into());
     facts.members.get_mut("a").unwrap().liveness = Liveness::Dead;
 
-    assert!(!elect(&View { awaited: ["a".into()].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
+    assert!(!elect(&View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
     assert!(facts.announce(FIRST).announces(ip(ADDRESS)));
 }
