@@ -189,12 +189,21 @@ impl<'a, 'c> Ballot<'a, 'c> {
             return None;
         }
 
+        // A deferring node stays with its pods, but would lose an address again as soon as another pod is ready.
+        let own = self.candidates.get(&view.node)?;
+        if self.affinity.is_some()
+            && own.node.defers(self.holding.address)
+            && !view.unused.contains(&self.holding.address)
+        {
+            return None;
+        }
+
         let mut limit = self.preference(self.candidates.get(self.current_owner?)?);
         let may_follow_pods = !self.is_local && self.affinity.is_some_and(|affinity| affinity.may_move(self.holding));
         if !may_follow_pods {
             limit.services_with_pod = usize::MAX;
         }
-        (self.preference(self.candidates.get(&view.node)?) > limit).then_some(limit)
+        (self.preference(own) > limit).then_some(limit)
     }
 
     /// Every candidate of a `Local` address has its pods, and [`PathQuality`] ranks those.

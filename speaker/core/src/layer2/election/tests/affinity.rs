@@ -82,3 +82,13 @@ fn address_waits_for_its_pods_node_only_while_that_is_awaited() {
     assert!(!elect(&View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
     assert!(facts.announce(FIRST).announces(ip(ADDRESS)));
 }
+
+#[test]
+fn cordoned_preferred_node_preempts_no_owner_whose_pod_is_unready() {
+    let mut facts = single_pod();
+    facts.advertisement().preferred_nodes = vec![PreferredNodes { weight: 1, preference: hostname("a") }];
+    facts.set_availability("a", Availability::Draining);
+    facts.record("a").awaits_eviction = true;
+    facts.answering.insert(ip(ADDRESS), "c".into());
+    assert_eq!(facts.owner().as_deref(), Some("c"));
+}
