@@ -41,6 +41,8 @@ struct Summary {
     nodes: Box<[NodeName]>,
     // The subset of `nodes` whose usable endpoints are all terminating; sorted.
     terminating: Box<[NodeName]>,
+    // The nodes whose endpoints are all unusable; sorted.
+    unready: Box<[NodeName]>,
     // A usable endpoint is outside the cluster.
     external: bool,
     // There is an endpoint, usable or not.
@@ -66,16 +68,17 @@ impl Endpoints {
     #[must_use]
     pub fn new(endpoints: impl IntoIterator<Item = (Option<NodeName>, EndpointConditions)>) -> Self {
         let (mut ready, mut terminating, mut external, mut exist) = (Vec::new(), Vec::new(), false, false);
+        let mut unready = Vec::new();
         for (node, conditions) in endpoints {
             exist = true;
             match node {
-                _ if !conditions.usable() => {}
+                _ if !conditions.usable() => unready.extend(node),
                 Some(node) if conditions.is_ready() => ready.push(node),
                 Some(node) => terminating.push(node),
                 None => external = true,
             }
         }
-        Self(Arc::new(Summary { external, exist, ..Summary::on_nodes(ready, terminating) }))
+        Self(Arc::new(Summary { external, exist, ..Summary::on_nodes(ready, terminating, unready) }))
     }
 
     /// Marks the endpoints as those of an IPv6 slice. kube-proxy takes each family from its own slices.
@@ -147,6 +150,12 @@ impl Endpoints {
         self.0.nodes.binary_search(node).is_ok()
     }
 
+    /// Whether the given node has endpoints, and none of them is usable.
+    #[must_use]
+    pub fn are_unready_on(&self, node: &NodeName) -> bool {
+        self.0.unready.binary_search(node).is_ok()
+    }
+
     /// The nodes whose usable endpoints are all terminating. They will soon have none.
     #[must_use]
     pub fn terminating(&self) -> &[NodeName] {
@@ -161,11 +170,17 @@ impl Endpoints {
 }
 
 impl Summary {
-    /// A summary from the nodes with ready endpoints and the nodes with terminating endpoints that still serve.
-    fn on_nodes(ready: Vec<NodeName>, mut terminating: Vec<NodeName>) -> Self {
+    /// A summary from the nodes with ready endpoints, with terminating ones that still serve, and with others.
+    fn on_nodes(ready: Vec<NodeName>, mut terminating: Vec<NodeName>, mut unready: Vec<NodeName>) -> Self {
         terminating.retain(|node| !ready.contains(node));
         let nodes = sorted(ready.into_iter().chain(terminating.iter().cloned()).collect());
-        Self { nodes: nodes.into(), terminating: sorted(terminating).into(), ..Self::default() }
+        unready.retain(|node| nodes.binary_search(node).is_err());
+        Self {
+            nodes: nodes.into(),
+            unready: sorted(unready).into(),
+            terminating: sorted(terminating).into(),
+            ..Self::default()
+        }
     }
 }
 
@@ -173,7 +188,9 @@ impl Summary {
 impl<'a> FromIterator<&'a Self> for Endpoints {
     fn from_iter<I: IntoIterator<Item = &'a Self>>(slices: I) -> Self {
         let (mut ready, mut terminating, mut sum) = (Vec::new(), Vec::new(), Summary::default());
+        let mut unready = Vec::new();
         for slice in slices {
+            unready.extend(slice.0.unready.iter().cloned());
             ready.extend(slice.0.nodes.iter().filter(|node| !slice.0.terminating.contains(node)).cloned());
             terminating.extend(slice.0.terminating.iter().cloned());
             sum.external |= slice.0.external;
@@ -181,8 +198,8 @@ impl<'a> FromIterator<&'a Self> for Endpoints {
             sum.placeholder |= slice.0.placeholder;
             sum.ready_here += slice.0.ready_here;
         }
-        let Summary { nodes, terminating, .. } = Summary::on_nodes(ready, terminating);
-        Self(Arc::new(Summary { nodes, terminating, ..sum }))
+        let Summary { nodes, terminating, unready, .. } = Summary::on_nodes(ready, terminating, unready);
+        Self(Arc::new(Summary { nodes, terminating, unready, ..sum }))
     }
 }
 

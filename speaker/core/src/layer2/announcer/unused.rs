@@ -13,7 +13,7 @@ const WINDOW: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 pub(super) struct UnusedAddresses {
     services: Services,
-    /// An address with serving pods has no entry, unless they are new.
+    /// Most addresses have serving pods, and no entry.
     states: BTreeMap<IpAddr, State>,
 }
 
@@ -63,22 +63,69 @@ impl UnusedAddresses {
             return None;
         }
 
-        if latest.clone().any(Endpoints::any_usable) {
-            return match earlier? {
-                State::Vacant => Some(State::Starting { until: now + WINDOW }),
-                State::Starting { until } if now < until => earlier,
-                State::Starting { .. } | State::Paused => None,
-            };
+        let has_served_here = || {
+            earlier == Some(State::Paused)
+                || endpoints(&self.services, address).any(|endpoints| endpoints.on(&view.node))
+        };
+        if latest.clone().any(|endpoints| endpoints.are_unready_on(&view.node)) && has_served_here() {
+            return Some(State::Paused);
+        }
+        if !latest.any(Endpoints::any_usable) {
+            return Some(State::Vacant);
         }
 
-        let has_served_here = earlier == Some(State::Paused)
-            || endpoints(&self.services, address).any(|endpoints| endpoints.on(&view.node));
-        let are_pods_gone = latest.all(Endpoints::is_empty);
-        Some(if has_served_here && !are_pods_gone { State::Paused } else { State::Vacant })
+        match earlier? {
+            State::Vacant => Some(State::Starting { until: now + WINDOW }),
+            State::Starting { until } if now < until => earlier,
+            State::Starting { .. } | State::Paused => None,
+        }
     }
 }
 
 /// The endpoints of each Service that holds the address.
 fn endpoints(services: &Services, address: IpAddr) -> impl ExactSizeIterator<Item = &Endpoints> + Clone {
     services.holders(address).iter().map(move |service| service.endpoints_for(address))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::testing::epoch;
+    use crate::view::{EndpointConditions, Service, ServiceName};
+
+    /// Each word lists the pods at one time by their nodes, the ready ones in capitals. This node is `a`.
+    fn is_unused_after(history: &str) -> bool {
+        let address = IpAddr::from([192, 0, 2, 1]);
+        let mut view = View { node: "a".into(), ..View::default() };
+        Arc::make_mut(&mut view.configuration).settings.returns_to_preferred = true;
+        let mut tracker = UnusedAddresses::default();
+        let mut now = epoch();
+        let mut unused = BTreeSet::new();
+        for pods in history.split(' ') {
+            let endpoints = Endpoints::new(pods.chars().map(|pod| {
+                (
+                    Some(pod.to_lowercase().to_string().into()),
+                    EndpointConditions { ready: Some(pod.is_uppercase()), serving: None },
+                )
+            }));
+            let service =
+                Service { addresses: [address].into(), endpoints, ..Service::named(ServiceName::new("web", "shop")) };
+            view.services = Services::from_iter([service]);
+            now += WINDOW;
+            unused = tracker.handle_view(&view, &Speakers::default(), &[address], now);
+        }
+        unused.contains(&address)
+    }
+
+    #[test]
+    fn address_is_unused_only_when_a_new_pod_follows_a_time_without_any() {
+        for history in ["a A", "B ab A", "A B b A", "A  A"] {
+            assert!(is_unused_after(history), "{history}");
+        }
+        for history in ["A", "a A A", "B aB AB", "A a A", "AB aB ab Ab"] {
+            assert!(!is_unused_after(history), "{history}");
+        }
+    }
 }
