@@ -211,11 +211,11 @@ impl Content {
 
     fn is_of(&self, snapshot: &Snapshot) -> bool {
         let other = Self::of(snapshot);
+        let has_affinity =
+            snapshot.configuration.as_ref().is_some_and(|active| active.facts.settings.returns_to_preferred);
+        let part = |service| announced_part(service, has_affinity);
         self.configuration.ptr_eq(&other.configuration)
-            && other
-                .services
-                .changed_since(&self.services)
-                .all(|[old, new]| old.map(announced_part) == new.map(announced_part))
+            && other.services.changed_since(&self.services).all(|[old, new]| old.map(part) == new.map(part))
             && self.nodes.ptr_eq(&other.nodes)
             && self.speakers.ptr_eq(&other.speakers)
             && self.endpoints.ptr_eq(&other.endpoints)
@@ -223,12 +223,15 @@ impl Content {
 }
 
 /// The part of a Service that a restored speaker's announcements depend on. Any node forwards to the pods of a `Cluster`
-/// Service, so their nodes are left out. Otherwise each moved pod would cause a write of the whole file.
-fn announced_part(service: &Service) -> (SavedService, &Labels) {
+/// Service, so their nodes count only if the election prefers them. Each change causes a write of the whole file.
+fn announced_part(service: &Service, has_affinity: bool) -> (SavedService, &Labels) {
     let mut saved = saved_service(service, "", &[]);
     if !saved.local {
+        saved.ready_here = None;
+    }
+    if !saved.local && !has_affinity {
         saved.elsewhere |= !saved.nodes.is_empty();
-        (saved.nodes, saved.ready_here) = (Vec::new(), None);
+        saved.nodes.clear();
     }
     (saved, &service.labels)
 }
