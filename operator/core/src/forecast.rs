@@ -27,6 +27,8 @@ const NOT_READY: u64 = 60;
 /// The further seconds if the node ran the control plane. New leaders must be elected, and a client of its API server
 /// gives its connection up only after 45 s.
 const CONTROL_PLANE_FAILOVER: u64 = 60;
+/// The most nodes that a relayed segment visits.
+const RELAY_NODES: usize = 9;
 
 /// The costs of each event, the worst first. A node that no cost names is harmless.
 #[derive(Debug, Serialize)]
@@ -149,6 +151,7 @@ impl Case<'_> {
             return Some(Loss::lasting(FAILOVER, Cause::PodAvoided));
         }
         Some(match self.control_plane_delay() {
+            _ if self.service.publishes_unready_pods => Loss::until(Until::NodeReturns, 0, Cause::PodStaysListed),
             Some(delay) if self.are_pods_marked() => Loss::lasting(MARKING + delay, Cause::PodAvoided),
             _ => self.until_not_ready(Cause::PodStaysListed),
         })
@@ -222,7 +225,7 @@ impl Case<'_> {
     }
 
     fn is_relayed(&self) -> bool {
-        self.cluster.keeps_connections && self.service.can_be_relayed
+        self.cluster.keeps_connections && self.service.can_be_relayed && self.service.routing.len() <= RELAY_NODES
     }
 
     /// `None` if the control plane stops with the node, because etcd loses its majority.

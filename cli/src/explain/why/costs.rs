@@ -16,6 +16,10 @@ pub(super) fn links(facts: &Facts<'_>, view: &ServiceView, has_partners: bool) -
     for (_, service) in facts.services([view]) {
         let forecast = Forecast::new(&cluster, &service);
         links.extend(forecast.messages(Event::Death).map(|message| link("Death", message)));
+        if cluster.keeps_connections {
+            links
+                .push(link("Death", "a connection from before a move also needs the node through which it was opened"));
+        }
         links.extend(forecast.messages(Event::Drain).map(|message| link("Drain", message)));
         for advice in forecast.advice(&cluster, &service) {
             links.push(link("Advice", &advice.message(view.selector())));

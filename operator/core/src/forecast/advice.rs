@@ -31,7 +31,7 @@ impl Advice {
             Self::Spreading => {
                 "to spread the pods, add to their spec `topologySpreadConstraints: [{maxSkew: 1, topologyKey: \
                  kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: \
-                 {matchLabels: SELECTOR}}]`"
+                 {matchLabels: SELECTOR}, matchLabelKeys: [pod-template-hash]}]`"
             }
             Self::PreStop => {
                 "to keep serving while a pod ends, add to its container `lifecycle: {preStop: {sleep: {seconds: 5}}}`"
@@ -70,7 +70,9 @@ pub(super) fn for_service(cluster: &Cluster, service: &Service, causes: &BTreeSe
     }
 
     let takes_detour = pod_node.is_some() && service.nodes().len() > 1;
-    if !service.is_local && (takes_detour || causes.contains(&Cause::PodStaysListed)) {
+    // With `Local`, only the pods' nodes announce, and the partners on an address need the same pods.
+    let can_be_local = !service.may_share && service.pods.iter().all(|pod| service.candidates.contains(&pod.node));
+    if !service.is_local && can_be_local && (takes_detour || causes.contains(&Cause::PodStaysListed)) {
         advice.push(Advice::Local);
     }
     if service.routing.len() > 1 && cluster.hold_time.is_some() && !cluster.outbids {

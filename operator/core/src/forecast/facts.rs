@@ -7,6 +7,7 @@ use crds::names::annotation;
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use crate::address::input::request::sharing_key;
 use crate::json::items;
 
 const UNREACHABLE_TAINT: &str = "node.kubernetes.io/unreachable";
@@ -56,6 +57,8 @@ pub struct Service {
     /// The nodes that its advertisements admit.
     pub candidates: BTreeSet<String>,
     pub(super) is_local: bool,
+    pub(super) may_share: bool,
+    pub(super) publishes_unready_pods: bool,
     pub(super) can_be_relayed: bool,
     /// See [`Exemption`].
     pub(super) is_exempt: bool,
@@ -83,6 +86,8 @@ impl Service {
         let opts_out = |key: &str| service["metadata"]["annotations"][key].as_str().map(annotation::opts_out);
         let is_tcp_only = items(&spec["ports"]).all(|port| port["protocol"].as_str().is_none_or(|name| name == "TCP"));
         Self {
+            may_share: metadata.annotations.as_ref().and_then(sharing_key).is_some(),
+            publishes_unready_pods: spec["publishNotReadyAddresses"] == true,
             is_local: spec["externalTrafficPolicy"] == "Local",
             can_be_relayed: is_tcp_only && opts_out(annotation::KEEP_CONNECTIONS) != Some(true),
             is_exempt: Exemption::of(&metadata, spec["sessionAffinity"].as_str(), spec["trafficDistribution"].as_str())
@@ -134,7 +139,7 @@ pub struct Lifecycle {
     pub controller: Controller,
     /// Whether a container has a `preStop` hook.
     pub has_pre_stop: bool,
-    /// Whether a PersistentVolumeClaim or a node's name may tie it to its node.
+    /// Whether a PersistentVolumeClaim or a choice of nodes may tie it to its node.
     pub is_tied_to_node: bool,
     /// The seconds for which it stays on an unreachable node; `None` for ever.
     pub toleration: Option<u64>,
@@ -169,6 +174,10 @@ impl Lifecycle {
         let spec = &pod["spec"];
         let owner = items(&pod["metadata"]["ownerReferences"]).find(|owner| owner["controller"] == true);
         let has_claim = items(&spec["volumes"]).any(|volume| volume["persistentVolumeClaim"].is_object());
+        let mut selected = spec["nodeSelector"].as_object().into_iter().flat_map(|selector| selector.keys());
+        let has_selector = selected.any(|label| !label.ends_with("kubernetes.io/os"));
+        let has_affinity =
+            spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"].is_object();
         let toleration = items(&spec["tolerations"]).find(|toleration| {
             let matches =
                 |field: &str, value| toleration[field].as_str().is_none_or(|text| text.is_empty() || text == value);
@@ -181,7 +190,7 @@ impl Lifecycle {
                 _ => Controller::Other,
             },
             has_pre_stop: items(&spec["containers"]).any(|container| container["lifecycle"]["preStop"].is_object()),
-            is_tied_to_node: has_claim || spec["nodeSelector"]["kubernetes.io/hostname"].is_string(),
+            is_tied_to_node: has_claim || has_selector || has_affinity,
             toleration: toleration.map_or(Some(0), |toleration| toleration["tolerationSeconds"].as_u64()),
         }
     }

@@ -39,6 +39,7 @@ fn pods_spec_decides_when_it_leaves_a_dead_node() {
         ("ReplicaSet", json!({"tolerations": soon}), Some(70)),
         ("ReplicaSet", json!({"tolerations": [{"operator": "Exists"}]}), None),
         ("ReplicaSet", json!({"tolerations": soon, "volumes": [{"persistentVolumeClaim": {}}]}), None),
+        ("ReplicaSet", json!({"tolerations": soon, "nodeSelector": {"zigbee": "true"}}), None),
         ("StatefulSet", json!({"tolerations": soon}), None),
     ] {
         let pod = json!({"metadata": {"ownerReferences": [{"controller": true, "kind": kind}]}, "spec": spec});
@@ -76,4 +77,13 @@ fn routed_single_pod_without_bfd_is_advised_to_be_local_and_to_outbid() {
     let expected = json!({"nodes": ["b", "c"], "seconds": 92, "cause": "RouteStays", "breaksConnections": true, "message": message});
     assert_eq!(json!(forecast.death[1]), expected);
     assert!(forecast.advice(&cluster, &service).ends_with(&[Advice::Local, Advice::FastRoutes]));
+}
+
+#[test]
+fn local_is_not_advised_if_the_service_would_lose_its_address() {
+    let advises_local =
+        |service: &Service| Forecast::new(&workers(), service).advice(&workers(), service).contains(&Advice::Local);
+    assert!(advises_local(&with_pods_on("b")));
+    assert!(!advises_local(&Service { candidates: nodes("ac"), ..with_pods_on("b") }));
+    assert!(!advises_local(&Service { may_share: true, ..with_pods_on("b") }));
 }
