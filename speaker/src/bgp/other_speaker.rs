@@ -51,7 +51,8 @@ mod tests {
     #[tokio::test]
     async fn open_connection_is_found_until_it_is_closed() {
         let local = IpAddr::from(Ipv4Addr::LOCALHOST);
-        let listener = TcpListener::bind((local, 0)).unwrap();
+        // Other tests keep connecting to closed ports of 127.0.0.1, and this listener could get one of those.
+        let listener = TcpListener::bind("127.0.179.1:0").unwrap();
         let router = listener.local_addr().unwrap();
         let connection = TcpStream::connect(router).unwrap();
         assert!(is_connected(local, router).await);
