@@ -89,6 +89,9 @@ struct SavedService {
     /// It has endpoints, none of them usable.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     unready: bool,
+    /// The nodes whose endpoints are all unusable. Only since 0.8.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unready_nodes: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     in_use: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -229,6 +232,9 @@ fn announced_part(service: &Service, has_affinity: bool) -> (SavedService, &Labe
     if !saved.local {
         saved.ready_here = None;
     }
+    if !has_affinity {
+        saved.unready_nodes.clear();
+    }
     if !saved.local && !has_affinity {
         saved.elsewhere |= !saved.nodes.is_empty();
         saved.nodes.clear();
@@ -308,6 +314,7 @@ fn saved_service(service: &Service, class: &str, label_keys: &[String]) -> Saved
         nodes: endpoints.nodes().iter().map(ToString::to_string).collect(),
         elsewhere: endpoints.nodes().is_empty() && endpoints.any_usable(),
         unready: !endpoints.is_empty() && !endpoints.any_usable(),
+        unready_nodes: endpoints.unready_nodes().iter().map(ToString::to_string).collect(),
         in_use: service.in_use,
         always_announce: service.needs_no_endpoints(),
         has_source_ranges: service.has_source_ranges,
@@ -392,13 +399,14 @@ fn restored_service(saved: SavedService) -> Service {
     let usable = EndpointConditions::default();
     let unready = EndpointConditions { ready: Some(false), serving: None };
     let nodes = saved.nodes.into_iter().map(|node| (Some(NodeName::from(node)), usable));
+    let unready_nodes = saved.unready_nodes.into_iter().map(|node| (Some(NodeName::from(node)), unready));
     let extra = [saved.elsewhere.then_some((None, usable)), saved.unready.then_some((None, unready))];
     Service {
         name: ServiceName::new(&saved.namespace, &saved.name),
         labels: saved.labels.into_iter().collect(),
         addresses: saved.addresses.into(),
         traffic_policy: if saved.local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
-        endpoints: Endpoints::new(nodes.chain(extra.into_iter().flatten()))
+        endpoints: Endpoints::new(nodes.chain(unready_nodes).chain(extra.into_iter().flatten()))
             .with_ready_here(saved.ready_here.unwrap_or_default()),
         endpoints_v6: None,
         allocation: 0,

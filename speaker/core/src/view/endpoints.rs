@@ -150,6 +150,12 @@ impl Endpoints {
         self.0.nodes.binary_search(node).is_ok()
     }
 
+    /// The nodes that have endpoints, none of them usable.
+    #[must_use]
+    pub fn unready_nodes(&self) -> &[NodeName] {
+        &self.0.unready
+    }
+
     /// Whether the given node has endpoints, and none of them is usable.
     #[must_use]
     pub fn are_unready_on(&self, node: &NodeName) -> bool {
