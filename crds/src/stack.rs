@@ -307,7 +307,7 @@ pub struct SpeakersSpec {
     pub drain_on: Option<DrainOn>,
     /// Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false,
     /// the current owner keeps them. Default: true. With a `profile`, the default is that only a node with a higher
-    /// weight in `preferredNodeSelectors` takes them over.
+    /// weight in `preferredNodeSelectors` takes them over, and that an address prefers a node with its pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preempt: Option<bool>,
     /// Regular expressions of interface names never to answer on, in addition to lo and the prefixes docker, cbr,

@@ -82,7 +82,7 @@ fn endpoints(service: &ServiceView, slices: &[Value], dead: &DeadNodes, has_fast
                 "connections to such a pod get no answer until Kubernetes notices; set spec.fastFailover.pods: true in \
                  the stack to take it out at once"
             };
-            // With `Local`, no other node forwards to those pods.
+            // With `Local`, no client outside the cluster reaches those pods.
             let link = Link::broken("Endpoints", message, (!service.is_local()).then_some(fix));
             Link { state: if ready == 0 { State::Broken } else { State::Warning }, ..link }
         }
