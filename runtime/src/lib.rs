@@ -26,6 +26,7 @@
 
 pub mod backoff;
 pub mod deadline;
+pub mod handshake;
 pub mod health;
 pub mod hedge;
 pub mod http;

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
 use crate::node_rules::relay::{self, self_test::SelfTest};
-use crate::nodes::failures::{Failure, NodeFailures};
+use crate::nodes::failures::{Failure, NodeFailures, Outages};
 use crate::view::View;
 
 mod agenda;
@@ -180,8 +180,8 @@ impl Speaker {
                 self.agenda.request(Stage::Rules, now);
             }
 
-            Input::Kubelet(check, is_connected) => {
-                self.failures.handle_check(&check, is_connected, now);
+            Input::Kubelet(check, answer) => {
+                self.failures.handle_check(&check, answer, now);
                 self.agenda.request(Stage::Failures, now);
             }
             Input::RulesApplied(plan) => {
@@ -358,11 +358,19 @@ impl Speaker {
         // A silent member whose node runs may have had its gossip port closed. The successor then asks the API server.
         let mut heard = self.announcer.heard_members().clone();
         if let Some(elected) = &self.known.elected {
-            heard
-                .retain(|node| !(elected.view.node_state(node).is_down() && self.known.outages.running.contains(node)));
+            let Outages { running, failed, .. } = &self.known.outages;
+
+            heard.retain(|node| {
+                !(elected.view.node_state(node).is_down() && running.contains(node) && !failed.contains_key(node))
+            });
         }
 
-        let died = self.known.outages.failed.iter().filter(|(_, failure)| **failure != Failure::TakenOut);
+        let died = self
+            .known
+            .outages
+            .failed
+            .iter()
+            .filter(|(_, failure)| matches!(failure, Failure::Dead | Failure::Returning));
         NodeHistory {
             heard,
             failed: died.map(|(node, _)| node.clone()).collect(),

@@ -3,7 +3,7 @@
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use speaker_core::nodes::KUBELET_PORT;
-use speaker_core::nodes::failures::KubeletCheck;
+use speaker_core::nodes::failures::{KubeletAnswer, KubeletCheck};
 use speaker_core::speaker::Input;
 use tokio::sync::mpsc;
 
@@ -19,6 +19,16 @@ pub(super) async fn run(mut requests: mpsc::UnboundedReceiver<KubeletCheck>, ans
 }
 
 async fn connect(check: KubeletCheck) -> Input {
-    let connected = runtime::tcp::connect((check.address, KUBELET_PORT).into(), check.timeout).await;
-    Input::Kubelet(check, connected.is_ok())
+    let kubelet = (check.address, KUBELET_PORT).into();
+    let has_responded = if check.asks_process {
+        runtime::handshake::responds(kubelet, check.timeout).await
+    } else {
+        runtime::tcp::connect(kubelet, check.timeout).await.map(|()| false)
+    };
+    let answer = match has_responded {
+        Ok(true) => KubeletAnswer::Process,
+        Ok(false) => KubeletAnswer::Kernel,
+        Err(_) => KubeletAnswer::None,
+    };
+    Input::Kubelet(check, answer)
 }

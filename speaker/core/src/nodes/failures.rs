@@ -2,7 +2,8 @@
 //! needs no API server and no majority.
 //!
 //! Membership knows only about speakers. A closed gossip port or a crashed speaker looks like a death, although the pods
-//! work. A node therefore counts as dead only if its kubelet accepts no connection either.
+//! work. A node therefore counts as dead only if its kubelet accepts no connection either, and as hung if only its kernel
+//! does. A kubelet gets no check while its speaker runs, so its restart changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -32,12 +33,21 @@ const OWNER_WAIT: Duration = Duration::from_secs(15);
 /// Why the pods of a node may not answer, from the least to the most certain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
+    /// Its kernel still forwards, but neither its speaker nor its kubelet runs, as when it is out of memory.
+    Hung,
     /// The node was dead a moment ago.
     Returning,
     /// `fastFailover.paths` has taken it out.
     TakenOut,
     /// Neither its speaker nor its kubelet answers.
     Dead,
+}
+
+impl Failure {
+    /// Whether the connections that pass the node on their way to other pods still work.
+    fn keeps_forwarding(self) -> bool {
+        self == Self::Hung
+    }
 }
 
 /// The other nodes that have failed.
@@ -48,7 +58,7 @@ pub type FailedNodes = BTreeMap<NodeName, Failure>;
 pub struct Outages {
     /// The nodes whose pods may not answer.
     pub failed: FailedNodes,
-    /// The nodes that have not failed, and whose kubelets get a check when their speakers are down. A node thus stays
+    /// The nodes that still forward, and whose kubelets get a check when their speakers are down. A node thus stays
     /// in this set without a gap if only its speaker stops.
     pub running: BTreeSet<NodeName>,
     /// The nodes whose return is worth a wait. A node leaves this map when it proves to run without its speaker, or has
@@ -64,8 +74,21 @@ pub struct KubeletCheck {
     node: NodeName,
     /// The node's address.
     pub address: IpAddr,
-    /// How long to wait for the connection.
+    /// How long to wait for the answer.
     pub timeout: Duration,
+    /// Whether to wait for [`KubeletAnswer::Process`]. The first check has no time for that.
+    pub asks_process: bool,
+}
+
+/// The part of a node that has answered a [`KubeletCheck`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KubeletAnswer {
+    /// The connection was refused, or got no reply.
+    None,
+    /// The kernel has accepted the connection.
+    Kernel,
+    /// The kubelet itself has responded.
+    Process,
 }
 
 /// A node whose speaker is down.
@@ -76,6 +99,7 @@ struct Suspect {
     /// The failed checks in a row. A single one may be a late answer, so only two show that the node was gone.
     failures: u32,
     was_gone: bool,
+    is_hung: bool,
 }
 
 /// See the crate's documentation for the interface.
@@ -107,8 +131,9 @@ impl NodeFailures {
         }
         for (node, &address) in down {
             if !self.suspects.contains_key(node) {
-                let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT };
-                self.suspects.insert(node.clone(), Suspect { check, due: now, failures: 0, was_gone: false });
+                let check = KubeletCheck { node: node.clone(), address, timeout: FIRST_TIMEOUT, asks_process: false };
+                self.suspects
+                    .insert(node.clone(), Suspect { check, due: now, failures: 0, was_gone: false, is_hung: false });
                 self.awaited_until.insert(node.clone(), now + OWNER_WAIT);
             }
         }
@@ -126,8 +151,11 @@ impl NodeFailures {
     }
 
     /// Takes the result of a check.
-    pub fn handle_check(&mut self, check: &KubeletCheck, is_connected: bool, now: Instant) {
+    pub fn handle_check(&mut self, check: &KubeletCheck, answer: KubeletAnswer, now: Instant) {
         let Some(suspect) = self.suspects.get_mut(&check.node) else { return };
+        suspect.is_hung = check.asks_process && answer == KubeletAnswer::Kernel;
+
+        let is_connected = answer != KubeletAnswer::None;
         if is_connected && suspect.failures > 1 {
             self.returning_until.insert(check.node.clone(), now + BOOT_TIME);
         }
@@ -135,7 +163,7 @@ impl NodeFailures {
         suspect.was_gone |= suspect.failures > 1;
 
         // After an outage, the kubelet answers a moment before the speaker has rejoined.
-        if is_connected && !suspect.was_gone {
+        if answer == KubeletAnswer::Process && !suspect.was_gone {
             self.awaited_until.remove(&check.node);
         }
     }
@@ -144,7 +172,9 @@ impl NodeFailures {
     pub fn poll_check(&mut self, now: Instant) -> Option<KubeletCheck> {
         let suspect = self.suspects.values_mut().find(|it| it.due <= now)?;
         let check = suspect.check.clone();
-        (suspect.due, suspect.check.timeout) = (now + check.timeout, INTERVAL);
+        suspect.due = now + check.timeout;
+        suspect.check.timeout = INTERVAL;
+        suspect.check.asks_process = true;
         Some(check)
     }
 
@@ -159,8 +189,9 @@ impl NodeFailures {
     /// The result.
     pub fn outages(&self) -> Outages {
         let failed = self.nodes();
-        let running = self.addresses.keys().filter(|node| !failed.contains_key(*node)).cloned().collect();
-        let dead = failed.iter().filter(|(_, failure)| **failure == Failure::Dead);
+        let forwards = |node: &&NodeName| failed.get(*node).is_none_or(|failure| failure.keeps_forwarding());
+        let running = self.addresses.keys().filter(forwards).cloned().collect();
+        let dead = failed.iter().filter(|(_, failure)| matches!(failure, Failure::Hung | Failure::Dead));
         let mut stale_sessions = self.stale_sessions.clone();
         stale_sessions.dead = dead.map(|(node, _)| node.clone()).collect();
 
@@ -177,33 +208,45 @@ impl NodeFailures {
 
     /// Each node has its most certain failure.
     fn nodes(&self) -> FailedNodes {
-        let returning = self.returning_until.keys().map(|node| (node.clone(), Failure::Returning));
-        let taken_out = self.taken_out.iter().map(|node| (node.clone(), Failure::TakenOut));
-        let dead =
-            self.suspects.iter().filter(|(_, it)| it.failures > 0).map(|(node, _)| (node.clone(), Failure::Dead));
-        returning.chain(taken_out).chain(dead).collect()
+        let mut failed = FailedNodes::new();
+        let mut note = |node: &NodeName, failure: Failure| {
+            let known = failed.entry(node.clone()).or_insert(failure);
+            *known = failure.max(*known);
+        };
+
+        self.returning_until.keys().for_each(|node| note(node, Failure::Returning));
+        self.taken_out.iter().for_each(|node| note(node, Failure::TakenOut));
+        for (node, suspect) in &self.suspects {
+            if suspect.failures > 0 {
+                note(node, Failure::Dead);
+            } else if suspect.is_hung {
+                note(node, Failure::Hung);
+            }
+        }
+        failed
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::KubeletAnswer::{Kernel, Process};
     use super::*;
     use crate::testing::epoch;
     use crate::view::{Availability, KubeProxy, Liveness, Member, MemberRecord};
 
-    /// The failure of the drained node `b` after each step: its liveness, whether its kubelet answers, and milliseconds.
-    fn run<const N: usize>(steps: [(Liveness, bool, u64); N]) -> [Option<Failure>; N] {
+    /// The failure of the drained node `b` after each step: its liveness, its kubelet's answer, and milliseconds.
+    fn run<const N: usize>(steps: [(Liveness, KubeletAnswer, u64); N]) -> [Option<Failure>; N] {
         let (mut failures, mut now) = (NodeFailures::default(), epoch());
         let address = Some([192, 0, 2, 2].into());
         let pods = [SpeakerEndpoint { node: "b".into(), address, pod: None, ready: true, leaving: false }];
-        steps.map(|(liveness, answers, milliseconds)| {
+        steps.map(|(liveness, answer, milliseconds)| {
             let member =
                 Member { liveness, availability: Availability::Draining, ..Member::alive(MemberRecord::default()) };
             let view = View { node: "a".into(), members: [("b".into(), member)].into(), ..View::default() };
             let end = now + Duration::from_millis(milliseconds);
             while now < end {
                 failures.handle_view(&view, &pods, now);
-                failures.poll_check(now).inspect(|check| failures.handle_check(check, answers, now));
+                failures.poll_check(now).inspect(|check| failures.handle_check(check, answer, now));
                 now = failures.poll_timeout().map_or(end, |due| due.min(end));
             }
             failures.nodes().get("b").copied()
@@ -212,9 +255,15 @@ mod tests {
 
     #[test]
     fn node_has_failed_only_if_both_its_speaker_and_its_kubelet_are_silent() {
-        assert_eq!(run([(Liveness::ALIVE, false, 5_000), (Liveness::Unreachable, false, 5_000)]), [None; 2]);
+        assert_eq!(
+            run([(Liveness::ALIVE, KubeletAnswer::None, 5_000), (Liveness::Unreachable, KubeletAnswer::None, 5_000)]),
+            [None; 2]
+        );
         for down in [Liveness::Dead, Liveness::Lost] {
-            assert_eq!(run([(down.clone(), true, 5_000), (down, false, 1_000)]), [None, Some(Failure::Dead)]);
+            assert_eq!(
+                run([(down.clone(), Process, 5_000), (down, KubeletAnswer::None, 1_000)]),
+                [None, Some(Failure::Dead)]
+            );
         }
     }
 
@@ -231,13 +280,23 @@ mod tests {
 
     #[test]
     fn late_answer_ends_a_false_alarm_at_once() {
-        assert_eq!(run([(Liveness::Dead, false, 1), (Liveness::Dead, true, 30)]), [Some(Failure::Dead), None]);
+        assert_eq!(
+            run([(Liveness::Dead, KubeletAnswer::None, 1), (Liveness::Dead, Process, 30)]),
+            [Some(Failure::Dead), None]
+        );
     }
 
     #[test]
     fn booting_node_returns_ten_seconds_after_its_speaker() {
-        let (dead, alive) = (|answers| (Liveness::Dead, answers, 60_000), |time| (Liveness::ALIVE, true, time));
+        let (dead, alive) = (|answer| (Liveness::Dead, answer, 60_000), |time| (Liveness::ALIVE, Process, time));
         let expected = [Some(Failure::Dead), Some(Failure::Returning), Some(Failure::Returning), None];
-        assert_eq!(run([dead(false), dead(true), alive(9_000), alive(2_000)]), expected);
+        assert_eq!(run([dead(KubeletAnswer::None), dead(Process), alive(9_000), alive(2_000)]), expected);
+    }
+
+    #[test]
+    fn node_is_hung_from_the_second_check_that_only_its_kernel_answers() {
+        let steps = [(Liveness::Dead, Kernel, 1), (Liveness::Dead, Kernel, 5_000), (Liveness::Dead, Process, 1_000)];
+        assert_eq!(run(steps), [None, Some(Failure::Hung), None]);
+        assert_eq!(run([(Liveness::ALIVE, Kernel, 5_000)]), [None]);
     }
 }

@@ -8,7 +8,7 @@ use crate::mac::Mac;
 use crate::membership::MembershipState;
 use crate::node_rules::LocalApiServer;
 use crate::node_rules::relay::self_test::Plan;
-use crate::nodes::failures::KubeletCheck;
+use crate::nodes::failures::{KubeletAnswer, KubeletCheck};
 use crate::view::{InterfaceName, MedState, NodeName};
 
 /// The facts that hold for as long as a speaker's process runs.
@@ -53,8 +53,8 @@ pub enum Input {
     /// The decisions of BGP, corrected by what the sessions can send.
     Routed(Decisions),
 
-    /// Whether a kubelet has accepted the connection.
-    Kubelet(KubeletCheck, bool),
+    /// The result of a kubelet's check.
+    Kubelet(KubeletCheck, KubeletAnswer),
     /// The kernel has answered an update of the rules. The plan keeps the tests whose table it has accepted.
     RulesApplied(Plan),
     /// An IP packet of the relay's test has arrived, in a frame from this address.

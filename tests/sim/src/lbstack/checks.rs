@@ -10,7 +10,7 @@ use speaker_core::eligibility::{Health, HealthCheck};
 use speaker_core::fitness::{AgentPorts, Check, ListedPods, PodAnswer};
 use speaker_core::node_rules::LocalApiServer;
 use speaker_core::node_rules::hangs::{Connection, Progress, ROUND};
-use speaker_core::nodes::failures::KubeletCheck;
+use speaker_core::nodes::failures::{KubeletAnswer, KubeletCheck};
 use speaker_core::reachability::{Kind, Segment};
 use speaker_core::speaker::{Input, health, probing, resets};
 
@@ -100,9 +100,13 @@ impl Process {
     pub(super) fn ask_kubelet(&self, check: KubeletCheck, around: &mut Surroundings<'_>) {
         let cluster = &*around.cluster;
         let target = node::with_address(check.address).filter(|target| cluster.are_connected(self.node, *target));
-        let accepts = target.is_some_and(|target| cluster.nodes[target].runs_kubelet(cluster.now));
-        let delay = if target.is_some() { ROUND_TRIP } else { check.timeout };
-        self.answer_after(delay, Input::Kubelet(check, accepts), around);
+        let (answer, delay) = match target.map(|target| &cluster.nodes[target]) {
+            None => (KubeletAnswer::None, check.timeout),
+            Some(node) if !node.runs_kubelet(cluster.now) => (KubeletAnswer::None, ROUND_TRIP),
+            Some(_) if !check.asks_process => (KubeletAnswer::Kernel, ROUND_TRIP),
+            Some(_) => (KubeletAnswer::Process, ROUND_TRIP),
+        };
+        self.answer_after(delay, Input::Kubelet(check, answer), around);
     }
 
     pub(super) fn send_probe(&self, request: probing::Request, around: &mut Surroundings<'_>) {

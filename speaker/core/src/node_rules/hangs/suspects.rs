@@ -158,7 +158,7 @@ impl SuspectFinder {
             let phase = match failure {
                 Failure::Dead => Phase::Dead,
                 Failure::TakenOut => Phase::TakenOut,
-                Failure::Returning => continue,
+                Failure::Hung | Failure::Returning => continue,
             };
             if self.outages.get(node).is_none_or(|outage| outage.phase != phase) {
                 self.outages.insert(node.clone(), Outage { phase, grace_until: Some(now + GRACE_PERIOD) });
@@ -167,7 +167,7 @@ impl SuspectFinder {
 
         for (node, outage) in &mut self.outages {
             outage.grace_until.take_if(|until| *until <= now);
-            let is_back = matches!(failed.get(node), None | Some(Failure::Returning));
+            let is_back = !matches!(failed.get(node), Some(Failure::Dead | Failure::TakenOut));
             if is_back && outage.remembered_until().is_none() {
                 outage.phase = Phase::Over { remembered_until: now + AFTERMATH };
             }
