@@ -1,6 +1,4 @@
 //! Asks whether nodes are alive, by opening TCP connections to their kubelets. The kubelets log nothing.
-//!
-//! The node's kernel answers a SYN, so a busy or crashed kubelet does not make its node look dead.
 
 use futures::StreamExt as _;
 use futures::future::{join, join_all};
@@ -16,13 +14,33 @@ const ATTEMPTS: u32 = 4;
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(40);
 /// How long a node must stay silent. The last attempt has 80 ms for its round trip.
 const SILENCE: Duration = Duration::from_millis(200);
+/// How long a kubelet's process may take to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) async fn probe(probe: &Probe) -> ProbeResult {
-    let controls = join_all(probe.controls.iter().map(|addresses| answers(addresses)));
-    let (target, controls) = join(answers(&probe.target), controls).await;
+    let kernels = ask(probe, answers).await;
+    if !kernels.target {
+        return kernels;
+    }
+    kernels.refined_by(ask(probe, responds).await)
+}
+
+async fn ask<'a, Answer: Future<Output = bool>>(
+    probe: &'a Probe,
+    check: impl Fn(&'a [SocketAddr]) -> Answer,
+) -> ProbeResult {
+    let controls = join_all(probe.controls.iter().map(|addresses| check(addresses)));
+    let (target, controls) = join(check(&probe.target), controls).await;
     ProbeResult { target, controls: controls.into_iter().filter(|answered| *answered).count() }
 }
 
+/// Whether the kubelet's process responds at one of these addresses.
+async fn responds(addresses: &[SocketAddr]) -> bool {
+    let attempts = addresses.iter().map(|address| runtime::handshake::responds(*address, RESPONSE_TIMEOUT));
+    attempts.collect::<FuturesUnordered<_>>().any(|response| std::future::ready(response.unwrap_or(false))).await
+}
+
+/// Whether the node's kernel answers at one of these addresses.
 async fn answers(addresses: &[SocketAddr]) -> bool {
     let attempts = (0..ATTEMPTS).flat_map(|number| addresses.iter().map(move |address| attempt(*address, number)));
     timeout(SILENCE, attempts.collect::<FuturesUnordered<_>>().any(std::future::ready)).await.unwrap_or(false)

@@ -10,8 +10,7 @@ use super::view::{Cluster, Pod, PodRef, Readiness};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-/// The wait after a rule has prevented marking. A node whose speaker has died may still die itself. The kubelet logs
-/// every probe, so the wait is not shorter.
+/// The wait after a rule has prevented marking. A node whose speaker has died may still die itself.
 const RECHECK: Duration = Duration::from_secs(5);
 /// The wait after a request has failed, or another replica has patched a pod first.
 const RETRY: Duration = Duration::from_millis(500);

@@ -113,7 +113,7 @@ impl Probe {
     }
 }
 
-/// The nodes that answered a [`Probe`]. A reset is an answer too.
+/// The nodes that answered a [`Probe`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeResult {
     /// Whether the target answered.
@@ -123,6 +123,14 @@ pub struct ProbeResult {
 }
 
 impl ProbeResult {
+    /// Takes the result for the kubelets' processes, after the target's kernel has answered. A node that has lost both its
+    /// speaker and its kubelet hangs or shuts down. That holds only if other kubelets respond, because a firewall may
+    /// refuse all.
+    #[must_use]
+    pub fn refined_by(self, processes: Self) -> Self {
+        if processes.reaches_kubelets() { processes } else { self }
+    }
+
     /// Whether enough controls answered for the silence of a node to mean something.
     #[must_use]
     pub fn reaches_kubelets(self) -> bool {

@@ -475,3 +475,10 @@ fn node_that_joins_does_not_count_as_dead() {
     world.set_node('d', "False");
     assert_eq!(world.kill_c(), ["web-c"]);
 }
+
+#[test]
+fn stopped_kubelet_counts_only_if_others_respond() {
+    let kernels = ProbeResult { target: true, controls: 2 };
+    assert_eq!(kernels.refined_by(SILENT), SILENT);
+    assert_eq!(kernels.refined_by(ProbeResult { target: false, controls: 1 }), kernels);
+}
