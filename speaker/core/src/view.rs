@@ -296,6 +296,8 @@ pub struct Node {
     pub labels: Labels,
     /// Whether its condition `NetworkUnavailable` is True, and has been for longer than a restart of the CNI takes.
     pub network_unavailable: bool,
+    /// Whether its kubelet has begun a graceful node shutdown.
+    pub is_shutting_down: bool,
 }
 
 #[cfg(test)]

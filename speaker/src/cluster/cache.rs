@@ -428,7 +428,8 @@ fn restored_service(saved: SavedService) -> Service {
 
 fn restored_node(saved: SavedNode) -> NodeFacts {
     let labels: Labels = saved.labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-    let node = Node { labels, network_unavailable: saved.network_unavailable };
+    // A speaker that reads the file after a shutdown runs in the next boot.
+    let node = Node { labels, network_unavailable: saved.network_unavailable, is_shutting_down: false };
     let drain_signals = DrainSignals { drain: saved.drain, cordoned: saved.cordoned, taints: saved.taints };
     NodeFacts { node, labels: saved.labels, drain_signals }
 }

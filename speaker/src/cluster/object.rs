@@ -175,6 +175,7 @@ pub(crate) struct NodeCondition {
     pub(crate) type_: String,
     pub(crate) status: String,
     pub(crate) reason: String,
+    pub(crate) message: String,
     pub(crate) last_transition_time: Option<String>,
 }
 

@@ -81,10 +81,14 @@ pub(crate) fn speakers(snapshot: &Snapshot) -> Speakers {
     }
 }
 
-/// Whether the Node is drained: by its annotation or label, or by a signal that `speakers.drainOn` names.
+/// Whether the Node is drained: by its annotation or label, by a graceful shutdown, or by a signal that
+/// `speakers.drainOn` names.
 pub(crate) fn is_drained(snapshot: &Snapshot, node: &NodeName) -> bool {
     let drain_on = snapshot.configuration.as_ref().map(|accepted| accepted.drain_on.clone()).unwrap_or_default();
-    snapshot.nodes.get(node).is_some_and(|facts| object::is_drained(&facts.drain_signals, &drain_on))
+    snapshot
+        .nodes
+        .get(node)
+        .is_some_and(|facts| facts.node.is_shutting_down || object::is_drained(&facts.drain_signals, &drain_on))
 }
 
 pub(crate) fn is_control_plane(snapshot: &Snapshot, node: &NodeName) -> bool {

@@ -33,6 +33,8 @@ const OWNER_WAIT: Duration = Duration::from_secs(15);
 /// Why the pods of a node may not answer, from the least to the most certain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
+    /// Its kubelet is ending its pods, which stay ready in their EndpointSlices for some seconds.
+    ShuttingDown,
     /// Its kernel still forwards, but neither its speaker nor its kubelet runs, as when it is out of memory.
     Hung,
     /// The node was dead a moment ago.
@@ -46,7 +48,7 @@ pub enum Failure {
 impl Failure {
     /// Whether the connections that pass the node on their way to other pods still work.
     fn keeps_forwarding(self) -> bool {
-        self == Self::Hung
+        matches!(self, Self::ShuttingDown | Self::Hung)
     }
 }
 
@@ -111,6 +113,7 @@ pub struct NodeFailures {
     returning_until: BTreeMap<NodeName, Instant>,
     awaited_until: BTreeMap<NodeName, Instant>,
     taken_out: Vec<NodeName>,
+    shutting_down: Vec<NodeName>,
     stale_sessions: StaleSessions,
 }
 
@@ -143,6 +146,9 @@ impl NodeFailures {
         self.awaited_until.retain(|_, until| now < *until);
         self.returning_until.retain(|_, until| now < *until);
         self.taken_out = view.taken_out.keys().filter(|node| **node != view.node).cloned().collect();
+
+        let shutting_down = view.nodes.iter().filter(|(name, node)| node.is_shutting_down && **name != view.node);
+        self.shutting_down = shutting_down.map(|(name, _)| name.clone()).collect();
     }
 
     /// Takes the nodes that the previous speaker of this node knew as dead or returning.
@@ -214,6 +220,7 @@ impl NodeFailures {
             *known = failure.max(*known);
         };
 
+        self.shutting_down.iter().for_each(|node| note(node, Failure::ShuttingDown));
         self.returning_until.keys().for_each(|node| note(node, Failure::Returning));
         self.taken_out.iter().for_each(|node| note(node, Failure::TakenOut));
         for (node, suspect) in &self.suspects {

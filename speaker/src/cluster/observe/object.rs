@@ -33,6 +33,8 @@ use crate::cluster::snapshot::{
 const NETWORK_GRACE: Duration = Duration::from_secs(60);
 /// The reason of `NetworkUnavailable` on a new node, which never had a network.
 const NO_ROUTE_CREATED: &str = "NoRouteCreated";
+/// A kubelet announces a graceful node shutdown only by these words in the message of its condition `Ready`.
+const SHUTTING_DOWN: &str = "node is shutting down";
 /// Cilium gives its Gateway and Ingress Services this endpoint. Envoy serves them on every node.
 const CILIUM_PLACEHOLDER: &str = "192.192.192.192";
 
@@ -209,6 +211,7 @@ pub(crate) fn node(object: &NodeObject) -> NodeFacts {
         node: Node {
             labels: labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect(),
             network_unavailable: network_outage(object).is_some(),
+            is_shutting_down: object.status.conditions.iter().any(announces_shutdown),
         },
         labels,
         drain_signals: DrainSignals {
@@ -217,6 +220,10 @@ pub(crate) fn node(object: &NodeObject) -> NodeFacts {
             taints: object.spec.taints.iter().map(|taint| taint.key.clone()).collect(),
         },
     }
+}
+
+fn announces_shutdown(condition: &NodeCondition) -> bool {
+    condition.type_ == "Ready" && condition.status == "False" && condition.message.contains(SHUTTING_DOWN)
 }
 
 fn network_outage(object: &NodeObject) -> Option<&NodeCondition> {

@@ -44,7 +44,7 @@ impl World {
             let config = PeerConfig { dual_stack: true, ..PeerConfig::new(name, 64512, PeerAsn::External, target) };
             ConfiguredPeer { config, node_selectors: Vec::new(), needs_password: false }
         };
-        let node = |name: &str| Node { labels: [("name", name)].into_iter().collect(), network_unavailable: false };
+        let node = |name: &str| Node { labels: [("name", name)].into_iter().collect(), ..Node::default() };
         Self {
             configuration: Configuration {
                 pools: vec![Pool {

@@ -158,7 +158,7 @@ impl SuspectFinder {
             let phase = match failure {
                 Failure::Dead => Phase::Dead,
                 Failure::TakenOut => Phase::TakenOut,
-                Failure::Hung | Failure::Returning => continue,
+                Failure::ShuttingDown | Failure::Hung | Failure::Returning => continue,
             };
             if self.outages.get(node).is_none_or(|outage| outage.phase != phase) {
                 self.outages.insert(node.clone(), Outage { phase, grace_until: Some(now + GRACE_PERIOD) });

@@ -55,7 +55,7 @@ impl Facts {
             ..MemberRecord::default()
         };
         let labels = [("kubernetes.io/hostname", node)].into_iter().collect();
-        self.nodes.insert(node.into(), Node { labels, network_unavailable: false });
+        self.nodes.insert(node.into(), Node { labels, ..Node::default() });
         self.members.insert(node.into(), Member::alive(record));
     }
 

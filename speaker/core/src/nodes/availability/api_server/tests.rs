@@ -74,7 +74,7 @@ fn the_node_itself_and_dead_members_are_not_successors() {
 
 #[test]
 fn a_member_that_can_take_no_address_is_not_a_successor() {
-    let excluded = Node { labels: [(EXCLUDE_LABEL, "")].into_iter().collect(), network_unavailable: false };
+    let excluded = Node { labels: [(EXCLUDE_LABEL, "")].into_iter().collect(), ..Node::default() };
     for (node, ignored, steps_down) in
         [(None, false, false), (Some(excluded.clone()), false, false), (Some(excluded), true, true)]
     {
