@@ -18,6 +18,7 @@ mod replica;
 mod service;
 mod shutdown;
 mod speakers;
+mod spread;
 mod stack;
 #[cfg(test)]
 mod stub;

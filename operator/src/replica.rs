@@ -7,7 +7,7 @@ use crate::context::{Context, FastFailover, Links};
 use crate::events::Recorder;
 use crate::leader::{Fence, Leader};
 use crate::watch::Stores;
-use crate::{connect, dead_pods, paths, preconditions, service, shutdown, speakers, stack};
+use crate::{connect, dead_pods, paths, preconditions, service, shutdown, speakers, spread, stack};
 use anyhow::anyhow;
 use api_client::error::chain;
 use runtime::health::Part;
@@ -110,6 +110,7 @@ impl Replica {
         controllers.spawn(service::run(context.clone(), links, self.stores.clone()));
         controllers.spawn(speakers::run(context.clone(), self.stores.clone()));
         controllers.spawn(speakers::not_ready::run(context.clone(), self.stores.clone()));
+        controllers.spawn(spread::run(context.clone(), self.stores.clone()));
         controllers
     }
 }

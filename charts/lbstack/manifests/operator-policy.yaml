@@ -161,3 +161,32 @@ metadata:
 spec:
   policyName: lbstack-operator-endpoints
   validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lbstack-operator-evictions
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods/eviction]
+  matchConditions:
+    - name: by-the-operator
+      expression: >-
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':lbstack-operator'
+  validations:
+    - expression: request.name.startsWith('lbstack-operator-')
+      message: the operator may evict only its own replicas
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lbstack-operator-evictions
+spec:
+  policyName: lbstack-operator-evictions
+  validationActions: [Deny]

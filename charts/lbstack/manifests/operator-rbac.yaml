@@ -145,6 +145,10 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
+  # The leader evicts the other replica from its own node, once a second node can run it.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]

@@ -106,7 +106,7 @@ impl Facts<'_> {
         {
             notes.push(format!(
                 "all operators run on node {node}, so its death would stop new addresses and the marking of dead pods \
-                 for minutes; delete one of their pods to spread them"
+                 for minutes; if they stay together, check their affinity and delete one of their pods"
             ));
         }
         notes

@@ -1,6 +1,7 @@
 //! The Nodes and Speakers, as all of the operator's decisions see them.
 
 pub mod placement;
+pub mod spread;
 
 use crate::json::{condition, items, text};
 use crds::SpeakerStatus;

@@ -152,7 +152,7 @@ fn carry_out(world: &World<'_>, step: &Step) -> Result<Effects> {
         }
         anyhow::Ok(effects)
     })?;
+    operations::wait_spread_operators(world, step.operation)?;
     world.wait_healthy()?;
-    operations::spread_operators(world, step.operation)?;
     Ok(effects)
 }

@@ -90,8 +90,12 @@ const TOLERATED: [(&str, &str); 7] = [
 ];
 
 pub(crate) fn is_tolerated(taint: &Taint, pod: &Value) -> bool {
-    let by_default = TOLERATED.contains(&(taint.key.as_str(), taint.effect.as_str()));
-    if by_default || taint.effect == "PreferNoSchedule" {
+    TOLERATED.contains(&(taint.key.as_str(), taint.effect.as_str())) || spec_tolerates(taint, pod)
+}
+
+/// Whether the scheduler may put a pod that belongs to no DaemonSet on a node with this taint.
+pub(super) fn spec_tolerates(taint: &Taint, pod: &Value) -> bool {
+    if taint.effect == "PreferNoSchedule" {
         return true;
     }
     items(&pod["tolerations"]).any(|toleration| {

@@ -55,16 +55,16 @@ fn overload_pod(world: &World<'_>, node: &str) -> Result<()> {
     overload::during(world.lab, (APP, pod), || sleep(OVERLOAD_LENGTH))
 }
 
-/// A drain on two nodes leaves both operators on one, so the recipe for maintenance deletes one of their pods.
-pub(super) fn spread_operators(world: &World<'_>, operation: Option<Operation>) -> Result<()> {
-    let ends_drain = matches!(operation, Some(Operation::Drain(_) | Operation::Reboot(_) | Operation::Uncordon(_)));
-    match &Vec::from_iter(world.pods(OPERATORS)?)[..] {
-        [(pod, node), (_, other)] if ends_drain && node == other => {
-            world.kubectl(&format!("delete pod -n {NAMESPACE} {pod} --ignore-not-found"))?;
-            world.wait_healthy()
-        }
-        _ => Ok(()),
+/// A drain on two nodes leaves both operators on one, until the leader evicts the other.
+pub(super) fn wait_spread_operators(world: &World<'_>, operation: Option<Operation>) -> Result<()> {
+    if !matches!(operation, Some(Operation::Drain(_) | Operation::Reboot(_) | Operation::Uncordon(_))) {
+        return Ok(());
     }
+    eventually("the operators to spread", || {
+        let nodes = BTreeSet::from_iter(world.pods(OPERATORS)?.into_values());
+        ensure!(nodes.len() > 1, "they run on {nodes:?}");
+        Ok(())
+    })
 }
 
 fn roll_out(world: &World<'_>, namespace: &str, workload: &str) -> Result<()> {

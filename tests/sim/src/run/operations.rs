@@ -52,7 +52,7 @@ impl Run {
         }
     }
 
-    /// A drain on two nodes leaves both operators on one, so the recipe for maintenance deletes one of their pods.
+    /// A drain on two nodes leaves both operators on one, until the leader evicts the other.
     pub(super) fn spread_operators(&mut self) -> Result<(), Finding> {
         let cluster = &mut self.world.cluster;
         let open_nodes = cluster.api.nodes.values().filter(|node| !node.is_cordoned).count();
