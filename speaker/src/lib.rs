@@ -151,7 +151,7 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         () = bgp.failed() => bail!("the BGP driver has panicked"),
         ending = async {
             stop.cancelled().await;
-            shutdown.run(released).await
+            shutdown.on_host(args.host_ip).run(released).await
         } => ending,
     };
 

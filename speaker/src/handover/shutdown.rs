@@ -2,13 +2,17 @@
 //!
 //! In a rollout, another speaker of this node is ready. It answers with the same MAC address, so this one exits silently
 //! and no address moves. Otherwise this speaker leaves gracefully: it publishes that it is leaving, and answers for each
-//! address until another node takes it over or a timeout expires.
+//! address until another node takes it over or a timeout expires. If the kubelet has stopped too, the node is shutting
+//! down without a drain. The speaker then leaves at once, so that the other nodes avoid its pods.
 //!
 //! This takes at most [`SIBLING_WAIT`] plus [`LEAVE_WAIT`], 12 s. The pod's grace period must be longer.
 
+use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use speaker_core::layer2::LEAVE_LIMIT;
+use speaker_core::nodes::KUBELET_PORT;
 use speaker_core::view::NodeName;
 use tokio::sync::watch;
 use tokio::time;
@@ -20,6 +24,8 @@ use crate::cluster::snapshot::Snapshots;
 const SIBLING_WAIT: Duration = Duration::from_secs(8);
 /// The responders' own limit, plus time for the request to reach them and the result to come back.
 const LEAVE_WAIT: Duration = LEAVE_LIMIT.saturating_add(Duration::from_secs(1));
+/// How often a leaving speaker checks its kubelet. The other nodes take their addresses before the first check.
+const KUBELET_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The shutdown sequence.
 #[derive(Debug)]
@@ -27,6 +33,7 @@ pub(crate) struct Shutdown {
     node: NodeName,
     pod: String,
     snapshots: Snapshots,
+    host_address: Option<IpAddr>,
     leaving: watch::Sender<bool>,
 }
 
@@ -39,6 +46,8 @@ pub(crate) enum Ending {
     GracefulLeave,
     /// The speaker still held addresses after [`LEAVE_WAIT`].
     TimedOut,
+    /// The speaker still held addresses when its kubelet had stopped.
+    NodeShutdown,
 }
 
 impl Ending {
@@ -47,6 +56,7 @@ impl Ending {
             Self::Superseded => "Superseded",
             Self::GracefulLeave => "GracefulLeave",
             Self::TimedOut => "TimedOut",
+            Self::NodeShutdown => "NodeShutdown",
         }
     }
 }
@@ -61,7 +71,12 @@ enum Sibling {
 
 impl Shutdown {
     pub(crate) fn new(node: NodeName, pod: String, snapshots: Snapshots) -> Self {
-        Self { node, pod, snapshots, leaving: watch::Sender::new(false) }
+        Self { node, pod, snapshots, host_address: None, leaving: watch::Sender::new(false) }
+    }
+
+    /// Sets the address at which this node's kubelet listens.
+    pub(crate) fn on_host(self, host_address: Option<IpAddr>) -> Self {
+        Self { host_address, ..self }
     }
 
     /// Becomes true when this node leaves, which it does only if it has no other speaker.
@@ -88,10 +103,12 @@ impl Shutdown {
         if self.sibling() == Sibling::Ready {
             return Ending::Superseded;
         }
+
         self.leaving.send_replace(true);
-        match time::timeout(LEAVE_WAIT, released.wait_for(|released| *released)).await {
-            Ok(_released) => Ending::GracefulLeave,
-            Err(_elapsed) => Ending::TimedOut,
+        tokio::select! {
+            _released = released.wait_for(|released| *released) => Ending::GracefulLeave,
+            () = time::sleep(LEAVE_WAIT) => Ending::TimedOut,
+            () = kubelet_has_stopped(self.host_address) => Ending::NodeShutdown,
         }
     }
 
@@ -110,6 +127,17 @@ impl Shutdown {
 
     async fn sibling_is_ready(&mut self) {
         while self.sibling() != Sibling::Ready && self.snapshots.changed().await.is_ok() {}
+    }
+}
+
+async fn kubelet_has_stopped(host_address: Option<IpAddr>) {
+    let Some(address) = host_address else { return std::future::pending().await };
+    loop {
+        time::sleep(KUBELET_INTERVAL).await;
+        let connected = runtime::tcp::connect((address, KUBELET_PORT).into(), KUBELET_INTERVAL).await;
+        if connected.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
+            return;
+        }
     }
 }
 
