@@ -7,6 +7,7 @@ pub(crate) mod alarm;
 pub(crate) mod descriptors;
 pub(crate) mod links;
 pub(crate) mod multicast_listener;
+pub(crate) mod netlink;
 pub(crate) mod packet_socket;
 pub(crate) mod preflight;
 pub(crate) mod readable;

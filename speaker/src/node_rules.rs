@@ -23,7 +23,6 @@ mod drain;
 mod expressions;
 mod hangs;
 mod kubelets;
-mod netlink;
 mod owned_table;
 mod self_test;
 mod tcp;

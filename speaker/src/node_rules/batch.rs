@@ -8,7 +8,7 @@ use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Chain, Rule, Set, Table};
 
 use super::expressions::{self, Duplicator, NFTA_LIST_ELEM, address_bytes, value};
-use super::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
+use crate::host::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
 
 const NFNL_SUBSYS_NFTABLES: u16 = 10;
 const NFNL_MSG_BATCH_BEGIN: u16 = 16;

@@ -2,24 +2,20 @@
 //! `linux/netfilter/nfnetlink_conntrack.h`.
 
 use std::collections::BTreeSet;
-use std::io::{self, Read};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use rtnetlink::packet_core::{
-    NLA_HEADER_SIZE, NLMSG_DONE, NLMSG_ERROR, NetlinkBuffer, NlasIterator, parse_i32, parse_ip,
-};
+use rtnetlink::packet_core::parse_ip;
 use speaker_core::node_rules::avoidance::StaleFlows;
 use speaker_core::node_rules::hangs::{Connection, Progress};
 use speaker_core::view::Port;
 
 use super::expressions::{SCTP, TCP, UDP};
-use super::netlink::{NLA_F_NESTED, NLM_F_DUMP, NLM_F_REQUEST, Writer, open};
+use crate::host::netlink::{NLA_F_NESTED, NLM_F_DUMP, NLM_F_REQUEST, Writer, find, open, query};
 
 /// `IPCTNL_MSG_CT_GET` and `_DELETE` of `NFNL_SUBSYS_CTNETLINK`.
 const GET: u16 = 1 << 8 | 1;
 const DELETE: u16 = 1 << 8 | 2;
-/// The length of `struct nfgenmsg`, which precedes the attributes.
-const HEADER: usize = 4;
 /// `CTA_PROTOINFO`, `CTA_PROTOINFO_TCP`, `CTA_PROTOINFO_TCP_STATE`.
 const TCP_STATE: [u16; 3] = [4, 1, 1];
 const TCP_CONNTRACK_ESTABLISHED: u8 = 3;
@@ -98,25 +94,10 @@ fn delete(selects: impl Fn(&[u8]) -> bool) -> io::Result<()> {
 }
 
 /// Visits each entry with its family and its attributes.
-fn for_each(mut visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
-    let (mut socket, mut request) = (open()?, Writer::default());
+fn for_each(visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
+    let mut request = Writer::default();
     request.message((GET, NLM_F_REQUEST | NLM_F_DUMP), (0, 0), |_| {});
-    socket.send(&request.into_bytes())?;
-    let mut datagram = vec![0; 32 * 1_024];
-    loop {
-        let length = socket.read(&mut datagram)?;
-        let mut rest = &datagram[..length];
-        while let Ok(message) = NetlinkBuffer::new_checked(rest) {
-            if matches!(message.message_type(), NLMSG_DONE | NLMSG_ERROR) {
-                let code = parse_i32(message.payload().get(..4).unwrap_or_default()).map_err(io::Error::other)?;
-                return if code < 0 { Err(io::Error::from_raw_os_error(code.saturating_neg())) } else { Ok(()) };
-            }
-            if let Some(([family, ..], entry)) = message.payload().split_first_chunk::<HEADER>() {
-                visit(*family, entry)?;
-            }
-            rest = rest.get((message.length() as usize).next_multiple_of(4)..).unwrap_or_default();
-        }
-    }
+    query(request, visit)
 }
 
 /// The entry's TCP connection, if it has completed its handshake and has not passed `last_state`.
@@ -162,13 +143,4 @@ fn end(entry: &[u8], tuple: u16, [ipv4, ipv6, port]: [u16; 3]) -> Option<SocketA
     let address = [ipv4, ipv6].into_iter().find_map(|kind| find(entry, &[tuple, CTA_TUPLE_IP, kind]))?;
     let port = u16::from_be_bytes(*find(entry, &[tuple, CTA_TUPLE_PROTO, port])?.first_chunk()?);
     Some(SocketAddr::new(parse_ip(address).ok()?, port))
-}
-
-/// The value at a path of nested attributes.
-fn find<'a>(attributes: &'a [u8], path: &[u16]) -> Option<&'a [u8]> {
-    path.iter().try_fold(attributes, |attributes, kind| {
-        let found = NlasIterator::new(attributes).map_while(Result::ok).find(|it| it.kind() == *kind)?;
-        let length = usize::from(found.length());
-        found.into_inner().get(NLA_HEADER_SIZE..length)
-    })
 }

@@ -10,7 +10,7 @@ use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Action, Chain, Content, Match, Rule, Set};
 use speaker_core::view::Port;
 
-use super::netlink::Writer;
+use crate::host::netlink::Writer;
 
 pub(super) const NFTA_LIST_ELEM: u16 = 1;
 const NFTA_EXPR_NAME: u16 = 1;

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::batch::{Batch, TableFamily, list_tables};
 use super::expressions::Duplicator;
-use super::netlink::open;
+use crate::host::netlink::open;
 
 /// The length of `struct nlmsghdr`. In an error message, the negated `errno` follows it.
 const HEADER: usize = 16;
