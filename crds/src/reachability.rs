@@ -43,8 +43,8 @@ reasons! {
         "check that the pods listen on the Service's targetPort, and not only on localhost; if the port is unused, list \
          the others in the annotation lbstack.dev/reachability-probes";
     NoAnswer = "NoAnswer", False, "no TCP answer came back, although the port has answered before or elsewhere",
-        "check the pods and their network policies; if a policy is meant to block the nodes, annotate the Service with \
-         lbstack.dev/reachability-probes: \"false\"";
+        "check the pods, the nodes' firewalls and the network policies; if a policy is meant to block the nodes, annotate \
+         the Service with lbstack.dev/reachability-probes: \"false\"";
     Intermittent = "Intermittent", False, "some probes fail and others are answered",
         "look for a ready pod that does not answer, or a node that the pod network does not reach";
     AnsweredElsewhere = "AnsweredElsewhere", False, "the node passed the probe on to another node",
@@ -59,7 +59,8 @@ reasons! {
     Answered = "Answered", True, "a SYN-ACK came back";
     NeverAnswered = "NeverAnswered", Unknown,
         "no probe has been answered yet, so a network policy or a tunnel may block the probes and still admit clients",
-        "run `lbstack why --connect` on a client, or let the Service's network policy admit the nodes (on Cilium, remote-node)";
+        "run `lbstack why --connect` on a client; if that fails, check that the nodes' firewalls forward to the pods, \
+         and otherwise let the Service's network policy admit the nodes (on Cilium, remote-node)";
     Rerouted = "Rerouted", Unknown, "the prober's own node would reroute a probe, as Calico's eBPF mode does",
         "run `lbstack why --connect` on a client";
 }
@@ -75,6 +76,37 @@ impl ReachableReason {
     #[must_use]
     pub fn is_failure(self) -> bool {
         self.status() == "False"
+    }
+}
+
+crate::string_enum! {
+    /// An entry of a `Speaker`'s `suspectSettings` that concerns the node's firewall, in both address families.
+    #[non_exhaustive]
+    FirewallSuspect {
+        /// The node had kube-proxy's rules, and has lost them.
+        ProxyRulesGone = "kube-proxy's rules are gone",
+        /// A packet needs a rule in order to be forwarded.
+        DropsForwarded = "the host's firewall blocks forwarded packets by default",
+    }
+}
+
+impl FirewallSuspect {
+    /// The suspect with this public string.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|suspect| suspect.as_str() == text)
+    }
+
+    /// What the user can do.
+    #[must_use]
+    pub const fn fix(self) -> &'static str {
+        match self {
+            Self::ProxyRulesGone => "restart kube-proxy there, and remove `flush ruleset` from /etc/nftables.conf",
+            Self::DropsForwarded => {
+                "if you have not done so yet, allow forwarding to and from the pods' range; with ufw, run `ufw route allow \
+                 to RANGE` and `ufw route allow from RANGE`"
+            }
+        }
     }
 }
 

@@ -108,7 +108,8 @@ pub struct SpeakerStatus {
     /// The results of the reachability probes that this speaker sends through other nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<ProbeResult>,
-    /// The sysctls of this node that could explain a failed probe through it. By themselves they are no problem.
+    /// The sysctls and firewall settings of this node that could explain a failed probe through it. By themselves they
+    /// are no problem.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suspect_settings: Vec<String>,
     /// The number of clients' TCP connections that still pass through this node while it is drained. It needs

@@ -5,6 +5,7 @@
 pub(crate) mod address_change;
 pub(crate) mod alarm;
 pub(crate) mod descriptors;
+mod firewall;
 pub(crate) mod links;
 pub(crate) mod multicast_listener;
 pub(crate) mod netlink;

@@ -23,6 +23,7 @@ mod blame;
 mod chain;
 mod connect;
 mod costs;
+mod firewalls;
 mod nodes;
 mod pods;
 mod redirect;

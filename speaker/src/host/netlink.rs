@@ -7,6 +7,7 @@ use rtnetlink::packet_core::{NLA_HEADER_SIZE, NLMSG_DONE, NLMSG_ERROR, NetlinkBu
 use socket2::{Domain, Socket, Type};
 
 pub(crate) const NLM_F_REQUEST: u16 = 0x1;
+pub(crate) const NLM_F_ACK: u16 = 0x4;
 pub(crate) const NLM_F_DUMP: u16 = 0x300;
 /// Marks an attribute that holds attributes.
 pub(crate) const NLA_F_NESTED: u16 = 1 << 15;

@@ -23,6 +23,7 @@ use speaker_core::layer2::election::{Announcements, Outcome};
 use tokio::sync::watch;
 use tokio::time;
 
+use crate::host::firewall::Firewall;
 use crate::host::links::{Addresses, Link, Links};
 use crate::host::packet_socket::PacketSocketError;
 use crate::host::settings::{self, Host, Settings};
@@ -63,6 +64,7 @@ pub(crate) async fn follow(
     host: watch::Sender<Option<Arc<Host>>>,
 ) {
     let mut seen: BTreeMap<u32, u8> = BTreeMap::new();
+    let mut firewall = Firewall::default();
     let mut tick = time::interval(INTERVAL);
     tick.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
     loop {
@@ -71,6 +73,7 @@ pub(crate) async fn follow(
         let answering = links.iter().filter(|link| link.can_answer).map(|link| link.name.as_str());
         let mut now = settings::read(Arc::clone(&addresses.borrow()), answering);
         now.listeners = persistent(&mut seen, &now.listeners);
+        now.firewall = firewall.suspects();
         let undecided = seen.values().any(|checks| *checks < CHECKS);
         let changed = host.borrow().as_deref().map_or(!undecided, |known| *known != now);
         if changed {

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
+use crds::reachability::FirewallSuspect;
 use speaker_core::view::Interface;
 
 use super::links::Addresses;
@@ -28,12 +29,15 @@ pub(crate) struct Host {
     pub(crate) listeners: BTreeSet<u32>,
     /// The sysctls that can keep packets from an interface from reaching pods, by its name.
     pub(crate) suspects: BTreeMap<String, Vec<String>>,
+    /// The states of its firewall that can keep packets from reaching pods.
+    pub(crate) firewall: BTreeSet<FirewallSuspect>,
 }
 
 impl Host {
     pub(crate) fn suspects_of(&self, interfaces: &[Interface]) -> Vec<String> {
         let all = interfaces.iter().filter_map(|interface| self.suspects.get(interface.name.as_str())).flatten();
-        Vec::from_iter(BTreeSet::from_iter(all.cloned()))
+        let firewall = self.firewall.iter().map(|suspect| suspect.as_str().to_owned());
+        firewall.chain(BTreeSet::from_iter(all.cloned())).collect()
     }
 }
 
@@ -50,7 +54,7 @@ pub(crate) struct Settings {
 pub(crate) fn read<'a>(addresses: Addresses, interfaces: impl Iterator<Item = &'a str>) -> Host {
     let settings = settings(interfaces);
     let suspects = settings.keys().map(|name| (name.clone(), suspects(name))).collect();
-    Host { addresses, settings, listeners: listeners(), suspects }
+    Host { addresses, settings, listeners: listeners(), suspects, firewall: BTreeSet::new() }
 }
 
 fn suspects(interface: &str) -> Vec<String> {

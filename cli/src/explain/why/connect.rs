@@ -11,6 +11,7 @@ use crds::speaker::Protocol;
 use operator_core::address::{Protocol as Transport, ServicePort};
 
 use super::chain::{Chain, Facts, Link, State, Target};
+use super::firewalls::FIREWALL;
 use super::pods::PROBE;
 use super::redirect;
 
@@ -36,9 +37,10 @@ impl Attempts {
     }
 
     /// Turns failed probes into warnings if every TCP port has accepted this machine, because a probe only stands for a client.
-    pub(super) fn overrule_probes(&self, links: &mut [Link]) {
+    pub(super) fn overrule_probes(&self, links: &mut Vec<Link>) {
         let mut tcp = self.ports.iter().filter(|(transport, _)| *transport == Transport::Tcp).peekable();
         if tcp.peek().is_some() && tcp.all(|(_, link)| link.state == State::Ok) {
+            links.retain(|link| link.step != FIREWALL);
             for link in links.iter_mut().filter(|link| link.step == PROBE && link.state == State::Broken) {
                 link.state = State::Warning;
                 link.message.push_str("; but this machine has connected");

@@ -10,6 +10,7 @@ use operator_core::json::{condition, items, name};
 use serde_json::Value;
 
 use super::chain::{Facts, Link, State};
+use super::firewalls;
 use crate::cluster::installation::Source;
 use crate::explain::dead_nodes::DeadNodes;
 use crate::output::list;
@@ -37,7 +38,17 @@ pub(super) fn links(cluster: &dyn Source, facts: &Facts<'_>, service: &ServiceVi
         let all = cluster.select("v1", "services", key.namespace(), "").unwrap_or_default();
         links.extend(all.iter().find(|it| name(it) == key.name()).and_then(exemption));
     }
-    links.extend(probe(service).into_iter().chain(unknown_ports(service)));
+
+    let firewalls = reason(service).map(|result| firewalls::links(facts, result)).unwrap_or_default();
+    let mut probe = probe(service);
+    // A node without kube-proxy's rules refuses every connection, whatever the pods do.
+    if let Some(probe) = &mut probe
+        && !firewalls.is_empty()
+        && reason(service) == Some(ReachableReason::Refused)
+    {
+        probe.fix = Some("fix the links above first".to_owned());
+    }
+    links.extend(firewalls.into_iter().chain(probe).chain(unknown_ports(service)));
     links
 }
 

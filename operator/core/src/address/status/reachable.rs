@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::{ConditionType, condition};
-use crds::reachability::{OwnPods, ReachableReason};
+use crds::reachability::{FirewallSuspect, OwnPods, ReachableReason};
 use crds::speaker::SpeakerStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -134,8 +134,10 @@ impl Probes {
         }
         let warning = |(node, status): &(&str, &SpeakerStatus)| {
             let (address, mut message) = examples.remove(*node)?;
-            let is_of_family =
-                |setting: &&String| (setting.contains("/ipv6/") || setting.contains("ip6tables")) == address.is_ipv6();
+            let is_of_family = |setting: &&String| {
+                let is_ipv6 = setting.contains("/ipv6/") || setting.contains("ip6tables");
+                FirewallSuspect::parse(setting).is_some() || is_ipv6 == address.is_ipv6()
+            };
             message.extend(
                 status.suspect_settings.iter().filter(is_of_family).map(|it| format!("; on node {node}, {it}")),
             );
