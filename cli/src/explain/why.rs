@@ -23,6 +23,7 @@ mod blame;
 mod chain;
 mod connect;
 mod costs;
+mod finalizers;
 mod firewalls;
 mod nodes;
 mod pods;
@@ -88,6 +89,7 @@ pub(crate) fn explain(
         let service = find(&services, subject, namespace, default_namespace)?;
         (trace::service(&facts, service), vec![service])
     };
+    chain.links.extend(holders.iter().flat_map(|holder| finalizers::links(live.cluster, holder)));
     let holders = if chain.targets.is_empty() { Vec::new() } else { holders };
     let mut behind_node: Vec<_> = holders.iter().flat_map(|holder| pods::links(live.cluster, &facts, holder)).collect();
     let attempts = connect.then(|| Attempts::make(&facts, &chain.targets));
