@@ -8,6 +8,7 @@ pub mod faults;
 pub mod gitops;
 pub mod harness;
 pub mod hosts;
+pub mod kubeadm;
 pub mod lab;
 pub mod large;
 pub mod network;

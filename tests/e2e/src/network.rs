@@ -25,8 +25,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 pub use plan::{API_PORT, Host, MAX_NODES, PodRange, ROUTER_NUMBERS, api_address, api_address_v6, api_names, api_url};
-pub(crate) use pods::POD_RANGES;
-pub use pods::PodNetwork;
+pub use pods::{POD_RANGES, PodNetwork};
 
 use crate::system::command;
 use netns::{Netns, set_here};

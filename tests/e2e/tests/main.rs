@@ -14,6 +14,7 @@ mod fitness;
 mod hosts;
 mod ingress;
 mod install;
+mod kubeadm;
 mod lab;
 mod large;
 mod layer2;
@@ -40,6 +41,7 @@ fn main() {
         install::SUITE,
         install::monitoring::alerts::SUITE,
         install::monitoring::tls::SUITE,
+        kubeadm::SUITE,
         lab::SUITE,
         large::SUITE,
         layer2::SUITE,

@@ -38,7 +38,7 @@ pub(crate) fn stack() -> Result<Value> {
     Ok(stack)
 }
 
-fn secret() -> Value {
+pub(crate) fn secret() -> Value {
     json!({
         "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "router", "namespace": NAMESPACE},
         "type": "kubernetes.io/basic-auth", "stringData": {"password": PASSWORD},

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 
 /// The ranges that contain the pod ranges of all nodes.
-pub(crate) const POD_RANGES: [&str; 2] = ["10.244.0.0/16", "fd00:10:244::/48"];
+pub const POD_RANGES: [&str; 2] = ["10.244.0.0/16", "fd00:10:244::/48"];
 
 /// The pod network of a lab, which `LBSTACK_NETWORK` selects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
