@@ -8,7 +8,7 @@
 use crate::cluster::Cluster;
 use crate::eligibility::Holding;
 use crate::nodes::{NodeState, Rank};
-use crate::view::{NodeName, View, Wait};
+use crate::view::{Endpoints, NodeName, View, Wait};
 
 /// The first [election rule](super::ELECTION_RULE) with this preference.
 const FIRST_RULE: u32 = 2;
@@ -65,10 +65,15 @@ impl<'a> Affinity<'a> {
     }
 }
 
-/// How many Services of the address have a ready pod on the node.
+/// How many Services of the address have a ready pod on the node. While none of them has a usable pod, an unready one
+/// counts, so that the address of a new Service begins where its first pod starts.
 pub(super) fn services_on(holding: &Holding<'_>, node: &NodeName) -> usize {
-    let endpoints = holding.services().map(|service| service.endpoints_for(holding.address));
-    endpoints.filter(|endpoints| endpoints.on(node) && !endpoints.terminating().contains(node)).count()
+    let all = || holding.services().map(|service| service.endpoints_for(holding.address));
+    if all().any(Endpoints::any_usable) {
+        all().filter(|endpoints| endpoints.on(node) && !endpoints.terminating().contains(node)).count()
+    } else {
+        all().filter(|endpoints| endpoints.are_unready_on(node)).count()
+    }
 }
 
 /// Whether a node that defers to others makes an exception for this address.

@@ -92,3 +92,11 @@ fn cordoned_preferred_node_preempts_no_owner_whose_pod_is_unready() {
     facts.answering.insert(ip(ADDRESS), "c".into());
     assert_eq!(facts.owner().as_deref(), Some("c"));
 }
+
+#[test]
+fn new_address_begins_on_the_node_of_a_starting_pod() {
+    let mut facts = single_pod();
+    let unready = crate::view::EndpointConditions { ready: Some(false), serving: None };
+    facts.services[0].endpoints = crate::view::Endpoints::new([(Some("a".into()), unready)]);
+    assert_eq!(facts.owner().as_deref(), Some("a"));
+}
