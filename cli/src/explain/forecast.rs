@@ -16,6 +16,7 @@ use resolved::{AddressRange, Labels};
 use serde_json::Value;
 
 use super::protections;
+use crate::cluster::platform::Product;
 use crate::cluster::workloads::Workloads;
 
 /// The state of a cluster, as far as a forecast depends on it.
@@ -49,6 +50,7 @@ impl Facts<'_> {
             drains_on_cordon: protections.drain_on_cordon().is_ok(),
             has_node_rule: avoids_pods && protections.require_avoidance().is_ok(),
             marks_pods: avoids_pods && protections.require_marking().is_ok(),
+            has_cilium: protections.platform.ebpf_data_path() == Some(Product::Cilium),
             hold_time: if protections.require_bfd().is_ok() { None } else { hold_time },
             outbids: protections.content.fast_failover.routes,
             has_heartbeats: avoids_pods

@@ -94,7 +94,10 @@ fn costs(cluster: &Cluster, service: &Service, event: Event) -> Vec<Cost> {
         let case = Case { cluster, service, node };
         let losses = match event {
             Event::Drain => [case.eviction(), case.planned_move()],
-            Event::Death => [case.dead_pods(), case.failover()],
+            Event::Death => [
+                case.dead_pods().map(|loss| Loss { strands_flows: service.strands_flows(cluster), ..loss }),
+                case.failover(),
+            ],
         };
         if let Some(loss) = losses.into_iter().flatten().reduce(Loss::and) {
             by_loss.entry(loss).or_default().push(node.to_owned());

@@ -72,7 +72,8 @@ pub(super) fn for_service(cluster: &Cluster, service: &Service, causes: &BTreeSe
     let takes_detour = pod_node.is_some() && service.nodes().len() > 1;
     // With `Local`, only the pods' nodes announce, and the partners on an address need the same pods.
     let can_be_local = !service.may_share && service.pods.iter().all(|pod| service.candidates.contains(&pod.node));
-    if !service.is_local && can_be_local && (takes_detour || causes.contains(&Cause::PodStaysListed)) {
+    let reaches_dead_pods = causes.contains(&Cause::PodStaysListed) || service.strands_flows(cluster);
+    if !service.is_local && can_be_local && (takes_detour || reaches_dead_pods) {
         advice.push(Advice::Local);
     }
     if service.routing.len() > 1 && cluster.hold_time.is_some() && !cluster.outbids {

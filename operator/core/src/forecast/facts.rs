@@ -31,6 +31,8 @@ pub struct Cluster {
     pub has_node_rule: bool,
     /// Whether the operator marks those pods as not ready.
     pub marks_pods: bool,
+    /// Whether Cilium is the service proxy.
+    pub has_cilium: bool,
     /// The seconds for which a router keeps the routes of a dead node; `None` with BFD.
     pub hold_time: Option<u64>,
     /// `fastFailover.routes`.
@@ -59,6 +61,7 @@ pub struct Service {
     pub(super) is_local: bool,
     pub(super) may_share: bool,
     pub(super) publishes_unready_pods: bool,
+    pub(super) has_udp: bool,
     pub(super) can_be_relayed: bool,
     /// See [`Exemption`].
     pub(super) is_exempt: bool,
@@ -89,6 +92,7 @@ impl Service {
             may_share: metadata.annotations.as_ref().and_then(sharing_key).is_some(),
             publishes_unready_pods: spec["publishNotReadyAddresses"] == true,
             is_local: spec["externalTrafficPolicy"] == "Local",
+            has_udp: items(&spec["ports"]).any(|port| port["protocol"] == "UDP"),
             can_be_relayed: is_tcp_only && opts_out(annotation::KEEP_CONNECTIONS) != Some(true),
             is_exempt: Exemption::of(&metadata, spec["sessionAffinity"].as_str(), spec["trafficDistribution"].as_str())
                 .is_some(),
@@ -99,6 +103,12 @@ impl Service {
             },
             ..Self::default()
         }
+    }
+
+    /// Whether a UDP flow through a live node stays with a dead pod. Cilium moves a flow only when its pod has left the
+    /// EndpointSlice.
+    pub(super) fn strands_flows(&self, cluster: &Cluster) -> bool {
+        cluster.has_cilium && self.has_udp && !self.is_local
     }
 
     /// The nodes that its clients depend on.

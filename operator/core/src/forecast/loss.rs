@@ -35,6 +35,9 @@ pub struct Loss {
     pub cause: Cause,
     /// Whether open connections to pods on other nodes may break, or UDP flows to them change their source.
     pub breaks_connections: bool,
+    /// Whether the UDP flows to the node's pods fail until it is back, whatever the `seconds`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub strands_flows: bool,
 }
 
 /// The end of an outage whose length lbstack cannot know.
@@ -84,7 +87,7 @@ impl Cause {
 
 impl Loss {
     pub(super) const fn lasting(seconds: u64, cause: Cause) -> Self {
-        Self { until: None, seconds, cause, breaks_connections: false }
+        Self { until: None, seconds, cause, breaks_connections: false, strands_flows: false }
     }
 
     pub(super) const fn until(until: Until, seconds: u64, cause: Cause) -> Self {
@@ -96,6 +99,7 @@ impl Loss {
         Self {
             seconds: self.seconds.max(other.seconds),
             breaks_connections: self.breaks_connections || other.breaks_connections,
+            strands_flows: self.strands_flows || other.strands_flows,
             ..self.max(other)
         }
     }
@@ -118,7 +122,8 @@ impl Loss {
 
         let subject = if nodes.len() == 1 { "node" } else { "one of the nodes" };
         let verb = if event == Event::Drain { "is drained" } else { "dies" };
-        format!("{effect} if {subject} {} {verb}: {}", listed(nodes), self.cause.describe())
+        let flows = if self.strands_flows { "; Cilium keeps UDP flows on the dead pod" } else { "" };
+        format!("{effect} if {subject} {} {verb}: {}{flows}", listed(nodes), self.cause.describe())
     }
 }
 

@@ -87,3 +87,14 @@ fn local_is_not_advised_if_the_service_would_lose_its_address() {
     assert!(!advises_local(&Service { candidates: nodes("ac"), ..with_pods_on("b") }));
     assert!(!advises_local(&Service { may_share: true, ..with_pods_on("b") }));
 }
+
+#[test]
+fn udp_service_on_cilium_is_advised_to_be_local() {
+    let cluster = Cluster { has_cilium: true, marks_pods: true, ..workers() };
+    for has_udp in [true, false] {
+        let service = Service { has_udp, ..with_pods_on("ab") };
+        let forecast = Forecast::new(&cluster, &service);
+        assert_eq!(forecast.loss(Event::Death, "b").unwrap().strands_flows, has_udp);
+        assert_eq!(forecast.advice(&cluster, &service).contains(&Advice::Local), has_udp);
+    }
+}

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use e2e::faults::forwarding::ForwardingFault;
 use e2e::faults::{self, status};
 use e2e::observers::checker::Span;
+use e2e::observers::probe::udp::Ports;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, PROBING, RECONNECT};
@@ -68,6 +69,12 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
             is_marked && span.from + CATCH_UP < span.to,
             world.variant.is_production,
         ));
+        if world.variant.has_cilium {
+            // Cilium keeps a flow on a dead pod until the kubelet reports that pod's new address.
+            let to = Timestamp::now() + STATUS_SYNC + CATCH_UP;
+            let affects = |target: &Target| target.udp == Some(Ports::Same) && !target.is_single;
+            effects.outages.push(Outage { from: span.from, to, affects, is_partial: false });
+        }
     }
     Ok(effects)
 }

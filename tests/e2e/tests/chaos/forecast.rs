@@ -59,6 +59,7 @@ impl Prediction {
 
         let Some(cost) = self.cost(target) else { return false };
         match cost["until"].as_str() {
+            _ if cost["strandsFlows"] == true && target.udp == Some(Ports::Same) => true,
             Some("PodIsReady") => new_pod_at.is_none_or(|ready| attempt.at <= ready + FAILOVER),
             Some(_) => true,
             None => attempt.at <= event.from + Duration::from_secs(cost["seconds"].as_u64().unwrap_or(0)),

@@ -116,6 +116,7 @@ fn cluster_facts(cluster: &Cluster) -> forecast::Cluster {
         drains_on_cordon: true,
         has_node_rule: layout.has_node_rules(),
         marks_pods: layout.profile == Profile::Production && layout.size.nodes > 2,
+        has_cilium: layout.has_cilium(),
         hold_time: (!layout.has_bfd).then_some(router::HOLD_TIME.as_secs()),
         outbids: layout.outbids,
         has_heartbeats: layout.has_membership(),

@@ -43,7 +43,10 @@ pub(super) fn check(
             events.fault.is_some_and(|fault| matches!(fault.injection.fault, Fault::PowerCut(_) | Fault::Unplug(_)));
         let limit = experience.last_failure? + FAILOVER;
         let is_late = connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to);
-        return if is_death && is_late && events.operation.is_none() {
+        let is_stranded = cluster.layout.has_cilium()
+            && !cluster.services[connection.service].is_local
+            && events.fault.is_some_and(|fault| fault.victim == Some(connection.listener.node));
+        return if is_death && is_late && !is_stranded && events.operation.is_none() {
             finding("recovers later than new flows")
         } else {
             None

@@ -71,10 +71,11 @@ impl Cluster {
             proxy.next_sync = self.now + SYNC_PERIOD;
             self.path_version += 1;
 
-            // The proxy deletes the UDP flows to the pods that no longer serve.
+            // kube-proxy deletes the UDP flows to the pods that no longer serve, and Cilium those to unlisted pods.
+            let keeps_unready = self.layout.has_cilium();
             let endpoints = || proxy.programmed.iter().flat_map(|slices| slices.values()).flatten();
             node.conntrack.retain(|_, flow| {
-                !flow.is_udp || endpoints().any(|pod| pod.is_serving && pod.address == flow.pod.ip())
+                !flow.is_udp || endpoints().any(|pod| (pod.is_serving || keeps_unready) && pod.address == flow.pod.ip())
             });
         }
 
