@@ -74,9 +74,13 @@ impl Prediction {
             }
 
             // A connection may have been opened through an earlier owner, which the status no longer shows.
+            // When an earlier hold-down ends, an address also leaves a cordoned node, and with preemption any node.
+            let preempts = cluster.layout.profile == Profile::None && !service.is_routed;
+            let is_leaving = |node: NodeId| node != self.node && (preempts || cluster.api.nodes[&node].is_cordoned);
             let mut spared = clients.connections.iter().filter(|open| {
                 open.service == number
                     && open.listener.node != self.node
+                    && !is_leaving(open.first_node)
                     && (self.until.is_none() || open.first_node != self.node)
             });
             let broken = spared.find(|open| matches!(open.state, State::Reset { at } if self.from < at));
