@@ -84,7 +84,7 @@ impl Events {
     /// The fault and its node, if nothing but a death happens in the step.
     fn plain_death(&self) -> Option<(ScheduledFault, NodeId)> {
         let fault = self.fault?;
-        let is_death = matches!(fault.injection.fault, Fault::PowerCut(_) | Fault::Unplug(_));
+        let is_death = fault.injection.fault.is_death();
         (is_death && self.operation.is_none()).then_some((fault, fault.victim?))
     }
 }
@@ -123,12 +123,9 @@ impl Experience {
         // A session returns after a random backoff, before or after its node's kube-proxy. Preemption can lead an
         // address away from a fault.
         let is_chance = if service.is_routed {
-            let reconnects =
-                |node: &NodeId| cluster.nodes[*node].is_connected() && !cluster.router.has_connection(*node);
+            let reconnects = |node: &NodeId| cluster.nodes[*node].is_up() && !cluster.router.has_connection(*node);
             let is_early = |node: &NodeId| {
-                troubled_nodes.contains(node)
-                    && cluster.nodes[*node].is_connected()
-                    && cluster.proxy_lags(*node, service)
+                troubled_nodes.contains(node) && cluster.nodes[*node].is_up() && cluster.proxy_lags(*node, service)
             };
             let entry_nodes = cluster.entry_nodes(service);
             (entry_nodes.is_empty() && cluster.api.nodes.keys().any(reconnects)) || entry_nodes.iter().any(is_early)

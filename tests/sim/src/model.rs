@@ -95,6 +95,19 @@ impl Cluster {
         }
     }
 
+    /// Ends the node's processes as systemd does, without the API server. Only a speaker takes its time.
+    pub(crate) fn shut_down(&mut self, node: NodeId) {
+        self.change_node(node).is_shutting_down = true;
+        for pod in self.pods.values_mut().filter(|pod| pod.node == node) {
+            match &mut pod.container {
+                Some(container) if pod.workload == Workload::Speaker && container.is_running => {
+                    container.terminating_since = Some(self.now)
+                }
+                _ => pod.container = None,
+            }
+        }
+    }
+
     pub(crate) fn boot(&mut self, node: NodeId) {
         self.change_node(node).booted_at = Some(self.now);
     }

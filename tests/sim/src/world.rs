@@ -132,6 +132,12 @@ impl World {
             && self.cluster.api_on_segment() == Reach::Answers
     }
 
+    /// Ends the hang of a node's processes.
+    pub(crate) fn resume(&mut self, node: NodeId, gap: Duration) {
+        self.cluster.nodes[node].is_hung = false;
+        self.each_speaker(|speaker| speaker.node == node, |speaker, around| speaker.handle_stall(gap, around));
+    }
+
     /// Lets one [`TICK`] pass. Returns whether packets may take other ways than before.
     pub(crate) fn tick(&mut self) -> bool {
         self.remove_ended_speakers();
@@ -175,6 +181,9 @@ impl World {
             }
         };
         for (position, speaker) in self.speakers.iter().enumerate() {
+            if self.cluster.nodes[speaker.node].is_hung {
+                continue;
+            }
             consider(speaker.wake_at, Event::Timeout(position));
             if let Some(time) = speaker.gossip_timeout(&self.gossip_clock) {
                 consider(time, Event::GossipTimeout(position));
@@ -195,7 +204,10 @@ impl World {
             Message::SelfTest { from, to, bytes } => self.deliver_self_test(from, to, bytes),
             Message::WatchEvents(pod) => self.each_speaker(|speaker| speaker.pod == pod, Process::handle_watch_events),
             Message::Answer(pod, input) => {
-                if let Some(position) = self.speakers.iter().position(|speaker| speaker.pod == pod) {
+                let Some(position) = self.speakers.iter().position(|speaker| speaker.pod == pod) else { return };
+                if self.cluster.nodes[self.speakers[position].node].is_hung {
+                    self.network.deliver_at(self.cluster.now + TICK, Message::Answer(pod, input));
+                } else {
                     self.with_speaker(position, |speaker, around| speaker.handle_input(*input, around));
                 }
             }
@@ -276,7 +288,8 @@ impl World {
         mut act: impl FnMut(&mut Process, &mut Surroundings<'_>),
     ) {
         for position in 0..self.speakers.len() {
-            if is_selected(&self.speakers[position]) {
+            let speaker = &self.speakers[position];
+            if is_selected(speaker) && !self.cluster.nodes[speaker.node].is_hung {
                 self.with_speaker(position, &mut act);
             }
         }

@@ -20,6 +20,8 @@ pub const USUAL_LENGTH: Duration = Duration::from_secs(15);
 pub const LONG_LENGTH: Duration = Duration::from_secs(120);
 /// The longest absence of a pod's node that the guarantees let every open connection survive.
 pub const SHORT_LENGTH: Duration = Duration::from_secs(10);
+/// How long the network outlasts the processes in a [`Fault::Shutdown`], unless the fault ends before.
+pub const SHUTDOWN_LENGTH: Duration = Duration::from_secs(10);
 /// How long the pods stay overloaded in [`Operation::Overload`].
 pub const OVERLOAD_LENGTH: Duration = Duration::from_secs(30);
 
@@ -69,8 +71,12 @@ pub enum Operation {
 pub enum Fault {
     /// The node loses power, and boots afterwards.
     PowerCut(Place),
+    /// The node reboots without a drain. All of its processes get SIGTERM at once, and its network stays up for a while.
+    Shutdown(Place),
     /// The node's cable is pulled.
     Unplug(Place),
+    /// No process of the node runs, as when it is out of memory. Its kernel still works.
+    Hang(Place),
     /// The node drops all packets that it should forward.
     Firewall(Place),
     /// The node loses kube-proxy's rules, as in a reload of its firewall. kube-proxy still reports that it is healthy.
@@ -133,6 +139,21 @@ impl Operation {
 }
 
 impl Fault {
+    /// Whether the guarantees count the node as dead.
+    pub fn is_death(self) -> bool {
+        self.ends_with_boot() || self.is_absence()
+    }
+
+    /// Whether the node loses its pods and its connections.
+    pub fn ends_with_boot(self) -> bool {
+        matches!(self, Self::PowerCut(_) | Self::Shutdown(_))
+    }
+
+    /// Whether the node falls silent, and later continues where it has stopped.
+    pub fn is_absence(self) -> bool {
+        matches!(self, Self::Unplug(_) | Self::Hang(_))
+    }
+
     /// Whether the node looks healthy, but passes no client to a pod.
     pub fn stops_forwarding(self) -> bool {
         matches!(self, Self::Firewall(_) | Self::Flush(_))
@@ -142,7 +163,9 @@ impl Fault {
     pub fn victim(self) -> Option<Place> {
         match self {
             Self::PowerCut(place)
+            | Self::Shutdown(place)
             | Self::Unplug(place)
+            | Self::Hang(place)
             | Self::Firewall(place)
             | Self::Flush(place)
             | Self::OtherAnnouncer(place) => Some(place),

@@ -130,7 +130,9 @@ pub fn draw_fault(random: &mut Xoshiro256PlusPlus, size: Size) -> Injection {
     let victim = random.random_range(0..size.nodes);
     let faults = [
         PowerCut(victim),
+        Shutdown(victim),
         Unplug(victim),
+        Hang(victim),
         Firewall(victim),
         Flush(victim),
         OtherAnnouncer(victim),

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use jiff::Timestamp;
 use nix::sched::{CloneFlags, unshare};
+use nix::sys::signal::Signal;
 
 use crate::cluster::image::{self, Images};
 use crate::faults::outage::Outages;
@@ -191,6 +192,28 @@ impl Node {
         plug.remove()?;
         config::remove_cgroups(&self.site, self.name());
         Ok(())
+    }
+
+    /// Sends a signal to every process of the node, except its PID 1.
+    ///
+    /// # Errors
+    /// The power is off.
+    pub fn signal_all(&self, signal: Signal) -> Result<()> {
+        if self.has_api_server() {
+            self.signal_api_server(signal)?;
+        }
+        // The shell runs in the node's PID namespace, and reaches no other process.
+        crate::system::command::output(self.command("bash")?.args(["-c", &format!("kill -s {signal} -- -1")])).map(drop)
+    }
+
+    /// Ends the kubelet and the pods at once, as systemd does before a reboot. The node keeps its power.
+    ///
+    /// # Errors
+    /// The power is off.
+    pub fn shut_down(&self) -> Result<()> {
+        // PID 1 would start the kubelet again.
+        self.on(&self.lock())?.machine.signal(Signal::SIGSTOP)?;
+        self.signal_all(Signal::SIGTERM)
     }
 
     /// Blocks the node's switch port. The node keeps running in isolation.

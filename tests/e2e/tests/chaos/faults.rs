@@ -12,7 +12,7 @@ use e2e::observers::probe::udp::Ports;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, PROBING, RECONNECT};
-use steps::{Fault, Injection, Operation, Step};
+use steps::{Fault, Injection, Operation, SHUTDOWN_LENGTH, Step};
 
 use super::operations::{boot, wait_ready};
 use super::servers;
@@ -46,6 +46,8 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
     let mut effects = match injection.fault {
         Fault::PowerCut(place) => death(world, &world.node(place), |node| power_cut(world, node, injection)),
         Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, injection)),
+        Fault::Shutdown(place) => death(world, &world.node(place), |node| shut_down(world, node, injection)),
+        Fault::Hang(place) => death(world, &world.node(place), |node| hang(world, node, injection)),
         Fault::Firewall(place) | Fault::Flush(place) => stop_forwarding(world, &world.node(place), injection),
         Fault::OtherAnnouncer(place) => announce_from(world, &world.node(place), length),
         Fault::SlowApi => pause_api_servers(world, Duration::from_millis(900), length).map(|()| Effects::default()),
@@ -97,6 +99,7 @@ pub(super) fn hang_limit(world: &World<'_>, step: &Step, target: &Target, pod_no
     let hits_pod = |fault: Fault| fault.victim().is_some_and(|place| world.node(place) == pod_node);
     let outage = match step.fault() {
         Some(injection) if injection.is_long() && target.is_single && hits_pod(injection.fault) => injection.length,
+        Some(Injection { fault: fault @ Fault::Hang(_), length, .. }) if hits_pod(fault) => length,
         Some(injection) if injection.fault.stops_forwarding() => limits::take_out(world.size.nodes.into()),
         _ => limits::take_out(3),
     };
@@ -147,6 +150,23 @@ fn power_cut(world: &World<'_>, node: &str, injection: Injection) -> Result<()> 
     world.lab.node(node)?.power_off()?;
     stay_dead(node, injection);
     boot(world, node)
+}
+
+fn shut_down(world: &World<'_>, node: &str, injection: Injection) -> Result<()> {
+    world.note(format_args!("node {node} shuts down without a drain"));
+    world.lab.node(node)?.shut_down()?;
+    status::changed(format!("the shutdown of {node}"));
+    sleep(injection.length.min(SHUTDOWN_LENGTH));
+    power_cut(world, node, Injection { length: injection.length.saturating_sub(SHUTDOWN_LENGTH), ..injection })
+}
+
+fn hang(world: &World<'_>, node: &str, injection: Injection) -> Result<()> {
+    world.note(format_args!("the processes of node {node} hang"));
+    world.lab.node(node)?.signal_all(Signal::SIGSTOP)?;
+    status::changed(format!("the hang of {node}"));
+    stay_dead(node, injection);
+    status::changed(format!("the end of the hang of {node}"));
+    world.lab.node(node)?.signal_all(Signal::SIGCONT)
 }
 
 fn unplug(world: &World<'_>, node: &str, injection: Injection) -> Result<()> {

@@ -51,9 +51,15 @@ impl Events {
             Fault::Unplug(_) if first_node_works && is_short => Promise::Survives,
             Fault::Flush(_) if first_node_works => Promise::Survives,
             Fault::Firewall(_) if first_node_works && (is_short || path.is_last_pod) => Promise::Survives,
-            Fault::Unplug(_) | Fault::PowerCut(_) if !path.is_last_pod => Promise::AnsweredBy(span.from + RESET_LIMIT),
-            Fault::PowerCut(_) | Fault::Unplug(_) | Fault::Firewall(_) | Fault::Flush(_) => Promise::DoesNotHang,
-            Fault::OtherAnnouncer(_) | Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => Promise::Survives,
+            Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Shutdown(_) if !path.is_last_pod => {
+                Promise::AnsweredBy(span.from + RESET_LIMIT)
+            }
+            Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Firewall(_) | Fault::Flush(_) => {
+                Promise::DoesNotHang
+            }
+            Fault::Hang(_) | Fault::OtherAnnouncer(_) | Fault::SlowApi | Fault::FrozenApi | Fault::RouterRestart => {
+                Promise::Survives
+            }
         }
     }
 }

@@ -99,7 +99,7 @@ impl Allowance {
         let has_joined =
             |node: &NodeId| !earlier.contains(node) && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
         let victim = events.fault.and_then(|fault| fault.victim);
-        if victim.is_some_and(|node| !cluster.nodes[node].is_connected()) && self.entry_nodes.iter().any(has_joined) {
+        if victim.is_some_and(|node| !cluster.nodes[node].is_up()) && self.entry_nodes.iter().any(has_joined) {
             self.allow_until(cluster.now + FAILOVER);
         }
     }
@@ -114,7 +114,7 @@ impl Allowance {
         let mut lagging = cluster.entry_nodes(service).into_iter().filter(|node| cluster.proxy_lags(*node, service));
         // The other nodes may have lost their API server with the victim. Only the node rule helps them meanwhile.
         let unprotected_from = if events.has_node_rules { fault.until } else { fault.from };
-        let has_booted = matches!(fault.injection.fault, Fault::PowerCut(_));
+        let has_booted = fault.injection.fault.ends_with_boot();
         let api_returns_at = if has_booted { fault.until + node::API_SERVER_START } else { fault.until };
         if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
             && (unprotected_from..=api_returns_at + CATCH_UP).contains(&cluster.now)
@@ -125,15 +125,18 @@ impl Allowance {
 
         match fault.injection.fault {
             Fault::SlowApi | Fault::FrozenApi => lagging.next().is_some() && cluster.now <= fault.until + CATCH_UP,
-            Fault::Unplug(_) if fault.until <= cluster.now => {
+            Fault::Unplug(_) | Fault::Hang(_) if fault.until <= cluster.now => {
                 let is_unnoticed = fault.injection.length <= UNNOTICED_CUT
+                    || matches!(fault.injection.fault, Fault::Hang(_))
                     || !cluster.layout.has_membership()
                     || cluster.layout.size.nodes == 2
                     || events.operation.is_some_and(Operation::replaces_speakers);
                 (is_unnoticed || self.possible_nodes == 0) && lagging.any(|node| Some(node) == fault.victim)
             }
             Fault::PowerCut(_)
+            | Fault::Shutdown(_)
             | Fault::Unplug(_)
+            | Fault::Hang(_)
             | Fault::Firewall(_)
             | Fault::Flush(_)
             | Fault::OtherAnnouncer(_)
@@ -168,21 +171,20 @@ impl Allowance {
         let has_cordon = cluster.api.nodes.values().any(|node| node.is_cordoned);
         let has_other_operator = cluster.pods_of(Workload::Operator).any(|pod| Some(pod.node) != fault.victim);
         match fault.injection.fault {
-            Fault::PowerCut(_) | Fault::Unplug(_) if service.is_routed && self.possible_nodes == 0 => {
+            kind if kind.is_death() && service.is_routed && self.possible_nodes == 0 => {
                 fault.until + SESSION_RETRY + CATCH_UP
             }
-            Fault::PowerCut(_) | Fault::Unplug(_) if !layout.has_membership() && has_cordon => fault.until + RECONNECT,
-            Fault::PowerCut(_) | Fault::Unplug(_)
-                if service.is_routed && !layout.has_bfd && (!layout.outbids || has_cordon) =>
-            {
+            kind if kind.is_death() && !layout.has_membership() && has_cordon => fault.until + RECONNECT,
+            kind if kind.is_death() && service.is_routed && !layout.has_bfd && (!layout.outbids || has_cordon) => {
                 (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
             }
-            Fault::PowerCut(_) | Fault::Unplug(_)
-                if layout.size.nodes == 2 && events.operation.is_some_and(Operation::replaces_speakers) =>
+            kind if kind.is_death()
+                && layout.size.nodes == 2
+                && events.operation.is_some_and(Operation::replaces_speakers) =>
             {
                 fault.from + FAILOVER_DURING_JOIN
             }
-            Fault::PowerCut(_) | Fault::Unplug(_) => fault.from + FAILOVER,
+            Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Hang(_) => fault.from + FAILOVER,
             // Only the probes of TCP ports can find these.
             Fault::Firewall(_) | Fault::Flush(_) if service.is_udp => fault.until,
             Fault::Firewall(_) if self.possible_nodes < 2 && uses_host_network(cluster, service) => fault.until,
@@ -245,7 +247,7 @@ fn works(cluster: &Cluster, service: &Service, endpoint: &Endpoint) -> bool {
     let node = &cluster.nodes[endpoint.node];
     let listener = cluster.listener((endpoint.address, service.workload.target_port()).into());
     let is_overloaded = cluster.pods.get(&endpoint.pod).is_some_and(Pod::is_overloaded);
-    let is_cut_off = !node.is_connected() || (node.drops_forwarded && node::with_address(endpoint.address).is_none());
+    let is_cut_off = !node.is_up() || (node.drops_forwarded && node::with_address(endpoint.address).is_none());
     let needs_own_node = service.is_local || cluster.api.nodes.len() == 1;
     listener.is_some() && !is_overloaded && !is_cut_off && (!needs_own_node || translates(cluster, endpoint.node))
 }
@@ -256,7 +258,7 @@ fn uses_host_network(cluster: &Cluster, service: &Service) -> bool {
 
 fn translates(cluster: &Cluster, node: NodeId) -> bool {
     let node = &cluster.nodes[node];
-    node.is_connected()
+    node.is_up()
         && !node.is_flushed
         && !node.is_shutting_down
         && node.proxy.as_ref().is_some_and(|proxy| proxy.programmed.is_some())

@@ -39,8 +39,7 @@ pub(super) fn check(
     }
 
     if cluster.services[connection.service].is_udp {
-        let is_death =
-            events.fault.is_some_and(|fault| matches!(fault.injection.fault, Fault::PowerCut(_) | Fault::Unplug(_)));
+        let is_death = events.fault.is_some_and(|fault| fault.injection.fault.is_death());
         let limit = experience.last_failure? + FAILOVER;
         let is_late = connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to);
         let is_stranded = cluster.layout.has_cilium()
@@ -97,9 +96,11 @@ fn stays_with_its_pod(connection: &Connection, experience: &Experience, events: 
     let is_only_pod = experience.listed_nodes.iter().eq([&node]) && events.overloaded_node != Some(node);
     let is_spared = events.fault.is_none_or(|fault| match fault.injection.fault {
         Fault::OtherAnnouncer(_) => false,
-        Fault::Unplug(_) if fault.injection.is_short() => true,
+        Fault::Unplug(_) | Fault::Hang(_) if fault.injection.is_short() => true,
         Fault::PowerCut(_)
+        | Fault::Shutdown(_)
         | Fault::Unplug(_)
+        | Fault::Hang(_)
         | Fault::Firewall(_)
         | Fault::Flush(_)
         | Fault::SlowApi
@@ -128,14 +129,23 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
         _ if fault.victim != Some(pod_node) => Promise::DoesNotHang,
         // The pod ignores SYNs after its node is back, so it looks gone.
         _ if fault.victim == events.overloaded_node => Promise::DoesNotHang,
-        Fault::Unplug(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => Promise::Survives,
+        Fault::Unplug(_) | Fault::Hang(_) | Fault::Firewall(_) if first_node_works && injection.is_short() => {
+            Promise::Survives
+        }
         // The relay treats all ports of an address alike, and the clients of the partner need their resets.
         _ if experience.has_partner && !first_node_works => Promise::DoesNotHang,
-        Fault::Unplug(_) if is_last_pod && !injection.is_long() => Promise::Survives,
+        Fault::Unplug(_) | Fault::Hang(_) if is_last_pod && !injection.is_long() => Promise::Survives,
         Fault::Firewall(_) if first_node_works && is_last_pod => Promise::Survives,
-        Fault::Unplug(_) | Fault::PowerCut(_) if has_other_pod && first_node_works => {
+        Fault::Unplug(_) | Fault::Hang(_) | Fault::PowerCut(_) | Fault::Shutdown(_)
+            if has_other_pod && first_node_works =>
+        {
             Promise::AnsweredBy(fault.from + RESET_LIMIT)
         }
-        Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Firewall(_) | Fault::Flush(_) => Promise::DoesNotHang,
+        Fault::Unplug(_)
+        | Fault::Hang(_)
+        | Fault::PowerCut(_)
+        | Fault::Shutdown(_)
+        | Fault::Firewall(_)
+        | Fault::Flush(_) => Promise::DoesNotHang,
     }
 }

@@ -34,10 +34,10 @@ impl Agreement {
         if paths_have_changed {
             let routing = cluster.api.nodes.keys().filter(|node| cluster.router.has_route(**node, service.socket.ip()));
             self.has_entry =
-                cluster.entry_nodes(service).iter().chain(routing).any(|node| cluster.nodes[*node].is_connected());
+                cluster.entry_nodes(service).iter().chain(routing).any(|node| cluster.nodes[*node].is_up());
 
             // Another speaker probes the Service when a node goes or comes.
-            let connected = cluster.nodes.iter().filter(|node| node.is_connected()).count();
+            let connected = cluster.nodes.iter().filter(|node| node.is_up()).count();
             if std::mem::replace(&mut self.connected_nodes, connected) != connected {
                 self.reachable_wrong_since = None;
             }
@@ -52,7 +52,7 @@ impl Agreement {
         let conditions = &cluster.api.conditions[number];
         // Probes do not pass the router, so they cannot show that it prefers a dead node.
         let is_misrouted =
-            || self.has_entry && cluster.entry_nodes(service).iter().all(|node| !cluster.nodes[*node].is_connected());
+            || self.has_entry && cluster.entry_nodes(service).iter().all(|node| !cluster.nodes[*node].is_up());
         let is_unreachable = failing == 1.0 && !is_misrouted();
         let checks = [
             (&conditions.announced, !self.has_entry, &mut self.announced_wrong_since, ANNOUNCED_LIMIT),
@@ -64,8 +64,7 @@ impl Agreement {
             let has_stale_route = || {
                 reason == "NoSession"
                     && events.fault.is_some_and(|fault| {
-                        matches!(fault.injection.fault, Fault::Unplug(_))
-                            && cluster.now < fault.from + router::HOLD_TIME
+                        fault.injection.fault.is_absence() && cluster.now < fault.from + router::HOLD_TIME
                     })
             };
             let is_wrong =
@@ -87,7 +86,7 @@ fn limits_run(world: &World, events: &Events) -> bool {
     let is_hidden = events.fault.is_some_and(|fault| match fault.injection.fault {
         Fault::Firewall(_) | Fault::Flush(_) => (fault.from..fault.from + limits::PROBING).contains(&cluster.now),
         Fault::OtherAnnouncer(_) => (fault.from..fault.until).contains(&cluster.now),
-        Fault::PowerCut(_) | Fault::Unplug(_) => {
+        Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Hang(_) => {
             let is_ready = fault.victim.is_some_and(|node| cluster.api.nodes[&node].unreachable_since.is_none());
             !cluster.layout.has_membership()
                 && is_ready

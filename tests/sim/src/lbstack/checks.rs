@@ -104,6 +104,7 @@ impl Process {
             None => (KubeletAnswer::None, check.timeout),
             Some(node) if !node.runs_kubelet(cluster.now) => (KubeletAnswer::None, ROUND_TRIP),
             Some(_) if !check.asks_process => (KubeletAnswer::Kernel, ROUND_TRIP),
+            Some(node) if node.is_hung => (KubeletAnswer::Kernel, check.timeout),
             Some(_) => (KubeletAnswer::Process, ROUND_TRIP),
         };
         self.answer_after(delay, Input::Kubelet(check, answer), around);
@@ -185,7 +186,7 @@ impl Process {
 
     fn ask_service_port(&self, check: &HealthCheck, cluster: &Cluster) -> Health {
         let target = node::named(check.node.as_str());
-        if !cluster.are_connected(self.node, target) {
+        if !cluster.are_connected(self.node, target) || cluster.nodes[target].is_hung {
             return Health::NotServed;
         }
 

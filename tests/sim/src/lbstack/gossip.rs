@@ -135,7 +135,11 @@ impl Process {
     }
 
     /// Returns whether the speaker has got an input.
-    fn drive_gossip(&mut self, around: &mut Surroundings<'_>, event: impl FnOnce(&mut Membership, Instant)) -> bool {
+    pub(super) fn drive_gossip(
+        &mut self,
+        around: &mut Surroundings<'_>,
+        event: impl FnOnce(&mut Membership, Instant),
+    ) -> bool {
         let now = around.cluster.now;
         let shown = around.gossip_clock.read(now);
         let catch_up_end = self.gossip.catch_up_end(around.gossip_clock);

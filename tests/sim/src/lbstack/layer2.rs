@@ -1,6 +1,6 @@
 //! A speaker's responder thread.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use speaker_core::Mac;
 use speaker_core::layer2::announcer::Plan;
@@ -49,6 +49,12 @@ impl Responding {
 impl Process {
     pub(crate) fn handle_frame(&mut self, frame: &[u8], around: &mut Surroundings<'_>) {
         self.drive_responder(around, |responding, now| responding.responder.handle_frame(frame, now));
+        self.settle(around);
+    }
+
+    pub(crate) fn handle_stall(&mut self, gap: Duration, around: &mut Surroundings<'_>) {
+        self.drive_gossip(around, |machine, now| machine.handle_wake(gap, now));
+        self.drive_responder(around, |responding, now| responding.responder.handle_stall(now));
         self.settle(around);
     }
 

@@ -48,7 +48,8 @@ pub(super) fn run(marker: &mut Marker, node: NodeId, cache: &dead_pods::Cluster,
 
 /// The operator is on the pod network, so its own node must forward.
 fn answers(cluster: &Cluster, from: NodeId, kubelet: &[SocketAddr]) -> bool {
-    let mut targets = kubelet.iter().filter_map(|socket| node::with_address(socket.ip()));
+    let responds = |node: &NodeId| cluster.nodes[*node].runs_kubelet(cluster.now) && !cluster.nodes[*node].is_hung;
+    let mut targets = kubelet.iter().filter_map(|socket| node::with_address(socket.ip())).filter(responds);
     targets
         .any(|target| target == from || (cluster.are_connected(from, target) && !cluster.nodes[from].drops_forwarded))
 }

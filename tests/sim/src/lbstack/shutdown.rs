@@ -7,6 +7,7 @@ use speaker_core::speaker::Input;
 use super::speaker::{Process, Surroundings};
 
 const LEAVE_WAIT: Duration = Duration::from_secs(4);
+const KUBELET_INTERVAL: Duration = Duration::from_millis(100);
 const CEASE_DELAY: Duration = Duration::from_millis(250);
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -34,7 +35,8 @@ impl Process {
 
         let shutdown = self.shutdown.get_or_insert_with(|| {
             self.speaker.handle_input(Input::Leave, now);
-            Shutdown { close_session_at: Some(now + CEASE_DELAY), released_at: now + LEAVE_WAIT }
+            let wait = if around.cluster.nodes[self.node].runs_kubelet(now) { LEAVE_WAIT } else { KUBELET_INTERVAL };
+            Shutdown { close_session_at: Some(now + CEASE_DELAY), released_at: now + wait }
         });
         let released_at = shutdown.released_at;
         if shutdown.close_session_at.take_if(|time| *time <= now).is_some() {
@@ -46,10 +48,11 @@ impl Process {
             self.leave_gossip(around);
         }
 
-        // Only drained nodes shut down in these steps, and such a node ends its connections.
+        // A drained node ends its connections.
         if released_at + LINGER <= now {
             let conntrack = &around.cluster.nodes[self.node].conntrack;
-            let relayed = conntrack.iter().filter(|(_, entry)| self.lists.contains(entry.service.ip()));
+            let is_drained = around.cluster.api.nodes[&self.node].is_cordoned;
+            let relayed = conntrack.iter().filter(|(_, entry)| is_drained && self.lists.contains(entry.service.ip()));
             self.end_connections(&Vec::from_iter(relayed.map(|(client, _)| *client)), around);
             self.exit(around);
         }

@@ -105,7 +105,7 @@ impl Cluster {
     /// What a client on the segment gets, such as `kubectl`. etcd needs a majority of the servers.
     pub(crate) fn api_on_segment(&self) -> Reach {
         let servers = usize::from(self.layout.size.servers);
-        let connected = self.nodes.iter().filter(|node| node.is_connected() && node.runs_api_server(self.now));
+        let connected = self.nodes.iter().filter(|node| node.is_up() && node.runs_api_server(self.now));
         if servers == 0 || 2 * connected.count() > servers { self.api_process() } else { Reach::Unreachable }
     }
 
@@ -128,7 +128,9 @@ impl Cluster {
         let on_segment = self.api_on_segment();
         self.api.reach.resize(self.nodes.len(), Reach::Unreachable);
         for (id, node) in self.nodes.iter().enumerate() {
-            let reach = if self.layout.size.servers == 1 && node.runs_api_server(self.now) {
+            let reach = if node.is_hung {
+                Reach::Paused
+            } else if self.layout.size.servers == 1 && node.runs_api_server(self.now) {
                 self.api_process()
             } else if node.is_connected() {
                 on_segment

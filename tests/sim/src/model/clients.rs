@@ -253,7 +253,9 @@ fn failing_share(cluster: &Cluster, service: &Service) -> f64 {
     let mut sum = 0.0;
     for node in &entries {
         let fates = cluster.translate(*node, syn(service));
-        let failures = fates.iter().filter(|fate| !matches!(fate, Fate::Reaches { .. })).count();
+        let is_served =
+            |fate: &Fate| matches!(fate, Fate::Reaches { listener, .. } if !cluster.nodes[listener.node].is_hung);
+        let failures = fates.iter().filter(|fate| !is_served(fate)).count();
         sum += failures as f64 / fates.len() as f64;
     }
     sum / entries.len() as f64

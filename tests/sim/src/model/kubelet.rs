@@ -16,11 +16,11 @@ const STATUS_SYNC: Duration = Duration::from_secs(10);
 
 impl Cluster {
     pub(super) fn run_kubelet(&mut self, node: NodeId) {
-        if !self.nodes[node].runs_kubelet(self.now) {
+        if !self.nodes[node].runs_kubelet(self.now) || self.nodes[node].is_hung {
             return;
         }
         self.run_containers(node);
-        if !self.api.answers(node) || self.nodes[node].is_shutting_down {
+        if !self.api.answers(node) {
             return;
         }
 

@@ -22,8 +22,9 @@ pub(crate) struct Node {
     pub(crate) is_server: bool,
     /// `None` without power.
     pub(crate) booted_at: Option<Instant>,
-    /// Its kubelet has stopped, so it restarts no container.
+    /// Its kubelet and its API server have stopped.
     pub(crate) is_shutting_down: bool,
+    pub(crate) is_hung: bool,
     pub(crate) is_unplugged: bool,
     pub(crate) drops_forwarded: bool,
     pub(crate) is_flushed: bool,
@@ -51,12 +52,17 @@ impl Node {
         self.booted_at.is_some() && !self.is_unplugged
     }
 
+    /// Whether the node is connected, and its processes run.
+    pub(crate) fn is_up(&self) -> bool {
+        self.is_connected() && !self.is_hung
+    }
+
     pub(crate) fn runs_kubelet(&self, now: Instant) -> bool {
-        self.booted_at.is_some_and(|boot| boot + KUBELET_START <= now)
+        !self.is_shutting_down && self.booted_at.is_some_and(|boot| boot + KUBELET_START <= now)
     }
 
     pub(crate) fn runs_api_server(&self, now: Instant) -> bool {
-        self.is_server && self.booted_at.is_some_and(|boot| boot + API_SERVER_START <= now)
+        self.is_server && !self.is_shutting_down && self.booted_at.is_some_and(|boot| boot + API_SERVER_START <= now)
     }
 
     pub(super) fn lose_power(&mut self) {

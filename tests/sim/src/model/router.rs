@@ -91,7 +91,7 @@ impl Router {
         let sessions = self.neighbors.len();
         self.neighbors.retain(|id, neighbor| {
             let has_rebooted = nodes[*id].booted_at.is_some_and(|boot| neighbor.connected_at < boot);
-            if nodes[*id].is_connected() && !has_rebooted {
+            if nodes[*id].is_up() && !has_rebooted {
                 neighbor.heard_at = now;
             }
             now < neighbor.heard_at + self.timeout

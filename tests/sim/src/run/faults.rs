@@ -1,6 +1,6 @@
 //! Injects faults, and repairs them.
 
-use steps::Fault;
+use steps::{Fault, SHUTDOWN_LENGTH};
 
 use crate::judge::ScheduledFault;
 use crate::lbstack::gossip::AFTER_SILENCE;
@@ -13,6 +13,12 @@ use crate::world::World;
 /// Starts or ends the fault, if its time falls into the next tick.
 pub(super) fn follow(fault: &ScheduledFault, world: &mut World) {
     let tick = world.cluster.now..world.cluster.now + TICK;
+    if let (Fault::Shutdown(_), Some(victim)) = (fault.injection.fault, fault.victim)
+        && tick.contains(&fault.until.min(fault.from + SHUTDOWN_LENGTH))
+    {
+        world.cluster.cut_power(victim);
+    }
+
     if tick.contains(&fault.from) {
         set(fault, true, world);
     } else if tick.contains(&fault.until) {
@@ -24,7 +30,7 @@ fn set(fault: &ScheduledFault, is_on: bool, world: &mut World) {
     let cluster = &mut world.cluster;
     let kind = fault.injection.fault;
     trace!(cluster, "FAULT {} {}", steps::word(kind), if is_on { "begins" } else { "ends" });
-    if matches!(kind, Fault::PowerCut(_) | Fault::Unplug(_)) {
+    if kind.is_death() {
         world.gossip_clock.run_for(AFTER_SILENCE, cluster.now);
     }
 
@@ -32,7 +38,10 @@ fn set(fault: &ScheduledFault, is_on: bool, world: &mut World) {
     let victim = fault.victim.unwrap_or_default();
     match kind {
         Fault::PowerCut(_) if is_on => cluster.cut_power(victim),
-        Fault::PowerCut(_) => cluster.boot(victim),
+        Fault::Shutdown(_) if is_on => cluster.shut_down(victim),
+        Fault::PowerCut(_) | Fault::Shutdown(_) => cluster.boot(victim),
+        Fault::Hang(_) if is_on => cluster.nodes[victim].is_hung = true,
+        Fault::Hang(_) => world.resume(victim, fault.until - fault.from),
         Fault::Unplug(_) => cluster.nodes[victim].is_unplugged = is_on,
         Fault::Firewall(_) => cluster.nodes[victim].drops_forwarded = is_on,
         Fault::Flush(_) => cluster.nodes[victim].is_flushed = is_on,

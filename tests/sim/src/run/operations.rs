@@ -122,16 +122,10 @@ impl Run {
         })
     }
 
-    /// Ends the speaker as systemd does, without the API server.
     fn shut_down(&mut self, node: NodeId) -> Result<(), Finding> {
         let cluster = &mut self.world.cluster;
         trace!(cluster, "node {} shuts down", node::name(node));
-        cluster.nodes[node].is_shutting_down = true;
-        for container in
-            cluster.pods.values_mut().filter(|pod| pod.node == node).filter_map(|pod| pod.container.as_mut())
-        {
-            container.terminating_since = Some(cluster.now);
-        }
+        cluster.shut_down(node);
 
         self.wait_for("the speaker to exit", |world| {
             world.cluster.pods.values().all(|pod| pod.node != node || pod.container.is_none())
