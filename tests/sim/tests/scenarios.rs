@@ -272,4 +272,14 @@ mod long {
             "cordon:0 uncordon:0+flush:0@740",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn relay_reaches_every_node_while_one_returns() {
+        replay(
+            510_338,
+            "nodes:5 servers:3 production routed-cluster-udp:1 routed-local:1 routed-cluster:1",
+            "+41s-unplug:1@7998",
+        );
+    }
 }

@@ -172,7 +172,7 @@ fn table(sets: &Groups<Set>, networks: &[Network<'_>], family: Family, path: Dat
 fn relay_on(table: &mut Table, network: &Network<'_>) {
     let &Network { link, family, .. } = network;
     // If the list has all nodes, a segment that none knows ends where it arrived, as it would without the relay.
-    let hops = u8::try_from(network.ring_size()).unwrap_or(MAX_HOPS).min(MAX_HOPS);
+    let hops = u8::try_from(network.round_trip()).unwrap_or(MAX_HOPS).min(MAX_HOPS);
     let so_far_valid = Match::HopLimitIn(family, LAST_HOP + 1..=LAST_HOP + MAX_HOPS);
     let one_hop_before = |last: u8| vec![Match::HopLimitIn(family, last + 1..=last + 1)];
 

@@ -77,8 +77,14 @@ impl<'a> Network<'a> {
     }
 
     /// The number of nodes that pass segments on, including this one.
-    pub(super) fn ring_size(&self) -> usize {
+    fn ring_size(&self) -> usize {
         self.neighbors.len() - self.outside_ring.len() + 1
+    }
+
+    /// The hops that take a segment once around the ring. Other nodes may already include a neighbor that is returning.
+    pub(super) fn round_trip(&self) -> usize {
+        let is_any_away = self.outside_ring.iter().any(|node| self.neighbors[node].role == Role::Away);
+        self.ring_size() + usize::from(is_any_away && self.ring_size() > 2)
     }
 
     /// The next neighbor by name, so that each node is the partner of one other.
