@@ -1497,7 +1497,7 @@ spec:
                         type: integer
                     type: object
                   preempt:
-                    description: "Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false, the current owner keeps them. Default: true. With a `profile`, the default is that only a node with a higher weight in `preferredNodeSelectors` takes them over."
+                    description: "Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false, the current owner keeps them. Default: true. With a `profile`, the default is that only a node with a higher weight in `preferredNodeSelectors` takes them over, and that an address prefers a node with its pods."
                     type: boolean
                   priorityClassName:
                     description: "The priority class of the speaker pods. Default: `system-node-critical`."

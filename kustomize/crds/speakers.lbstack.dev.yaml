@@ -457,8 +457,8 @@ spec:
                 type: string
               suspectSettings:
                 description: >-
-                  The sysctls of this node that could explain a failed probe through it. By
-                  themselves they are no problem.
+                  The sysctls and firewall settings of this node that could explain a failed
+                  probe through it. By themselves they are no problem.
                 items:
                   type: string
                 type: array
