@@ -76,7 +76,9 @@ fn run(lab: &Lab) -> Result<()> {
     let Settings { seed, shape, size, replay, length } = Settings::read()?;
     eprintln!("chaos: SHAPE='{shape}' SEED={seed}");
     let (world, began) = (World::start(lab, size, Variant::of(&shape)?)?, Instant::now());
-    let random = steps::random(seed, size, MAX_NODES - size.nodes).take_while(|_| began.elapsed() < length);
+    // Cilium would spend most of the run on the BPF programs of a new node.
+    let spare_nodes = if world.variant.has_cilium { 0 } else { MAX_NODES - size.nodes };
+    let random = steps::random(seed, size, spare_nodes).take_while(|_| began.elapsed() < length);
     let first_steps = if replay.is_empty() { predicted_steps(seed, size)? } else { replay };
     let adapt = |step: Step| if world.variant.has_cilium { step.on_cilium() } else { Some(step) };
     for step in first_steps.into_iter().chain(random).filter_map(adapt) {
@@ -152,6 +154,7 @@ fn carry_out(world: &World<'_>, step: &Step) -> Result<Effects> {
         }
         anyhow::Ok(effects)
     })?;
+    world.lab.cilium().map(|cilium| cilium.revive(world.lab.site())).transpose()?;
     operations::wait_spread_operators(world, step.operation)?;
     world.wait_healthy()?;
     Ok(effects)

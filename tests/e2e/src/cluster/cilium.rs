@@ -69,6 +69,16 @@ impl Cilium {
         Ok(Some(cilium))
     }
 
+    /// Starts the operator again if it has exited, as it does when it loses its Lease.
+    ///
+    /// # Errors
+    /// As [`Cilium::configure`].
+    pub fn revive(&self, site: &Site) -> Result<()> {
+        let has_exited =
+            self.operator.lock().unwrap_or_else(PoisonError::into_inner).as_ref().and_then(Process::ended).is_some();
+        if has_exited { self.configure(site, &[]) } else { Ok(()) }
+    }
+
     /// Changes settings and restarts the operator. An agent reads them at its next start.
     ///
     /// # Errors
