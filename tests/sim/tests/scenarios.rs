@@ -282,4 +282,14 @@ mod long {
             "+41s-unplug:1@7998",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn cordoned_node_outlives_the_gossip_of_a_returning_one() {
+        replay(
+            510_458,
+            "nodes:3 servers:3 recommended api-server lan-cluster:2 lan-cluster:1 lan-cluster-udp-shared:1",
+            "drain:0+7s-firewall:1@1350 cordon:1+long-unplug:0@7679 commit:35993+unplug:2@10418",
+        );
+    }
 }

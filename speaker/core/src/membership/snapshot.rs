@@ -265,7 +265,8 @@ impl Records {
     /// removed, so that its silence causes no death notice.
     pub(super) fn roster(&self, gossip: &Gossip, (detector, own): (&Detector, &BTreeSet<SegmentId>)) -> Roster {
         let held = |node: NodeId| {
-            let stays = !self.read.get(&node).is_some_and(|read| read.facts.draining);
+            // A cordoned member drains too, but stops waiting for the eviction when it leaves.
+            let stays = self.read.get(&node).is_none_or(|read| !read.facts.draining || read.facts.awaits_eviction);
             own.iter().any(|segment| match detector.state(*segment, node) {
                 Some(State::Alive | State::Suspect) => stays,
                 Some(State::Lost | State::Dead { .. }) => true,
