@@ -25,14 +25,17 @@ use crate::view::{Interface, InterfaceName, Pool, View};
 
 mod api_server;
 pub mod avoidance;
+mod gates;
 pub mod hangs;
 pub mod relay;
 mod return_path;
+mod stale_flows;
 mod table;
 
 pub use api_server::LocalApiServer;
 use return_path::ReturnPaths;
 pub use return_path::{UnusedGateway, asymmetric};
+pub use stale_flows::StaleFlows;
 pub use table::{Action, Chain, Content, Match, Rule, Set, Table};
 
 /// Everything that the rules depend on.
@@ -111,6 +114,7 @@ pub struct NodeRules {
     /// For [`Content::Aggregates`], the addresses that lie in an aggregate.
     sets: Groups<Set>,
     unused_gateways: Groups<UnusedGateway>,
+    newly_silent: BTreeSet<IpAddr>,
 }
 
 impl NodeRules {
@@ -131,6 +135,9 @@ impl NodeRules {
                     Err(why) => unused = Some(why),
                 }
             }
+            if contents.contains(&Content::Silent) && self.answers_ping(address) {
+                self.newly_silent.insert(address);
+            }
             assign(&mut self.sets, address, &Vec::from_iter(contents.into_iter().map(|it| it.set_for(address))));
             assign(&mut self.unused_gateways, address, unused.as_slice());
         }
@@ -144,6 +151,17 @@ impl NodeRules {
         refuse_aggregates(&mut rules.inet, input);
         return_paths.append_to(&mut rules);
         rules
+    }
+
+    /// The addresses that have stopped answering pings since the last call.
+    pub(crate) fn take_newly_silent(&mut self) -> BTreeSet<IpAddr> {
+        std::mem::take(&mut self.newly_silent)
+    }
+
+    fn answers_ping(&self, address: IpAddr) -> bool {
+        let is_in =
+            |content: Content| self.sets.get(&content.set_for(address)).is_some_and(|set| set.contains(&address));
+        is_in(Content::Held) && !is_in(Content::Silent)
     }
 }
 
@@ -211,10 +229,10 @@ fn refuse_wrong_ports(table: &mut Table) {
 fn reset_unknown_segments(table: &mut Table, input: &Input<'_>) {
     for family in Family::ALL {
         let (held, left) = (table.set(Content::Held, family), table.set(Content::LeftToProxy, family));
-        let unknown = [Match::New, Match::TcpWithoutSyn, Match::DestinationIn(held), Match::DestinationNotIn(left)];
+        let unknown = [Match::TcpWithoutSyn, Match::DestinationIn(held), Match::DestinationNotIn(left)];
         for link in input.links.iter().filter(|_| input.data_path == DataPath::Nat) {
             let matches = [unknown.as_slice(), &[Match::ArrivedOn(link.interface.name.clone())]].concat();
-            table.append(Chain::AfterRelay, Rule::new(matches, Action::Reset));
+            table.append(Chain::PreroutingNat, Rule::new(matches, Action::Reset));
         }
     }
 }
@@ -223,8 +241,7 @@ fn answer_pings(table: &mut Table, input: &Input<'_>) {
     for family in Family::ALL {
         let ping = |set: Set| [Match::EchoRequest(family), Match::DestinationIn(set)];
         let (held, silent) = (table.set(Content::Held, family), table.set(Content::Silent, family));
-        // NAT sees only the first request of a running ping, so it takes a filter to stop the replies.
-        for chain in [Chain::Prerouting, Chain::Output] {
+        for chain in [Chain::PreroutingNat, Chain::OutputNat] {
             table.append(chain, Rule::new(ping(silent), Action::HostUnreachable));
         }
         // An address is local only in its own VRF.

@@ -5,9 +5,9 @@
 use std::net::IpAddr;
 
 use speaker_core::bgp::Family;
-use speaker_core::node_rules::{Chain, Rule, Set, Table};
+use speaker_core::node_rules::{Chain, Set, Table};
 
-use super::expressions::{self, Duplicator, NFTA_LIST_ELEM, address_bytes, value};
+use super::expressions::{Duplicator, NFTA_LIST_ELEM, Program, address_bytes, value};
 use crate::host::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
 
 const NFNL_SUBSYS_NFTABLES: u16 = 10;
@@ -64,7 +64,8 @@ const BEFORE_CONNTRACK: i32 = -300;
 const BEFORE_DNAT: i32 = -150;
 const BEFORE_PROXY_DNAT: i32 = -120;
 /// The kernel runs all chains of the type `nat` at -100, whatever their own priority is.
-const LAST_BEFORE_DNAT: i32 = -101;
+/// A speaker of 0.7.0 resets unknown segments at -101, and the relay must precede that in a rollout.
+const BEFORE_NAT_CHAINS: i32 = -102;
 const AFTER_DNAT: i32 = -90;
 const AFTER_PROXY_FILTER: i32 = 10;
 /// IPVS takes packets at priority 99.
@@ -119,15 +120,29 @@ impl<'a> Batch<'a> {
         self.update(&Table::default(), wanted)
     }
 
-    /// Changes sets element by element, and replaces the rules of each chain that differs.
+    /// Changes sets element by element, and replaces the rules of each chain that differs. The kernel refuses a
+    /// reference to something that does not exist, so deletions begin with the rules, and additions end with them.
     pub(super) fn update(mut self, present: &Table, wanted: &Table) -> Self {
-        // Rules refer to sets and chains, so they are deleted first and added last.
         for (chain, _) in present.chains.iter().filter(|(chain, rules)| wanted.chains.get(chain) != Some(rules)) {
-            self.add(DELRULE, |message| message.text(NFTA_RULE_CHAIN, &chain.to_string()));
-            if !wanted.chains.contains_key(chain) {
-                self.add(DELCHAIN, |message| message.text(NFTA_CHAIN_NAME, &chain.to_string()));
-            }
+            self.add(DELRULE, |message| message.text(NFTA_RULE_CHAIN, &name_with_rules(chain)));
         }
+
+        for chain in wanted.chains.keys().filter(|chain| !present.chains.contains_key(chain)) {
+            self.add_chain(chain);
+        }
+        self.update_sets(present, wanted);
+        for chain in present.chains.keys().filter(|chain| !wanted.chains.contains_key(chain)) {
+            self.delete_chain(chain);
+        }
+
+        for (chain, rules) in wanted.chains.iter().filter(|(chain, rules)| present.chains.get(chain) != Some(rules)) {
+            let name = name_with_rules(chain);
+            rules.iter().for_each(|rule| self.add_rule(&name, |program| program.rule(rule)));
+        }
+        self
+    }
+
+    fn update_sets(&mut self, present: &Table, wanted: &Table) {
         for set in present.sets.keys().filter(|set| !wanted.sets.contains_key(set)) {
             self.add(DELSET, |message| message.text(NFTA_SET_NAME, &set.to_string()));
         }
@@ -141,15 +156,6 @@ impl<'a> Batch<'a> {
             self.change_elements(DELSETELEM, *set, &removed);
             self.change_elements(NEWSETELEM, *set, &added);
         }
-        wanted
-            .chains
-            .keys()
-            .filter(|chain| !present.chains.contains_key(chain))
-            .for_each(|chain| self.add_chain(chain));
-        for (chain, rules) in wanted.chains.iter().filter(|(chain, rules)| present.chains.get(chain) != Some(rules)) {
-            rules.iter().for_each(|rule| self.add_rule(chain, rule));
-        }
-        self
     }
 
     fn add_set(&mut self, set: Set, id: u32) {
@@ -182,15 +188,13 @@ impl<'a> Batch<'a> {
     fn add_chain(&mut self, chain: &Chain) {
         let hook = match chain {
             Chain::PreroutingRaw => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_RAW_TABLE)),
-            Chain::BeforeProxy => Some(("filter", NF_INET_PRE_ROUTING, LAST_BEFORE_DNAT - 1)),
-            Chain::AfterRelay => Some(("filter", NF_INET_PRE_ROUTING, LAST_BEFORE_DNAT)),
+            Chain::BeforeProxy => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_NAT_CHAINS)),
             Chain::AfterIpvs => Some(("filter", NF_INET_LOCAL_IN, AFTER_IPVS)),
             Chain::Prerouting => Some(("filter", NF_INET_PRE_ROUTING, BEFORE_DNAT)),
-            Chain::OutputRaw => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_CONNTRACK)),
-            Chain::Output => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_DNAT)),
+            Chain::OutputRaw(_) => Some(("filter", NF_INET_LOCAL_OUT, BEFORE_CONNTRACK)),
             Chain::PreroutingNat => Some(("nat", NF_INET_PRE_ROUTING, BEFORE_PROXY_DNAT)),
             Chain::OutputNat => Some(("nat", NF_INET_LOCAL_OUT, BEFORE_PROXY_DNAT)),
-            Chain::BeforeRouting => Some(("filter", NF_INET_PRE_ROUTING, AFTER_DNAT)),
+            Chain::BeforeRouting => Some(("nat", NF_INET_PRE_ROUTING, AFTER_DNAT)),
             Chain::Forward => Some(("filter", NF_INET_FORWARD, AFTER_PROXY_FILTER)),
             Chain::Egress(..) => Some(("filter", NF_NETDEV_EGRESS, 0)),
             Chain::Refuse | Chain::Relay | Chain::Pods(..) => None,
@@ -203,13 +207,29 @@ impl<'a> Batch<'a> {
                 if let Chain::Egress(device, _) = chain { hook.text(NFTA_HOOK_DEV, device.as_str()) } else { hook }
             })
         });
+
+        if let Some(gate) = chain.gate() {
+            let next = name_with_rules(chain);
+            self.add(NEWCHAIN, |message| message.text(NFTA_CHAIN_NAME, &next));
+            self.add_rule(&chain.to_string(), |program| program.gate(&gate, &next));
+        }
     }
 
-    fn add_rule(&mut self, chain: &Chain, rule: &Rule) {
+    fn delete_chain(&mut self, chain: &Chain) {
+        if chain.gate().is_some() {
+            self.add(DELRULE, |message| message.text(NFTA_RULE_CHAIN, &chain.to_string()));
+            self.add(DELCHAIN, |message| message.text(NFTA_CHAIN_NAME, &name_with_rules(chain)));
+        }
+        self.add(DELCHAIN, |message| message.text(NFTA_CHAIN_NAME, &chain.to_string()));
+    }
+
+    fn add_rule(&mut self, chain: &str, write: impl FnOnce(Program<'_>)) {
         let (is_inet, duplicator) = (matches!(self.family, TableFamily::Inet), self.duplicator);
         self.add(NEWRULE, |message| {
-            message.text(NFTA_RULE_CHAIN, &chain.to_string());
-            message.nested(NFTA_RULE_EXPRESSIONS, |list| expressions::write(list, rule, is_inet, duplicator))
+            message.text(NFTA_RULE_CHAIN, chain).nested(NFTA_RULE_EXPRESSIONS, |list| {
+                write(Program::new(list, is_inet, duplicator));
+                list
+            })
         });
     }
 
@@ -219,4 +239,9 @@ impl<'a> Batch<'a> {
         self.writer
             .message(header, (self.family as u8, 0), |message| _ = attributes(message.text(NFTA_TABLE_NAME, table)));
     }
+}
+
+/// The kernel's chain that has the rules. A chain with a gate becomes two, of which the first has only the gate.
+fn name_with_rules(chain: &Chain) -> String {
+    if chain.gate().is_some() { format!("{chain}_rules") } else { chain.to_string() }
 }

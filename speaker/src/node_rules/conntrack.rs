@@ -6,11 +6,11 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use rtnetlink::packet_core::parse_ip;
-use speaker_core::node_rules::avoidance::StaleFlows;
+use speaker_core::node_rules::StaleFlows;
 use speaker_core::node_rules::hangs::{Connection, Progress};
 use speaker_core::view::Port;
 
-use super::expressions::{SCTP, TCP, UDP};
+use super::expressions::{ICMP, ICMPV6, SCTP, TCP, UDP};
 use crate::host::netlink::{NLA_F_NESTED, NLM_F_DUMP, NLM_F_REQUEST, Writer, find, open, query};
 
 /// `IPCTNL_MSG_CT_GET` and `_DELETE` of `NFNL_SUBSYS_CTNETLINK`.
@@ -124,8 +124,13 @@ fn timeout_setting(name: &str) -> u32 {
 }
 
 fn is_stale(entry: &[u8], stale: &StaleFlows) -> Option<bool> {
+    let protocol = find(entry, &[CTA_TUPLE_ORIG, CTA_TUPLE_PROTO, CTA_PROTO_NUM])?;
+    if let [ICMP | ICMPV6] = protocol {
+        return Some(stale.contains_ping(address(entry, CTA_TUPLE_ORIG, DESTINATION)?));
+    }
+
     let (service, pod) = (end(entry, CTA_TUPLE_ORIG, DESTINATION)?, end(entry, CTA_TUPLE_REPLY, SOURCE)?);
-    let port = match find(entry, &[CTA_TUPLE_ORIG, CTA_TUPLE_PROTO, CTA_PROTO_NUM])? {
+    let port = match protocol {
         [TCP] => Port::Tcp(service.port()),
         [UDP] => Port::Udp(service.port()),
         [SCTP] => Port::Sctp(service.port()),
@@ -139,8 +144,11 @@ fn has_status(entry: &[u8], bit: u8) -> Option<bool> {
 }
 
 /// The source or the destination of a tuple.
-fn end(entry: &[u8], tuple: u16, [ipv4, ipv6, port]: [u16; 3]) -> Option<SocketAddr> {
-    let address = [ipv4, ipv6].into_iter().find_map(|kind| find(entry, &[tuple, CTA_TUPLE_IP, kind]))?;
+fn end(entry: &[u8], tuple: u16, side @ [.., port]: [u16; 3]) -> Option<SocketAddr> {
     let port = u16::from_be_bytes(*find(entry, &[tuple, CTA_TUPLE_PROTO, port])?.first_chunk()?);
-    Some(SocketAddr::new(parse_ip(address).ok()?, port))
+    Some(SocketAddr::new(address(entry, tuple, side)?, port))
+}
+
+fn address(entry: &[u8], tuple: u16, [ipv4, ipv6, _]: [u16; 3]) -> Option<IpAddr> {
+    parse_ip([ipv4, ipv6].into_iter().find_map(|kind| find(entry, &[tuple, CTA_TUPLE_IP, kind]))?).ok()
 }

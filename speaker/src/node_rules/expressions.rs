@@ -31,7 +31,11 @@ const NFT_META_L4PROTO: u32 = 16;
 const NFT_META_PRANDOM: u32 = 24;
 const NFT_CT_STATE: u32 = 0;
 const CT_STATE_INVALID: u32 = 1;
+const CT_STATE_ESTABLISHED: u32 = 2;
 const CT_STATE_NEW: u32 = 8;
+const NFT_CMP_EQ: u32 = 0;
+const NFT_CMP_NEQ: u32 = 1;
+const NFT_CMP_LT: u32 = 2;
 const NFT_RANGE_EQ: u32 = 0;
 const NFT_RANGE_NEQ: u32 = 1;
 const NFT_LOOKUP_F_INV: u32 = 1;
@@ -52,6 +56,8 @@ const NFT_REJECT_ICMPX_HOST_UNREACH: u8 = 2;
 /// setting `masqueradeBit`.
 const MASQUERADE_MARK: u32 = 0x4000;
 
+pub(super) const ICMP: u8 = 1;
+pub(super) const ICMPV6: u8 = 58;
 pub(super) const TCP: u8 = 6;
 pub(super) const UDP: u8 = 17;
 pub(super) const SCTP: u8 = 132;
@@ -65,7 +71,7 @@ const ETHERNET_SOURCE: Field = (0, 6, 6);
 /// The kernel shows a VLAN tag here even if the driver is to insert it later.
 const ETHERTYPE: Field = (0, 12, 2);
 const ICMP_TYPE: Field = (2, 0, 1);
-const SOURCE_PORT: Field = (2, 0, 2);
+const BOTH_PORTS: Field = (2, 0, 4);
 const DESTINATION_PORT: Field = (2, 2, 2);
 const TCP_FLAGS: Field = (2, 13, 1);
 
@@ -89,7 +95,7 @@ const fn protocol(family: Family) -> Protocol {
             source: (1, 12, 4),
             destination: (1, 16, 4),
             hop_limit: (1, 8, 1),
-            icmp: 1,
+            icmp: ICMP,
             echo_request: 8,
             too_big: 3,
         },
@@ -99,7 +105,7 @@ const fn protocol(family: Family) -> Protocol {
             source: (1, 8, 16),
             destination: (1, 24, 16),
             hop_limit: (1, 7, 1),
-            icmp: 58,
+            icmp: ICMPV6,
             echo_request: 128,
             too_big: 2,
         },
@@ -115,12 +121,14 @@ pub(super) enum Duplicator {
     Tee,
 }
 
-/// Appends the expressions of a rule to a list. nft cannot load a check of the family outside a table `inet`.
-pub(super) fn write<'a>(list: &'a mut Writer, rule: &Rule, is_inet: bool, duplicator: Duplicator) -> &'a mut Writer {
-    let mut program = Program { list, is_inet, duplicator, interface: Vec::new() };
-    rule.matches.iter().for_each(|condition| program.condition(condition));
-    program.action(rule.action);
-    program.list
+/// Appends an attribute that holds a verdict. `NFTA_VERDICT_`: `CODE`, `CHAIN`.
+pub(super) fn verdict<'a>(writer: &'a mut Writer, kind: u16, code: i32, chain: Option<&str>) -> &'a mut Writer {
+    writer.nested(kind, |data| {
+        data.nested(NFTA_DATA_VERDICT, |verdict| {
+            verdict.number(1, code.cast_unsigned());
+            if let Some(chain) = chain { verdict.text(2, chain) } else { verdict }
+        })
+    })
 }
 
 /// Appends an attribute that holds a constant.
@@ -135,15 +143,32 @@ pub(super) fn address_bytes(address: IpAddr) -> Vec<u8> {
     }
 }
 
-struct Program<'a> {
+/// The expressions of one rule.
+pub(super) struct Program<'a> {
     list: &'a mut Writer,
+    /// nft cannot load a check of the family outside a table `inet`.
     is_inet: bool,
     duplicator: Duplicator,
     /// The name in the rule's [`Match::ArrivedOn`].
     interface: Vec<u8>,
 }
 
-impl Program<'_> {
+impl<'a> Program<'a> {
+    pub(super) fn new(list: &'a mut Writer, is_inet: bool, duplicator: Duplicator) -> Self {
+        Self { list, is_inet, duplicator, interface: Vec::new() }
+    }
+
+    pub(super) fn rule(mut self, rule: &Rule) {
+        rule.matches.iter().for_each(|condition| self.condition(condition));
+        self.action(rule.action);
+    }
+
+    /// See [`Chain::gate`].
+    pub(super) fn gate(mut self, condition: &Match, next_chain: &str) {
+        self.condition(condition);
+        self.verdict(NFT_GOTO, Some(next_chain));
+    }
+
     fn condition(&mut self, condition: &Match) {
         match *condition {
             Match::Destination(address) => self.destination(Family::of(address)).equals(&address_bytes(address)),
@@ -171,7 +196,7 @@ impl Program<'_> {
             Match::Port(Port::Tcp(number)) => self.port(TCP, number),
             Match::Port(Port::Udp(number)) => self.port(UDP, number),
             Match::Port(Port::Sctp(number)) => self.port(SCTP, number),
-            Match::SourcePort(number) => self.payload(SOURCE_PORT).equals(&number.to_be_bytes()),
+            Match::BothPorts(number) => self.payload(BOTH_PORTS).equals(&number.to_be_bytes().repeat(2)),
             Match::Source(range) => {
                 self.payload(protocol(Family::of(range.addr())).source);
                 self.mask(&address_bytes(range.netmask())).equals(&address_bytes(range.network()))
@@ -190,6 +215,9 @@ impl Program<'_> {
                 self.payload(protocol(family).hop_limit).range(NFT_RANGE_NEQ, range)
             }
             Match::New => self.connection(NFT_CT_STATE).equals(&CT_STATE_NEW.to_ne_bytes()),
+            Match::NotEstablished => {
+                self.connection(NFT_CT_STATE).compare(NFT_CMP_NEQ, &CT_STATE_ESTABLISHED.to_ne_bytes())
+            }
             Match::Invalid => self.connection(NFT_CT_STATE).equals(&CT_STATE_INVALID.to_ne_bytes()),
         };
     }
@@ -197,8 +225,8 @@ impl Program<'_> {
     fn action(&mut self, action: Action) {
         match action {
             Action::Drop => self.verdict(NF_DROP, None),
-            Action::Refuse => self.verdict(NFT_GOTO, Some(&Chain::Refuse)),
-            Action::Relay => self.verdict(NFT_GOTO, Some(&Chain::Relay)),
+            Action::Refuse => self.go_to(&Chain::Refuse),
+            Action::Relay => self.go_to(&Chain::Relay),
             Action::SetHopLimit(family, limit) => self.constant(NFT_REG_1, &[limit]).store(protocol(family).hop_limit),
             Action::PassTo(neighbor) if self.duplicator == Duplicator::Tee => self.tee(neighbor).verdict(NF_DROP, None),
             Action::PassTo(neighbor) => {
@@ -209,7 +237,7 @@ impl Program<'_> {
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
             Action::HostUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_HOST_UNREACH),
             Action::Translate(address) => self.dnat(address, None),
-            Action::PickPod(address, port) => self.verdict(NFT_GOTO, Some(&Chain::Pods(address, port))),
+            Action::PickPod(address, port) => self.go_to(&Chain::Pods(address, port)),
             Action::TranslateToPod(pod) => self.add_mark(MASQUERADE_MARK).dnat(pod.ip(), Some(pod.port())),
             Action::LimitSegmentSize(size) => self.constant(NFT_REG_1, &size.to_be_bytes()).lower_mss(),
             Action::SendTo(neighbor, index) => {
@@ -241,10 +269,10 @@ impl Program<'_> {
         self.add("meta", |it| it.number(2, NFT_META_MARK).number(3, NFT_REG_1))
     }
 
-    /// `NFTA_BYTEORDER_`: `SREG`, `DREG`, `OP` (1 is "to network order"), `LEN`, `SIZE`. `NFTA_CMP_OP` 2 is "less".
+    /// `NFTA_BYTEORDER_`: `SREG`, `DREG`, `OP` (1 is "to network order"), `LEN`, `SIZE`.
     fn is_below(&mut self, limit: u32) -> &mut Self {
         self.add("byteorder", |it| it.number(1, NFT_REG_1).number(2, NFT_REG_1).number(3, 1).number(4, 4).number(5, 4));
-        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 2), 3, &limit.to_be_bytes()))
+        self.compare(NFT_CMP_LT, &limit.to_be_bytes())
     }
 
     /// `NFTA_META_`: `DREG`, `KEY`.
@@ -296,9 +324,13 @@ impl Program<'_> {
         })
     }
 
-    /// `NFTA_CMP_`: `SREG`, `OP` (0 is "equal"), `DATA`.
     fn equals(&mut self, bytes: &[u8]) -> &mut Self {
-        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, 0), 3, bytes))
+        self.compare(NFT_CMP_EQ, bytes)
+    }
+
+    /// `NFTA_CMP_`: `SREG`, `OP`, `DATA`.
+    fn compare(&mut self, operation: u32, bytes: &[u8]) -> &mut Self {
+        self.add("cmp", |it| value(it.number(1, NFT_REG_1).number(2, operation), 3, bytes))
     }
 
     /// `NFTA_RANGE_`: `SREG`, `OP`, `FROM_DATA`, `TO_DATA`.
@@ -318,16 +350,13 @@ impl Program<'_> {
         self.add("lookup", |it| it.text(1, &set.to_string()).number(2, NFT_REG_1).number(5, flags))
     }
 
-    /// `NFTA_IMMEDIATE_`: `DREG`, `DATA`; within it `NFTA_VERDICT_`: `CODE`, `CHAIN`.
-    fn verdict(&mut self, code: i32, chain: Option<&Chain>) -> &mut Self {
-        self.add("immediate", |it| {
-            it.number(1, NFT_REG_VERDICT).nested(2, |data| {
-                data.nested(NFTA_DATA_VERDICT, |verdict| {
-                    verdict.number(1, code.cast_unsigned());
-                    if let Some(chain) = chain { verdict.text(2, &chain.to_string()) } else { verdict }
-                })
-            })
-        })
+    fn go_to(&mut self, chain: &Chain) -> &mut Self {
+        self.verdict(NFT_GOTO, Some(&chain.to_string()))
+    }
+
+    /// `NFTA_IMMEDIATE_`: `DREG`, `DATA`.
+    fn verdict(&mut self, code: i32, chain: Option<&str>) -> &mut Self {
+        self.add("immediate", |it| verdict(it.number(1, NFT_REG_VERDICT), 2, code, chain))
     }
 
     /// `NFTA_REJECT_`: `TYPE`, `ICMP_CODE`.

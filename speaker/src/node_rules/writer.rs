@@ -8,7 +8,7 @@ use crds::speaker::Warning;
 use runtime::deadline::sleep_until;
 use runtime::health::Part;
 use speaker_core::bgp::Family;
-use speaker_core::node_rules::avoidance::StaleFlows;
+use speaker_core::node_rules::StaleFlows;
 use speaker_core::node_rules::relay::Lists;
 use speaker_core::node_rules::relay::self_test::Plan;
 use speaker_core::speaker::Input;
@@ -144,7 +144,7 @@ fn delete_flows(stale: StaleFlows) {
     }
     task::spawn_blocking(move || {
         if let Err(error) = conntrack::delete_flows(&stale) {
-            tracing::warn!(%error, "cannot delete the flows to avoided pods; load the module nf_conntrack_netlink");
+            tracing::warn!(%error, "cannot delete outdated conntrack entries; load the module nf_conntrack_netlink");
         }
     });
 }

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use ipnet::IpNet;
 
-use super::{Action, Chain, DataPath, Match, Rule, Table};
+use super::{Action, Chain, DataPath, Match, Rule, StaleFlows, Table};
 use crate::incremental::Tracker;
 use crate::nodes::failures::FailedNodes;
 use crate::view::{Port, PortName, Service, TrafficPolicy, View};
@@ -39,25 +39,6 @@ impl Obstacle {
     #[must_use]
     pub fn of(view: &View, data_path: DataPath) -> Option<Self> {
         if view.runs_kube_proxy { (data_path == DataPath::Ipvs).then_some(Self::Ipvs) } else { Some(Self::OtherProxy) }
-    }
-}
-
-/// The pods that have just become avoided, or were replaced after a failure, each with the address and port that led to it.
-#[derive(Debug, Default)]
-pub struct StaleFlows(BTreeSet<(IpAddr, Port, SocketAddr)>);
-
-impl StaleFlows {
-    /// Whether no conntrack entry is stale.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Whether to delete a conntrack entry, so that the client's next packet gets another pod. A TCP connection that has
-    /// had a reply stays, because it still works after a false alarm.
-    #[must_use]
-    pub fn contains(&self, address: IpAddr, port: Port, pod: SocketAddr, has_reply: bool) -> bool {
-        (!has_reply || matches!(port, Port::Udp(_))) && self.0.contains(&(address, port, pod))
     }
 }
 
@@ -183,7 +164,7 @@ impl Avoidance {
                     let Some(choice) = earlier.next(service, (address, name), failed, now) else { continue };
                     let replaced = earlier.silent.keys().filter(|pod| choice.removed.contains_key(pod));
                     let stale = choice.avoided.difference(&earlier.avoided).chain(replaced);
-                    self.stale.0.extend(stale.map(|pod| (address, port, *pod)));
+                    self.stale.pods.extend(stale.map(|pod| (address, port, *pod)));
                     self.choices.entry(address).or_default().insert(port, choice);
                 }
             }

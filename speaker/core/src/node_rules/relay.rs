@@ -43,7 +43,7 @@ const SPENT: RangeInclusive<u8> = LAST_HOP + MAX_HOPS + 1..=LAST_INVALID_HOP;
 /// The TTLs of a segment that has hops left, and [`SPENT`].
 const UNDER_WAY: RangeInclusive<u8> = LAST_HOP + 1..=LAST_INVALID_HOP + MAX_HOPS;
 /// The TTLs of every relayed segment. One that a node without rules sends back through a router must not start again.
-const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
+pub(super) const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 
 /// Keeps this node's relay rules up to date.
 #[derive(Debug, Default)]
@@ -134,9 +134,7 @@ impl RelayRules {
             self.self_test.tests.insert(network.id(), (partner, addresses));
         }
 
-        let port = self_test::PORT;
-        let any =
-            [Match::Port(Port::Tcp(port)), Match::SourcePort(port), Match::ArrivedOn(link.interface.name.clone())];
+        let any = [Match::Tcp, Match::ArrivedOn(link.interface.name.clone())];
         // The copy has a lower hop limit, so the partner does not copy it again.
         let stray =
             [Match::Source(self_test::stray_source(family).into()), Match::HopLimitIn(family, HOP_LIMIT..=HOP_LIMIT)];
@@ -205,8 +203,7 @@ fn relay_on(table: &mut Table, network: &Network<'_>) {
 
         // A VRF device clears the copy's mark "untracked", so the service proxy would translate it on its way out.
         if link.vrf.is_some() {
-            let matches = [Match::DestinationIn(set), Match::HopLimitIn(family, RELAYED)];
-            table.append(Chain::OutputRaw, Rule::new(matches, Action::Untrack));
+            table.append(Chain::OutputRaw(family), Rule::new([Match::DestinationIn(set)], Action::Untrack));
         }
     }
 }

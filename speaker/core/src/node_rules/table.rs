@@ -35,29 +35,25 @@ impl Table {
     }
 }
 
-/// A chain. All but the last three are attached to a hook. Those come last, because a batch must delete a rule before the
-/// chain that it leads to.
+/// A chain. Unless it is the target of an action, it is attached to a hook, and may have a [gate](Chain::gate).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Chain {
-    /// Sees arriving packets before connection tracking and the host's firewall do.
+    /// Sees the segments of the relay's self-test, before connection tracking and the host's firewall do.
     PreroutingRaw,
-    /// Filters arriving packets before DNAT.
+    /// Changes arriving packets before DNAT.
     Prerouting,
     /// Sees the arriving packets that no other program has taken before DNAT.
     BeforeProxy,
-    /// Follows [`Chain::BeforeProxy`] of every table. A node has the tables of two speakers in a rollout.
-    AfterRelay,
     /// Sees the packets for this node that IPVS has not taken.
     AfterIpvs,
-    /// Sees the node's own packets before connection tracking does.
-    OutputRaw,
-    /// Filters the node's own packets before DNAT.
-    Output,
-    /// Translates arriving connections before the service proxy does.
+    /// Sees the relay's copies before connection tracking does.
+    OutputRaw(Family),
+    /// Translates or refuses arriving connections before the service proxy does. It follows [`Chain::BeforeProxy`] of
+    /// both speakers in a rollout.
     PreroutingNat,
-    /// Translates the node's own connections before the service proxy does.
+    /// Translates or refuses the node's own connections before the service proxy does.
     OutputNat,
-    /// Filters arriving packets after the service proxy's DNAT.
+    /// Refuses arriving connections that the service proxy has not translated.
     BeforeRouting,
     /// Filters forwarded packets after the service proxy, so that what the proxy drops gets no reply.
     Forward,
@@ -76,14 +72,12 @@ impl fmt::Display for Chain {
         match self {
             Self::PreroutingRaw => f.write_str("raw_prerouting"),
             Self::BeforeProxy => f.write_str("filter_before_proxy"),
-            Self::AfterRelay => f.write_str("filter_after_relay"),
             Self::AfterIpvs => f.write_str("filter_after_ipvs"),
             Self::Prerouting => f.write_str("filter_prerouting"),
-            Self::OutputRaw => f.write_str("raw_output"),
-            Self::Output => f.write_str("filter_output"),
+            Self::OutputRaw(_) => f.write_str("raw_output"),
             Self::PreroutingNat => f.write_str("nat_prerouting"),
             Self::OutputNat => f.write_str("nat_output"),
-            Self::BeforeRouting => f.write_str("filter_before_routing"),
+            Self::BeforeRouting => f.write_str("nat_before_routing"),
             Self::Forward => f.write_str("filter_forward"),
             Self::Egress(_, index) => write!(f, "egress_{index}"),
             Self::Refuse => f.write_str("refuse"),
@@ -181,8 +175,8 @@ pub enum Match {
     Tcp,
     /// The packet goes to this port.
     Port(Port),
-    /// The packet comes from this port. An earlier condition must have checked its protocol.
-    SourcePort(u16),
+    /// The packet's source and destination ports both have this number, in any protocol.
+    BothPorts(u16),
     /// The packet comes from this range. An earlier condition must have checked its family.
     Source(IpNet),
     /// A random one of this many packets.
@@ -201,6 +195,8 @@ pub enum Match {
     New,
     /// Connection tracking considers the packet invalid.
     Invalid,
+    /// The packet belongs to no connection that has had a reply.
+    NotEstablished,
 }
 
 /// The action of a rule.

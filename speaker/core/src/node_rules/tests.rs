@@ -160,7 +160,8 @@ fn aggregate_is_refused_only_for_packets_from_outside() {
 fn ping_that_arrives_in_a_vrf_goes_to_an_address_of_that_vrf() {
     let mut world = World::new();
     world.links[1].vrf = Some("red".into());
-    let rules = world.rules().inet.chains.remove(&Chain::PreroutingNat).unwrap();
+    let mut rules = world.rules().inet.chains.remove(&Chain::PreroutingNat).unwrap();
+    rules.retain(|rule| !matches!(rule.action, Action::Reset | Action::HostUnreachable));
     assert_eq!(rules[0].matches[0], Match::ArrivedOn("eth1".into()));
     let actions = Vec::from_iter(rules.iter().map(|rule| rule.action));
     assert_eq!(actions, ["198.51.100.21", "192.0.2.21"].map(|own| Action::Translate(ip(own))));
@@ -251,7 +252,7 @@ fn node_resets_an_unknown_segment_unless_only_its_own_pod_can_get_it_or_the_serv
         let mut world = World::new();
         world.service.endpoints = [crate::view::NodeName::from("b")].into_iter().collect();
         change(&mut world.service);
-        assert!(world.rules().inet.chains[&Chain::AfterRelay].iter().all(|rule| rule.action == Action::Reset));
+        assert_eq!(world.rules().inet.chains[&Chain::PreroutingNat][0].action, Action::Reset);
         world.elements(Content::LeftToProxy).is_empty()
     };
     assert!(is_reset(|_| ()) && is_reset(|it| it.traffic_policy = TrafficPolicy::Local));

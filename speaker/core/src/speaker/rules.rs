@@ -9,10 +9,10 @@ use super::knowledge::{Knowledge, Observed};
 use crate::bgp::routes::Decisions;
 use crate::layer2::election::{Announcements, elect};
 use crate::membership::member_table::before_joining;
-use crate::node_rules::avoidance::{Avoidance, Obstacle, StaleFlows};
+use crate::node_rules::avoidance::{Avoidance, Obstacle};
 use crate::node_rules::relay::self_test::Faults;
 use crate::node_rules::relay::{self, Lists, Relay, RelayRules};
-use crate::node_rules::{DataPath, Input, Link, NodeRules, Rules};
+use crate::node_rules::{DataPath, Input, Link, NodeRules, Rules, StaleFlows};
 use crate::view::View;
 
 /// Keeps thousands of new Services cheap. The rules that avoid a failed node do not wait for it.
@@ -144,7 +144,7 @@ impl RuleKeeper {
             self.avoidance = Avoidance::default();
         }
 
-        let stale_flows = self.avoidance.take_stale_flows();
+        let stale_flows = StaleFlows { pings: self.rules.take_newly_silent(), ..self.avoidance.take_stale_flows() };
         Some(Update { rules, relay, lists: self.lists.clone(), stale_flows, limits: Some(limits) })
     }
 

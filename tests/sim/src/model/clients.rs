@@ -185,12 +185,12 @@ impl Connection {
             }
 
             let decision =
-                [Chain::BeforeProxy, Chain::AfterRelay].iter().find_map(|chain| node.run_hook(chain, &mut packet));
+                [Chain::BeforeProxy, Chain::PreroutingNat].iter().find_map(|chain| node.run_hook(chain, &mut packet));
             next = match decision {
                 Some(Decision::PassTo(neighbor)) => node::with_address(neighbor),
                 Some(Decision::Reset) => return Fate::Reset { hops: 0 },
-                Some(Decision::Drop | Decision::Translate(_)) => None,
-                None => return self.translate_again(cluster, id, packet),
+                Some(Decision::Drop) => None,
+                Some(Decision::Translate(_)) | None => return self.translate_again(cluster, id, packet),
             };
         }
         Fate::Lost

@@ -42,6 +42,10 @@ impl Node {
 }
 
 fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decision> {
+    if chain.gate().is_some_and(|gate| !holds(&gate, table, packet)) {
+        return None;
+    }
+
     let mut pods = Vec::new();
     for rule in table.chains.get(chain)? {
         if !rule.matches.iter().all(|condition| holds(condition, table, packet)) {
@@ -85,7 +89,7 @@ fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
         Match::DestinationNotIn(set) => !table.sets[set].contains(&destination),
         Match::Port(port) if packet.is_udp => *port == Port::Udp(packet.destination.port()),
         Match::Port(port) => *port == Port::Tcp(packet.destination.port()),
-        Match::SourcePort(port) => *port == packet.source.port(),
+        Match::BothPorts(port) => *port == packet.source.port() && *port == packet.destination.port(),
         Match::Source(range) => range.contains(&packet.source.ip()),
         Match::Tcp => !packet.is_udp,
         Match::Udp => packet.is_udp,
@@ -93,7 +97,7 @@ fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
         Match::TcpWithoutSyn => !packet.is_syn && !packet.is_udp,
         Match::HopLimitIn(_, range) => range.contains(&packet.ttl),
         Match::HopLimitNotIn(_, range) => !range.contains(&packet.ttl),
-        Match::New | Match::DestinationRemote | Match::ArrivedOn(_) | Match::OneIn(_) => true,
+        Match::New | Match::NotEstablished | Match::DestinationRemote | Match::ArrivedOn(_) | Match::OneIn(_) => true,
         Match::Invalid | Match::EchoRequest(_) | Match::TooBig(_) | Match::FrameFrom(..) => false,
     }
 }
