@@ -36,7 +36,7 @@ pub use api_server::LocalApiServer;
 use return_path::ReturnPaths;
 pub use return_path::{UnusedGateway, asymmetric};
 pub use stale_flows::StaleFlows;
-pub use table::{Action, Chain, Content, Match, Rule, Set, Table};
+pub use table::{Action, Chain, Content, Match, PortSet, PortsByAddress, Rule, Set, Table};
 
 /// Everything that the rules depend on.
 #[derive(Debug, Clone, Copy)]

@@ -2,13 +2,12 @@
 //!
 //! The constants have their names from `linux/netfilter/nf_tables.h` and `nfnetlink.h`.
 
-use std::net::IpAddr;
+use speaker_core::node_rules::{Chain, Table};
 
-use speaker_core::bgp::Family;
-use speaker_core::node_rules::{Chain, Set, Table};
-
-use super::expressions::{Duplicator, NFTA_LIST_ELEM, Program, address_bytes, value};
+use super::expressions::{Duplicator, Program};
 use crate::host::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
+
+mod sets;
 
 const NFNL_SUBSYS_NFTABLES: u16 = 10;
 const NFNL_MSG_BATCH_BEGIN: u16 = 16;
@@ -25,10 +24,6 @@ const NEWCHAIN: (u16, u16) = (3, NLM_F_CREATE);
 const DELCHAIN: (u16, u16) = (5, 0);
 const NEWRULE: (u16, u16) = (6, NLM_F_CREATE | NLM_F_APPEND);
 const DELRULE: (u16, u16) = (8, 0);
-const NEWSET: (u16, u16) = (9, NLM_F_CREATE);
-const DELSET: (u16, u16) = (11, 0);
-const NEWSETELEM: (u16, u16) = (12, NLM_F_CREATE);
-const DELSETELEM: (u16, u16) = (14, 0);
 
 /// The first attribute of every message is the name of the table.
 const NFTA_TABLE_NAME: u16 = 1;
@@ -41,13 +36,6 @@ const NFTA_HOOK_PRIORITY: u16 = 2;
 const NFTA_HOOK_DEV: u16 = 3;
 const NFTA_RULE_CHAIN: u16 = 2;
 const NFTA_RULE_EXPRESSIONS: u16 = 4;
-const NFTA_SET_NAME: u16 = 2;
-const NFTA_SET_KEY_TYPE: u16 = 4;
-const NFTA_SET_KEY_LEN: u16 = 5;
-const NFTA_SET_ID: u16 = 10;
-const NFTA_SET_ELEM_LIST_SET: u16 = 2;
-const NFTA_SET_ELEM_LIST_ELEMENTS: u16 = 3;
-const NFTA_SET_ELEM_KEY: u16 = 1;
 
 /// Only the socket that created the table can change it, and the kernel deletes it when that socket closes.
 const NFT_TABLE_F_OWNER: u32 = 2;
@@ -70,9 +58,6 @@ const AFTER_DNAT: i32 = -90;
 const AFTER_PROXY_FILTER: i32 = 10;
 /// IPVS takes packets at priority 99.
 const AFTER_IPVS: i32 = 110;
-
-/// An IPv6 element takes 28 bytes, and the list of one message must stay below 64 KiB.
-const ELEMENTS_PER_MESSAGE: usize = 2_000;
 
 /// The family of a table, with its `NFPROTO_` number.
 #[derive(Debug, Clone, Copy)]
@@ -130,7 +115,8 @@ impl<'a> Batch<'a> {
         for chain in wanted.chains.keys().filter(|chain| !present.chains.contains_key(chain)) {
             self.add_chain(chain);
         }
-        self.update_sets(present, wanted);
+        self.update_sets(&present.sets, &wanted.sets);
+        self.update_sets(&present.port_sets, &wanted.port_sets);
         for chain in present.chains.keys().filter(|chain| !wanted.chains.contains_key(chain)) {
             self.delete_chain(chain);
         }
@@ -140,49 +126,6 @@ impl<'a> Batch<'a> {
             rules.iter().for_each(|rule| self.add_rule(&name, |program| program.rule(rule)));
         }
         self
-    }
-
-    fn update_sets(&mut self, present: &Table, wanted: &Table) {
-        for set in present.sets.keys().filter(|set| !wanted.sets.contains_key(set)) {
-            self.add(DELSET, |message| message.text(NFTA_SET_NAME, &set.to_string()));
-        }
-        for ((set, elements), id) in wanted.sets.iter().zip(1..) {
-            let before = present.sets.get(set).cloned();
-            if before.is_none() {
-                self.add_set(*set, id);
-            }
-            let (added, removed): (Vec<_>, Vec<_>) =
-                before.unwrap_or_default().changed(elements).partition(|address| elements.contains(address));
-            self.change_elements(DELSETELEM, *set, &removed);
-            self.change_elements(NEWSETELEM, *set, &added);
-        }
-    }
-
-    fn add_set(&mut self, set: Set, id: u32) {
-        // The kernel only stores the type, by which `nft list` prints the elements as addresses.
-        let (key_type, length) = match set.family {
-            Family::V4 => (7, 4),
-            Family::V6 => (8, 16),
-        };
-        self.add(NEWSET, |message| {
-            message.text(NFTA_SET_NAME, &set.to_string()).number(NFTA_SET_ID, id);
-            message.number(NFTA_SET_KEY_TYPE, key_type).number(NFTA_SET_KEY_LEN, length)
-        });
-    }
-
-    fn change_elements(&mut self, kind: (u16, u16), set: Set, addresses: &[IpAddr]) {
-        for chunk in addresses.chunks(ELEMENTS_PER_MESSAGE) {
-            self.add(kind, |message| {
-                message.text(NFTA_SET_ELEM_LIST_SET, &set.to_string()).nested(NFTA_SET_ELEM_LIST_ELEMENTS, |list| {
-                    for address in chunk {
-                        list.nested(NFTA_LIST_ELEM, |element| {
-                            value(element, NFTA_SET_ELEM_KEY, &address_bytes(*address))
-                        });
-                    }
-                    list
-                })
-            });
-        }
     }
 
     fn add_chain(&mut self, chain: &Chain) {
@@ -197,7 +140,7 @@ impl<'a> Batch<'a> {
             Chain::BeforeRouting => Some(("nat", NF_INET_PRE_ROUTING, AFTER_DNAT)),
             Chain::Forward => Some(("filter", NF_INET_FORWARD, AFTER_PROXY_FILTER)),
             Chain::Egress(..) => Some(("filter", NF_NETDEV_EGRESS, 0)),
-            Chain::Refuse | Chain::Relay | Chain::Pods(..) => None,
+            Chain::Refuse | Chain::Relay | Chain::Pods(..) | Chain::Admitted(..) => None,
         };
         self.add(NEWCHAIN, |message| {
             message.text(NFTA_CHAIN_NAME, &chain.to_string());

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use speaker_core::bgp::Family;
-use speaker_core::node_rules::{Action, Chain, Content, Match, Rule, Set};
+use speaker_core::node_rules::{Action, Chain, Content, Match, PortSet, Rule, Set};
 use speaker_core::view::Port;
 
 use crate::host::netlink::Writer;
@@ -21,6 +21,8 @@ const NFTA_DATA_VERDICT: u16 = 2;
 const NFT_REG_VERDICT: u32 = 0;
 const NFT_REG_1: u32 = 1;
 const NFT_REG_2: u32 = 2;
+/// The first four bytes of [`NFT_REG_1`]. Each higher number addresses the next four.
+const NFT_REG32_00: u32 = 8;
 
 const NFT_META_PROTOCOL: u32 = 1;
 const NFT_META_MARK: u32 = 3;
@@ -40,11 +42,13 @@ const NFT_RANGE_EQ: u32 = 0;
 const NFT_RANGE_NEQ: u32 = 1;
 const NFT_LOOKUP_F_INV: u32 = 1;
 const NFT_FIB_RESULT_ADDRTYPE: u32 = 3;
+const NFTA_FIB_F_SADDR: u32 = 1;
 const NFTA_FIB_F_DADDR: u32 = 2;
 const RTN_UNICAST: u32 = 1;
+const RTN_LOCAL: u32 = 2;
 
 const NF_DROP: i32 = 0;
-const NFT_GOTO: i32 = -4;
+pub(super) const NFT_GOTO: i32 = -4;
 const NFT_NAT_DNAT: u32 = 1;
 const NFT_EXTHDR_OP_TCPOPT: u32 = 1;
 const NFT_REJECT_TCP_RST: u32 = 1;
@@ -143,6 +147,21 @@ pub(super) fn address_bytes(address: IpAddr) -> Vec<u8> {
     }
 }
 
+/// An element of a [`PortSet`]: the address, the protocol and the port, each padded to a multiple of four bytes.
+pub(super) fn port_key(address: IpAddr, port: Port) -> Vec<u8> {
+    let (protocol, number) = port_numbers(port);
+    let [high, low] = number.to_be_bytes();
+    [address_bytes(address), vec![protocol, 0, 0, 0, high, low, 0, 0]].concat()
+}
+
+const fn port_numbers(port: Port) -> (u8, u16) {
+    match port {
+        Port::Tcp(number) => (TCP, number),
+        Port::Udp(number) => (UDP, number),
+        Port::Sctp(number) => (SCTP, number),
+    }
+}
+
 /// The expressions of one rule.
 pub(super) struct Program<'a> {
     list: &'a mut Writer,
@@ -174,7 +193,8 @@ impl<'a> Program<'a> {
             Match::Destination(address) => self.destination(Family::of(address)).equals(&address_bytes(address)),
             Match::DestinationIn(set) => self.destination(set.family).lookup(set, 0),
             Match::DestinationNotIn(set) => self.destination(set.family).lookup(set, NFT_LOOKUP_F_INV),
-            Match::DestinationRemote => self.destination_type().equals(&RTN_UNICAST.to_ne_bytes()),
+            Match::SourceLocal => self.address_type(NFTA_FIB_F_SADDR).equals(&RTN_LOCAL.to_ne_bytes()),
+            Match::DestinationRemote => self.address_type(NFTA_FIB_F_DADDR).equals(&RTN_UNICAST.to_ne_bytes()),
             Match::FrameFrom(mac, set) => {
                 let protocol = protocol(set.family);
                 // Without this condition first, nft lists the source as a raw offset, and cannot load its own listing.
@@ -193,12 +213,14 @@ impl<'a> Program<'a> {
             }
             Match::Udp => self.transport(UDP),
             Match::Tcp => self.transport(TCP),
-            Match::Port(Port::Tcp(number)) => self.port(TCP, number),
-            Match::Port(Port::Udp(number)) => self.port(UDP, number),
-            Match::Port(Port::Sctp(number)) => self.port(SCTP, number),
+            Match::Port(port) => {
+                let (protocol, number) = port_numbers(port);
+                self.transport(protocol).payload(DESTINATION_PORT).equals(&number.to_be_bytes())
+            }
             Match::BothPorts(number) => self.payload(BOTH_PORTS).equals(&number.to_be_bytes().repeat(2)),
             Match::Source(range) => {
-                self.payload(protocol(Family::of(range.addr())).source);
+                let family = Family::of(range.addr());
+                self.family(family).payload(protocol(family).source);
                 self.mask(&address_bytes(range.netmask())).equals(&address_bytes(range.network()))
             }
             Match::OneIn(count) => {
@@ -237,7 +259,8 @@ impl<'a> Program<'a> {
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
             Action::HostUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_HOST_UNREACH),
             Action::Translate(address) => self.dnat(address, None),
-            Action::PickPod(address, port) => self.go_to(&Chain::Pods(address, port)),
+            Action::LookUpPort(family) => self.port_key(family).verdict_from(PortSet::AvoidingPods(family)),
+            Action::PickPod(address, port) => self.go_to(&Chain::Admitted(address, port)),
             Action::TranslateToPod(pod) => self.add_mark(MASQUERADE_MARK).dnat(pod.ip(), Some(pod.port())),
             Action::LimitSegmentSize(size) => self.constant(NFT_REG_1, &size.to_be_bytes()).lower_mss(),
             Action::SendTo(neighbor, index) => {
@@ -247,20 +270,31 @@ impl<'a> Program<'a> {
         };
     }
 
+    fn family(&mut self, family: Family) -> &mut Self {
+        if self.is_inet { self.meta(NFT_META_NFPROTO).equals(&[protocol(family).nfproto]) } else { self }
+    }
+
     fn destination(&mut self, family: Family) -> &mut Self {
-        let Protocol { nfproto, destination, .. } = protocol(family);
-        if self.is_inet {
-            self.meta(NFT_META_NFPROTO).equals(&[nfproto]);
-        }
-        self.payload(destination)
+        self.family(family).payload(protocol(family).destination)
     }
 
     fn transport(&mut self, protocol: u8) -> &mut Self {
         self.meta(NFT_META_L4PROTO).equals(&[protocol])
     }
 
-    fn port(&mut self, protocol: u8, number: u16) -> &mut Self {
-        self.transport(protocol).payload(DESTINATION_PORT).equals(&number.to_be_bytes())
+    /// Loads the packet's destination in the form of [`port_key`].
+    fn port_key(&mut self, family: Family) -> &mut Self {
+        let (.., address_length) = protocol(family).destination;
+        let next = NFT_REG32_00 + address_length / 4;
+        self.destination(family).meta_into(next, NFT_META_L4PROTO).payload_into(next + 1, DESTINATION_PORT)
+    }
+
+    fn meta(&mut self, key: u32) -> &mut Self {
+        self.meta_into(NFT_REG_1, key)
+    }
+
+    fn payload(&mut self, field: Field) -> &mut Self {
+        self.payload_into(NFT_REG_1, field)
     }
 
     /// `NFTA_META_`: `KEY` (2), `SREG`.
@@ -276,8 +310,8 @@ impl<'a> Program<'a> {
     }
 
     /// `NFTA_META_`: `DREG`, `KEY`.
-    fn meta(&mut self, key: u32) -> &mut Self {
-        self.add("meta", |it| it.number(1, NFT_REG_1).number(2, key))
+    fn meta_into(&mut self, register: u32, key: u32) -> &mut Self {
+        self.add("meta", |it| it.number(1, register).number(2, key))
     }
 
     /// `NFTA_CT_`: `DREG`, `KEY`.
@@ -286,13 +320,13 @@ impl<'a> Program<'a> {
     }
 
     /// `NFTA_FIB_`: `DREG`, `RESULT`, `FLAGS`.
-    fn destination_type(&mut self) -> &mut Self {
-        self.add("fib", |it| it.number(1, NFT_REG_1).number(2, NFT_FIB_RESULT_ADDRTYPE).number(3, NFTA_FIB_F_DADDR))
+    fn address_type(&mut self, which: u32) -> &mut Self {
+        self.add("fib", |it| it.number(1, NFT_REG_1).number(2, NFT_FIB_RESULT_ADDRTYPE).number(3, which))
     }
 
     /// `NFTA_PAYLOAD_`: `DREG`, `BASE`, `OFFSET`, `LEN`.
-    fn payload(&mut self, (header, offset, length): Field) -> &mut Self {
-        self.add("payload", |it| it.number(1, NFT_REG_1).number(2, header).number(3, offset).number(4, length))
+    fn payload_into(&mut self, register: u32, (header, offset, length): Field) -> &mut Self {
+        self.add("payload", |it| it.number(1, register).number(2, header).number(3, offset).number(4, length))
     }
 
     /// `NFTA_PAYLOAD_`: `BASE` (2), `OFFSET`, `LEN`, `SREG`. The checksum stays, because `dup` computes a new one.
@@ -348,6 +382,11 @@ impl<'a> Program<'a> {
             self.mask(if set.family == Family::V4 { &mask[..4] } else { &mask });
         }
         self.add("lookup", |it| it.text(1, &set.to_string()).number(2, NFT_REG_1).number(5, flags))
+    }
+
+    /// `NFTA_LOOKUP_`: `SET`, `SREG`, `DREG`.
+    fn verdict_from(&mut self, map: PortSet) -> &mut Self {
+        self.add("lookup", |it| it.text(1, &map.to_string()).number(2, NFT_REG_1).number(3, NFT_REG_VERDICT))
     }
 
     fn go_to(&mut self, chain: &Chain) -> &mut Self {

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use ipnet::IpNet;
 
-use super::{Action, Chain, DataPath, Match, Rule, StaleFlows, Table};
+use super::{Action, Chain, DataPath, Match, PortSet, Rule, StaleFlows, Table};
+use crate::bgp::Family;
 use crate::incremental::Tracker;
 use crate::nodes::failures::FailedNodes;
 use crate::view::{Port, PortName, Service, TrafficPolicy, View};
@@ -115,21 +116,26 @@ impl Choice {
         self.removed.values().chain(self.silent.values().flatten())
     }
 
+    /// The conditions for each kind of client whose connections the rules may take; `None` if they may take all.
+    fn clients(&self) -> Option<Vec<Vec<Match>>> {
+        let own_only = (self.policy == TrafficPolicy::Local).then_some(Match::SourceLocal);
+        let Some(ranges) = &self.sources else { return own_only.map(|condition| vec![vec![condition]]) };
+        Some(ranges.iter().map(|range| [&[Match::Source(*range)], own_only.as_slice()].concat()).collect())
+    }
+
     fn append_to(&self, table: &mut Table, address: IpAddr, port: Port) {
-        let sources = self.sources.iter().flatten().map(|range| Some(Match::Source(*range)));
-        for source in sources.chain(self.sources.is_none().then_some(None)) {
-            let matches = Vec::from_iter([Match::Destination(address), Match::Port(port)].into_iter().chain(source));
-            let rule = Rule::new(matches, Action::PickPod(address, port));
-            if self.policy == TrafficPolicy::Cluster {
-                table.append(Chain::PreroutingNat, rule.clone());
-            }
-            table.append(Chain::OutputNat, rule);
+        let mut chain = Chain::Pods(address, port);
+        if let Some(clients) = self.clients() {
+            let rules = clients.into_iter().map(|matches| Rule::new(matches, Action::PickPod(address, port)));
+            table.chains.insert(chain, rules.collect());
+            chain = Chain::Admitted(address, port);
         }
+
         // The first of n pods gets one connection in n, the second one in n - 1 of the rest, and so on.
         for (pod, remaining) in self.used.iter().zip((1..=self.used.len()).rev()) {
             let share = (remaining > 1).then_some(Match::OneIn(remaining));
             let matches = Vec::from_iter([Match::Port(port)].into_iter().chain(share));
-            table.append(Chain::Pods(address, port), Rule::new(matches, Action::TranslateToPod(*pod)));
+            table.append(chain.clone(), Rule::new(matches, Action::TranslateToPod(*pod)));
         }
     }
 }
@@ -171,13 +177,26 @@ impl Avoidance {
         }
     }
 
-    /// Adds the rules to the table of the family `inet`.
+    /// Adds the rules to the table of the family `inet`. Every new connection of the node passes them, so one lookup
+    /// in a map finds the rules of its port.
     pub fn append_to(&self, table: &mut Table) {
-        for (address, ports) in &self.choices {
-            ports
-                .iter()
-                .filter(|(_, it)| it.differs_from_proxy())
-                .for_each(|(port, choice)| choice.append_to(table, *address, *port));
+        for (&address, choices) in &self.choices {
+            let mut ports = Vec::new();
+            for (&port, choice) in choices.iter().filter(|(_, choice)| choice.differs_from_proxy()) {
+                choice.append_to(table, address, port);
+                ports.push(port);
+            }
+            if !ports.is_empty() {
+                let map = table.port_sets.entry(PortSet::AvoidingPods(Family::of(address))).or_default();
+                map.insert(address, ports.into());
+            }
+        }
+
+        for family in Family::ALL {
+            if table.port_sets.contains_key(&PortSet::AvoidingPods(family)) {
+                table.append(Chain::PreroutingNat, Rule::new([], Action::LookUpPort(family)));
+                table.append(Chain::OutputNat, Rule::new([], Action::LookUpPort(family)));
+            }
         }
     }
 

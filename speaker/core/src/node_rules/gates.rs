@@ -22,7 +22,8 @@ impl Chain {
             | Self::BeforeRouting
             | Self::Refuse
             | Self::Relay
-            | Self::Pods(..) => None,
+            | Self::Pods(..)
+            | Self::Admitted(..) => None,
         }
     }
 }

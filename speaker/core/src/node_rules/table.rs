@@ -9,9 +9,9 @@ use std::ops::RangeInclusive;
 use ipnet::IpNet;
 
 use crate::bgp::Family;
-use crate::incremental::Groups;
+use crate::incremental::{Groups, SharedMap};
 use crate::mac::Mac;
-use crate::view::{InterfaceName, Port};
+use crate::view::{Few, InterfaceName, Port};
 
 /// The content of a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,6 +20,8 @@ pub struct Table {
     pub chains: BTreeMap<Chain, Vec<Rule>>,
     /// The elements of each set.
     pub sets: Groups<Set>,
+    /// The elements of each set of ports.
+    pub port_sets: BTreeMap<PortSet, PortsByAddress>,
 }
 
 impl Table {
@@ -63,8 +65,10 @@ pub enum Chain {
     Refuse,
     /// The target of [`Action::Relay`].
     Relay,
-    /// The target of [`Action::PickPod`].
+    /// The target of [`Action::LookUpPort`]. It picks a pod, or first selects the clients for which it may do so.
     Pods(IpAddr, Port),
+    /// The target of [`Action::PickPod`].
+    Admitted(IpAddr, Port),
 }
 
 impl fmt::Display for Chain {
@@ -83,6 +87,9 @@ impl fmt::Display for Chain {
             Self::Refuse => f.write_str("refuse"),
             Self::Relay => f.write_str("relay"),
             Self::Pods(address, port) => f.write_str(&format!("pods_{address}_{port}").replace(['.', ':', '/'], "_")),
+            Self::Admitted(address, port) => {
+                f.write_str(&format!("pods_{address}_{port}_admitted").replace(['.', ':', '/'], "_"))
+            }
         }
     }
 }
@@ -137,6 +144,35 @@ impl fmt::Display for Set {
     }
 }
 
+/// A set whose elements are ports of addresses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PortSet {
+    /// A verdict map, in which each port leads to its [`Chain::Pods`].
+    AvoidingPods(Family),
+}
+
+/// The ascending ports of each address.
+pub type PortsByAddress = SharedMap<IpAddr, Few<Port>>;
+
+impl PortSet {
+    /// The family of its addresses.
+    #[must_use]
+    pub fn family(self) -> Family {
+        match self {
+            Self::AvoidingPods(family) => family,
+        }
+    }
+}
+
+impl fmt::Display for PortSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let family = self.family().as_str().to_lowercase();
+        match self {
+            Self::AvoidingPods(_) => write!(f, "avoiding_pods_{family}"),
+        }
+    }
+}
+
 /// An action for the packets that meet all conditions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
@@ -177,8 +213,10 @@ pub enum Match {
     Port(Port),
     /// The packet's source and destination ports both have this number, in any protocol.
     BothPorts(u16),
-    /// The packet comes from this range. An earlier condition must have checked its family.
+    /// The packet comes from this range.
     Source(IpNet),
+    /// The packet comes from an address of this node.
+    SourceLocal,
     /// A random one of this many packets.
     OneIn(usize),
     /// The packet is a TCP segment with the flag SYN.
@@ -214,7 +252,9 @@ pub enum Action {
     Refuse,
     /// Changes the connection's destination address. Later NAT rules, such as the service proxy's, no longer apply.
     Translate(IpAddr),
-    /// Continues in [`Chain::Pods`].
+    /// Continues in [`Chain::Pods`] if [`PortSet::AvoidingPods`] has the packet's destination.
+    LookUpPort(Family),
+    /// Continues in [`Chain::Admitted`].
     PickPod(IpAddr, Port),
     /// Changes the connection's destination address and port, and asks kube-proxy to masquerade it.
     TranslateToPod(SocketAddr),

@@ -45,7 +45,9 @@ pub(super) fn check(cluster: &Cluster, events: &Events) -> Option<Finding> {
 }
 
 fn avoids(cluster: &Cluster, client: NodeId, service: &Service, dead: NodeId) -> bool {
-    let Some(Decision::Translate(pods)) = cluster.nodes[client].run_hook(&Chain::OutputNat, &mut syn(service)) else {
+    let mut packet = syn(service);
+    packet.source.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
+    let Some(Decision::Translate(pods)) = cluster.nodes[client].run_hook(&Chain::OutputNat, &mut packet) else {
         return false;
     };
     pods.iter().all(|pod| cluster.listener(*pod).is_some_and(|listener| listener.node != dead))

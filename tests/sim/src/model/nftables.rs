@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use speaker_core::node_rules::{Action, Chain, Match, Table};
+use speaker_core::node_rules::{Action, Chain, Match, PortSet, Rule, Table};
 use speaker_core::view::Port;
 
 use super::node::Node;
@@ -10,12 +10,23 @@ use super::node::Node;
 /// A segment for which the node has no conntrack entry.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Packet {
+    /// A loopback address stands for the node itself.
     pub(crate) source: SocketAddr,
     pub(crate) destination: SocketAddr,
     /// Also set for the first datagram of a flow.
     pub(crate) is_syn: bool,
     pub(crate) is_udp: bool,
     pub(crate) ttl: u8,
+}
+
+impl Packet {
+    fn port(&self) -> Port {
+        if self.is_udp { Port::Udp(self.destination.port()) } else { Port::Tcp(self.destination.port()) }
+    }
+
+    fn is_in(&self, table: &Table, set: PortSet) -> bool {
+        table.port_sets[&set].get(&self.destination.ip()).is_some_and(|ports| ports.contains(&self.port()))
+    }
 }
 
 /// The action that ends a chain.
@@ -31,8 +42,9 @@ pub(crate) enum Decision {
 impl Node {
     /// Whether lbstack's own rules still lead some clients to pods, although those of kube-proxy are gone.
     pub(crate) fn hides_flush(&self) -> bool {
-        let chains = self.tables.values().flatten().filter_map(|table| table.chains.get(&Chain::PreroutingNat));
-        self.is_flushed && chains.flatten().any(|rule| matches!(rule.action, Action::PickPod(..)))
+        let mut chains = self.tables.values().flatten().flat_map(|table| &table.chains);
+        let takes_clients = |rules: &[Rule]| rules.iter().any(|rule| !rule.matches.contains(&Match::SourceLocal));
+        self.is_flushed && chains.any(|(chain, rules)| matches!(chain, Chain::Pods(..)) && takes_clients(rules))
     }
 
     /// Returns `None` if every table accepts the packet. Of hooks with equal priority, Linux runs the newest first.
@@ -58,7 +70,10 @@ fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decisi
             Action::Translate(address) => Some(Decision::Translate(vec![(address, packet.destination.port()).into()])),
             Action::Refuse => run_chain(table, &Chain::Refuse, packet),
             Action::Relay => run_chain(table, &Chain::Relay, packet),
-            Action::PickPod(address, port) => run_chain(table, &Chain::Pods(address, port), packet),
+            Action::LookUpPort(family) if packet.is_in(table, PortSet::AvoidingPods(family)) => {
+                run_chain(table, &Chain::Pods(packet.destination.ip(), packet.port()), packet)
+            }
+            Action::PickPod(address, port) => run_chain(table, &Chain::Admitted(address, port), packet),
             Action::PassTo(neighbor) => {
                 packet.ttl -= 1;
                 Some(Decision::PassTo(neighbor))
@@ -71,7 +86,7 @@ fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decisi
                 packet.ttl = ttl;
                 None
             }
-            Action::LimitSegmentSize(_) | Action::SendTo(..) | Action::Untrack => None,
+            Action::LookUpPort(_) | Action::LimitSegmentSize(_) | Action::SendTo(..) | Action::Untrack => None,
         };
         if decision.is_some() {
             return decision;
@@ -87,8 +102,8 @@ fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
         Match::Destination(address) => *address == destination,
         Match::DestinationIn(set) => table.sets[set].contains(&destination),
         Match::DestinationNotIn(set) => !table.sets[set].contains(&destination),
-        Match::Port(port) if packet.is_udp => *port == Port::Udp(packet.destination.port()),
-        Match::Port(port) => *port == Port::Tcp(packet.destination.port()),
+        Match::Port(port) => *port == packet.port(),
+        Match::SourceLocal => packet.source.ip().is_loopback(),
         Match::BothPorts(port) => *port == packet.source.port() && *port == packet.destination.port(),
         Match::Source(range) => range.contains(&packet.source.ip()),
         Match::Tcp => !packet.is_udp,

@@ -95,7 +95,7 @@ fn only_clients_within_the_source_ranges_are_translated() {
         let mut world = World::new();
         world.service.has_source_ranges = true;
         world.service.probing.source_ranges = ranges.map(|range| range.parse().unwrap()).into();
-        let entries = world.table(&[1, 2], &[(2, Dead)]).chains.remove(&Chain::PreroutingNat).unwrap_or_default();
+        let entries = world.table(&[1, 2], &[(2, Dead)]).chains.remove(&Chain::Pods(ADDRESS, Port::Tcp(80))).unwrap();
         let source = expected.map(|range| Match::Source(range.parse().unwrap()));
         assert!(entries.iter().all(|rule| rule.matches.last() == source.as_ref()), "{entries:?}");
         assert_eq!(entries.is_empty(), expected.is_none());
@@ -131,10 +131,18 @@ fn unanswered_flows_to_the_only_pod_of_a_failed_node_are_deleted_when_that_pod_i
 
 #[test]
 fn local_service_has_a_rule_only_for_the_nodes_own_connections() {
-    for (policy, expected) in [(TrafficPolicy::Cluster, [true, true]), (TrafficPolicy::Local, [true, false])] {
-        let mut world = World::new();
-        world.service.traffic_policy = policy;
-        let table = world.table(&[1, 2], &[(2, Dead)]);
-        assert_eq!([Chain::OutputNat, Chain::PreroutingNat].map(|chain| table.chains.contains_key(&chain)), expected);
+    let mut world = World::new();
+    world.service.traffic_policy = TrafficPolicy::Local;
+    let table = world.table(&[1, 2], &[(2, Dead)]);
+    let own_only = Rule::new([Match::SourceLocal], Action::PickPod(ADDRESS, Port::Tcp(80)));
+    assert_eq!(table.chains[&Chain::Pods(ADDRESS, Port::Tcp(80))], [own_only]);
+}
+
+#[test]
+fn new_connection_passes_one_rule_for_all_ports() {
+    let table = World::new().table(&[1, 2], &[(2, Dead)]);
+    assert_eq!(*table.port_sets[&PortSet::AvoidingPods(Family::V4)][&ADDRESS], PORTS.map(|(port, _)| port));
+    for chain in [Chain::PreroutingNat, Chain::OutputNat] {
+        assert_eq!(table.chains[&chain], [Rule::new([], Action::LookUpPort(Family::V4))]);
     }
 }
