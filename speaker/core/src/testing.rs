@@ -350,7 +350,7 @@ impl Service {
             always_announce: false,
             has_source_ranges: false,
             skips_relay: false,
-            is_tcp_only: false,
+            ports: [].into(),
             backends: Default::default(),
             proxy_input: Default::default(),
             probing: Default::default(),

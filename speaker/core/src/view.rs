@@ -231,8 +231,8 @@ pub struct Service {
     pub has_source_ranges: bool,
     /// Whether its annotation turns the [relay](crate::node_rules::relay) of open connections off.
     pub skips_relay: bool,
-    /// Whether all of its ports are known to be TCP, whose flows are the only ones that the relay keeps.
-    pub is_tcp_only: bool,
+    /// `spec.ports`. The state file lacks them.
+    pub ports: Few<Port>,
     /// `spec.healthCheckNodePort`.
     pub health_check_port: Option<u16>,
     /// What reachability probes need to know.
@@ -257,6 +257,11 @@ impl Service {
     #[must_use]
     pub fn endpoints_for(&self, address: IpAddr) -> &Endpoints {
         self.endpoints_v6.as_ref().filter(|_| address.is_ipv6()).unwrap_or(&self.endpoints)
+    }
+
+    /// Whether all of its ports are known to be TCP, whose flows are the only ones that the relay keeps.
+    pub(crate) fn is_tcp_only(&self) -> bool {
+        !self.ports.is_empty() && self.ports.iter().all(|port| matches!(port, Port::Tcp(_)))
     }
 
     /// Whether it may be announced without a usable endpoint.

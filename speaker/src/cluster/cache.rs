@@ -415,7 +415,7 @@ fn restored_service(saved: SavedService) -> Service {
         always_announce: saved.always_announce,
         has_source_ranges: saved.has_source_ranges,
         skips_relay: saved.skips_relay,
-        is_tcp_only: false,
+        ports: [].into(),
         // Only a new endpoint needs the port, and that comes with a newer Service from the API server.
         health_check_port: None,
         // Without the API server, no result could be reported.

@@ -48,6 +48,7 @@ const RTN_UNICAST: u32 = 1;
 const RTN_LOCAL: u32 = 2;
 
 const NF_DROP: i32 = 0;
+const NF_ACCEPT: i32 = 1;
 pub(super) const NFT_GOTO: i32 = -4;
 const NFT_NAT_DNAT: u32 = 1;
 const NFT_EXTHDR_OP_TCPOPT: u32 = 1;
@@ -217,6 +218,7 @@ impl<'a> Program<'a> {
                 let (protocol, number) = port_numbers(port);
                 self.transport(protocol).payload(DESTINATION_PORT).equals(&number.to_be_bytes())
             }
+            Match::PortNotIn(set) => self.port_key(set.family()).lookup_key(&set.to_string(), NFT_LOOKUP_F_INV),
             Match::BothPorts(number) => self.payload(BOTH_PORTS).equals(&number.to_be_bytes().repeat(2)),
             Match::Source(range) => {
                 let family = Family::of(range.addr());
@@ -246,6 +248,7 @@ impl<'a> Program<'a> {
 
     fn action(&mut self, action: Action) {
         match action {
+            Action::Accept => self.verdict(NF_ACCEPT, None),
             Action::Drop => self.verdict(NF_DROP, None),
             Action::Refuse => self.go_to(&Chain::Refuse),
             Action::Relay => self.go_to(&Chain::Relay),
@@ -375,13 +378,17 @@ impl<'a> Program<'a> {
         })
     }
 
-    /// `NFTA_LOOKUP_`: `SET`, `SREG`, `FLAGS` (5).
     fn lookup(&mut self, set: Set, flags: u32) -> &mut Self {
         if let Content::Aggregates(length) = set.content {
             let mask = (!u128::MAX.unbounded_shr(length.into())).to_be_bytes();
             self.mask(if set.family == Family::V4 { &mask[..4] } else { &mask });
         }
-        self.add("lookup", |it| it.text(1, &set.to_string()).number(2, NFT_REG_1).number(5, flags))
+        self.lookup_key(&set.to_string(), flags)
+    }
+
+    /// `NFTA_LOOKUP_`: `SET`, `SREG`, `FLAGS` (5).
+    fn lookup_key(&mut self, set: &str, flags: u32) -> &mut Self {
+        self.add("lookup", |it| it.text(1, set).number(2, NFT_REG_1).number(5, flags))
     }
 
     /// `NFTA_LOOKUP_`: `SET`, `SREG`, `DREG`.

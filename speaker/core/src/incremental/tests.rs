@@ -215,6 +215,7 @@ impl Speaker {
         });
         self.lists.handle_cluster(view, layer2, now);
         let host = node_rules::relay::Host {
+            knows_ports: true,
             is_in_hold_down: false,
             links,
             data_path: Default::default(),

@@ -14,15 +14,16 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use super::{Action, Chain, Content, DataPath, Link, Match, Rule, Set, Table};
+use super::{Action, Chain, Content, DataPath, Link, Match, PortSet, PortsByAddress, Rule, Set, Table};
 use crate::bgp::Family;
 use crate::cluster::Cluster;
 use crate::incremental::{Groups, Tracker, assign, assign_all};
 use crate::reachability::HOP_LIMIT;
-use crate::view::{NodeName, Port, View};
+use crate::view::{NodeName, View};
 
 mod lists;
 mod network;
+mod ports;
 pub mod self_test;
 
 pub(crate) use lists::CAPACITY;
@@ -66,6 +67,8 @@ pub struct Host<'a> {
     pub running: &'a BTreeSet<NodeName>,
     /// Whether this node waits after a return from a failure of its own.
     pub is_in_hold_down: bool,
+    /// False while the Services come from the state file. The relay then takes every port.
+    pub knows_ports: bool,
 }
 
 /// The result of [`Relay::rules`].
@@ -81,7 +84,7 @@ pub struct RelayRules {
 impl Relay {
     /// Evaluates the addresses that have changed since the last call, and returns all rules.
     pub fn rules(&mut self, view: &View, lists: &Lists, host: Host<'_>) -> RelayRules {
-        let Host { links, data_path, faults, running, is_in_hold_down } = host;
+        let Host { links, data_path, faults, running, is_in_hold_down, knows_ports } = host;
         let of_link = |link| Family::ALL.map(|family| Network::new(view, host, link, family));
         let networks = Vec::from_iter(links.iter().flat_map(of_link));
 
@@ -105,6 +108,12 @@ impl Relay {
             tables: Family::ALL.map(|family| table(&self.sets, &networks, family, data_path)),
             self_test: Plan::default(),
         };
+        if knows_ports {
+            for (table, family) in rules.tables.iter_mut().zip(Family::ALL) {
+                skip_other_ports(table, family, lists.ports.of_family(family));
+            }
+        }
+
         // A firewall may let only some pools pass.
         let ranges = view.configuration.pools.iter().flat_map(|pool| &pool.ranges);
         let samples =
@@ -164,6 +173,15 @@ fn table(sets: &Groups<Set>, networks: &[Network<'_>], family: Family, path: Dat
     let chain = if path == DataPath::Ipvs { Chain::AfterIpvs } else { Chain::BeforeProxy };
     unknown.into_iter().for_each(|matches| table.append(chain.clone(), Rule::new(matches, Action::Relay)));
     table
+}
+
+/// Only the node at which a segment arrives checks its port, because a node that has just booted knows no former port.
+fn skip_other_ports(table: &mut Table, family: Family, ports: &PortsByAddress) {
+    let Some(rules) = table.chains.get_mut(&Chain::Relay) else { return };
+    let set = PortSet::Relayed(family);
+    let matches = [Match::TcpWithoutSyn, Match::HopLimitNotIn(family, RELAYED), Match::PortNotIn(set)];
+    rules.insert(0, Rule::new(matches, Action::Accept));
+    table.port_sets.insert(set, ports.clone());
 }
 
 /// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.

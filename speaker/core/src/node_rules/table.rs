@@ -149,6 +149,8 @@ impl fmt::Display for Set {
 pub enum PortSet {
     /// A verdict map, in which each port leads to its [`Chain::Pods`].
     AvoidingPods(Family),
+    /// The ports whose unknown segments are relayed.
+    Relayed(Family),
 }
 
 /// The ascending ports of each address.
@@ -159,7 +161,7 @@ impl PortSet {
     #[must_use]
     pub fn family(self) -> Family {
         match self {
-            Self::AvoidingPods(family) => family,
+            Self::AvoidingPods(family) | Self::Relayed(family) => family,
         }
     }
 }
@@ -169,6 +171,7 @@ impl fmt::Display for PortSet {
         let family = self.family().as_str().to_lowercase();
         match self {
             Self::AvoidingPods(_) => write!(f, "avoiding_pods_{family}"),
+            Self::Relayed(_) => write!(f, "ports_{family}"),
         }
     }
 }
@@ -211,6 +214,8 @@ pub enum Match {
     Tcp,
     /// The packet goes to this port.
     Port(Port),
+    /// The packet goes to an address and port that this set lacks.
+    PortNotIn(PortSet),
     /// The packet's source and destination ports both have this number, in any protocol.
     BothPorts(u16),
     /// The packet comes from this range.
@@ -240,6 +245,8 @@ pub enum Match {
 /// The action of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
+    /// Skips the rest of the chain. Later chains, such as those of the host's firewall, still apply.
+    Accept,
     /// Discards the packet.
     Drop,
     /// Replies with a TCP reset.

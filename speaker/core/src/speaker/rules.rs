@@ -175,6 +175,7 @@ impl RuleKeeper {
             faults: &self.relay_faults,
             running: &known.outages.running,
             is_in_hold_down: known.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some()),
+            knows_ports: !observed.speakers.restored,
         };
         let rules = self.relay.rules(view, &lists, host);
 

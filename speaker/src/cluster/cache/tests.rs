@@ -154,7 +154,7 @@ fn full() -> Snapshot {
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,
-        is_tcp_only: false,
+        ports: [].into(),
         backends: Default::default(),
         probing: Default::default(),
         health_check_port: None,

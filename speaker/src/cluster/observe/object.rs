@@ -52,11 +52,11 @@ pub(crate) struct ServiceFacts {
     pub(crate) always_announce: bool,
     pub(crate) has_source_ranges: bool,
     pub(crate) skips_relay: bool,
-    pub(crate) is_tcp_only: bool,
+    pub(crate) ports: Few<Port>,
     pub(crate) health_check_port: Option<u16>,
     pub(crate) probing: Probing,
     /// The ports for which a node rule may pick the pods.
-    pub(crate) ports: Few<(Port, PortName)>,
+    pub(crate) named_ports: Few<(Port, PortName)>,
     /// See [`speaker_core::view::ProxyInput`].
     pub(crate) spec_digest: u64,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
@@ -91,10 +91,10 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
         skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| annotation::opts_out(it)),
-        is_tcp_only: spec.ports.iter().flatten().map(port).all(|port| matches!(port, Port::Tcp(_))),
+        ports: spec.ports.iter().flatten().map(port).collect(),
         health_check_port: object.spec.health_check_node_port,
         probing: probing(object, exemption.is_some_and(Exemption::pins_clients)),
-        ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
+        named_ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
         spec_digest: digest(spec),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),

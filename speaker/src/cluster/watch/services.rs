@@ -89,10 +89,10 @@ impl Services {
             always_announce,
             has_source_ranges,
             skips_relay,
-            is_tcp_only,
+            ports,
             health_check_port,
             probing,
-            ports,
+            named_ports,
             spec_digest,
             in_service,
         }) = facts
@@ -116,10 +116,10 @@ impl Services {
             always_announce,
             has_source_ranges,
             skips_relay,
-            is_tcp_only,
+            ports,
             health_check_port,
             probing,
-            backends: self.backends_of(&name, ports),
+            backends: self.backends_of(&name, named_ports),
             proxy_input: self.proxy_input_of(&name, spec_digest),
         };
         self.held.put(name.clone(), HeldService { service: Arc::new(service), class }) && self.publish(&name)

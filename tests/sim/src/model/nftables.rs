@@ -66,6 +66,7 @@ fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decisi
 
         let decision = match rule.action {
             Action::Drop | Action::PortUnreachable | Action::HostUnreachable => Some(Decision::Drop),
+            Action::Accept => return None,
             Action::Reset => Some(Decision::Reset),
             Action::Translate(address) => Some(Decision::Translate(vec![(address, packet.destination.port()).into()])),
             Action::Refuse => run_chain(table, &Chain::Refuse, packet),
@@ -104,6 +105,7 @@ fn holds(condition: &Match, table: &Table, packet: &Packet) -> bool {
         Match::DestinationNotIn(set) => !table.sets[set].contains(&destination),
         Match::Port(port) => *port == packet.port(),
         Match::SourceLocal => packet.source.ip().is_loopback(),
+        Match::PortNotIn(set) => !packet.is_in(table, *set),
         Match::BothPorts(port) => *port == packet.source.port() && *port == packet.destination.port(),
         Match::Source(range) => range.contains(&packet.source.ip()),
         Match::Tcp => !packet.is_udp,

@@ -46,7 +46,7 @@ impl<'a> Affinity<'a> {
 
         self.can_relay
             && holding.is_relayed(self.view)
-            && holding.services().all(|service| service.is_tcp_only && !service.probing.is_pinned)
+            && holding.services().all(|service| service.is_tcp_only() && !service.probing.is_pinned)
     }
 
     /// The node that has all pods and has just gone down, unless another node has the address. A takeover would serve

@@ -10,11 +10,12 @@ use resolved::paths::Paths;
 use serde::{Deserialize, Serialize};
 
 use super::MAX_HOPS;
+use super::ports::Ports;
 use crate::cluster::{Cluster, connected};
 use crate::eligibility::Holding;
 use crate::incremental::{SharedMap, Tracker};
 use crate::layer2::election::{AddressDecision, Announcements};
-use crate::view::{NodeName, View};
+use crate::view::{NodeName, Port, View};
 
 /// A segment can visit this many nodes, so only a longer list drops any.
 pub(crate) const CAPACITY: usize = MAX_HOPS as usize + 1;
@@ -61,6 +62,7 @@ impl List {
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
     pub(super) entries: Entries,
+    pub(super) ports: Ports,
     /// Each list with the number of its addresses, so that equal lists share one allocation. The list with the earliest
     /// expiry comes first, after those without any.
     distinct: SharedMap<(Option<Instant>, Arc<List>), usize>,
@@ -80,6 +82,9 @@ pub struct SavedList {
     /// The seconds for which each node stays, unless it announces.
     nodes: BTreeMap<String, u64>,
     addresses: Vec<IpAddr>,
+    /// The TCP ports that each of the addresses has or had. Releases before 0.8.0 lack this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ports: Vec<u16>,
 }
 
 impl Lists {
@@ -100,8 +105,10 @@ impl Lists {
             let holding = cluster.holding(address).filter(|holding| holding.is_relayed(view));
             let (Some(holding), Ok(pool)) = (holding, cluster.pools.announcing(address)) else {
                 lists.insert(address, None);
+                self.ports.forget(address);
                 continue;
             };
+            self.ports.add(address, holding.services().flat_map(|service| &service.ports).copied());
 
             let paths = cluster.paths(&holding, pool, holding.services());
             let before = self.entries.get(&address).unwrap_or(&empty);
@@ -179,11 +186,15 @@ impl Lists {
     #[must_use]
     pub fn save(&self, now: Instant) -> Option<Vec<SavedList>> {
         let mut addresses = BTreeMap::<_, Vec<_>>::new();
-        self.entries.iter().for_each(|(address, list)| addresses.entry(list).or_default().push(*address));
+        for (&address, list) in self.entries.iter() {
+            addresses.entry((list, Vec::from_iter(self.ports.numbers(address)))).or_default().push(address);
+        }
+
         let seconds =
             |until: Option<Instant>| until.map_or(RETENTION, |it| it.saturating_duration_since(now)).as_secs();
         let nodes = |list: &List| list.0.iter().map(|(node, until)| (node.to_string(), seconds(*until))).collect();
-        let saved = addresses.into_iter().map(|(list, addresses)| SavedList { nodes: nodes(list), addresses });
+        let saved =
+            addresses.into_iter().map(|((list, ports), addresses)| SavedList { nodes: nodes(list), addresses, ports });
         self.is_known.then(|| saved.collect())
     }
 
@@ -192,7 +203,8 @@ impl Lists {
     pub fn restore(saved: Vec<SavedList>, now: Instant) -> Self {
         let until = |seconds| Some(now + Duration::from_secs(seconds).min(RETENTION));
         let mut lists = Self { is_known: true, ..Self::default() };
-        for SavedList { nodes, addresses } in saved {
+        for SavedList { nodes, addresses, ports } in saved {
+            addresses.iter().for_each(|address| lists.ports.add(*address, ports.iter().copied().map(Port::Tcp)));
             let list = Arc::new(List(nodes.into_iter().map(|(node, seconds)| (node.into(), until(seconds))).collect()));
             lists.set(addresses.into_iter().map(|address| (address, Some(Arc::clone(&list)))).collect());
         }

@@ -14,10 +14,13 @@ use crate::mac::Mac;
 use crate::testing::epoch;
 use crate::view::{
     AddressRange, Availability, BgpAdvertisement, Configuration, Interface, L2Advertisement, Liveness, Member,
-    MemberRecord, Node, NodeAddress, NodeRole, OwnPods, Pool, Service, ServiceName, Services, Sessions, TrafficPolicy,
+    MemberRecord, Node, NodeAddress, NodeRole, OwnPods, Pool, Port, Service, ServiceName, Services, Sessions,
+    TrafficPolicy,
 };
 
 const ADDRESS: u8 = 200;
+/// The port of every segment.
+const PORT: Port = Port::Tcp(80);
 
 fn ip(last: u8) -> IpAddr {
     [192, 0, 2, last].into()
@@ -86,6 +89,7 @@ impl World {
     fn move_to(&mut self, nodes: &[u8]) -> &mut Self {
         self.view.services = Services::from_iter([Service {
             addresses: [ip(ADDRESS)].into(),
+            ports: [PORT].into(),
             traffic_policy: TrafficPolicy::Local,
             endpoints: nodes.iter().copied().map(name).collect(),
             ..Service::named(ServiceName::new("shop", "web"))
@@ -103,6 +107,7 @@ impl World {
                 faults: &self.faults,
                 running: &self.running,
                 is_in_hold_down: false,
+                knows_ports: true,
             };
             [*rules, _] = Relay::default().rules(view, lists, host).tables;
         }
@@ -117,6 +122,7 @@ impl World {
             for Rule { matches, action } in table.chains.get(&Chain::Relay).into_iter().flatten() {
                 let fails = |it: &Match| {
                     *it == Match::Invalid
+                        || matches!(it, Match::PortNotIn(set) if table.port_sets[set][&ip(ADDRESS)].contains(&PORT))
                         || matches!(it, Match::DestinationIn(set) if !table.sets[set].contains(&ip(ADDRESS)))
                         || matches!(it, Match::HopLimitIn(_, range) if !range.contains(&ttl))
                         || matches!(it, Match::HopLimitNotIn(_, range) if range.contains(&ttl))
@@ -159,13 +165,35 @@ fn former_owners_stay_through_a_rollout_and_after_an_hour() {
     world.move_to(&[11]);
     for (lists, _) in world.speakers.values_mut() {
         let json = serde_json::to_string(&lists.save(world.now)).unwrap();
-        assert_eq!(json, r#"[{"nodes":{"03":3600,"11":3600,"20":3000},"addresses":["192.0.2.200"]}]"#);
+        assert_eq!(json, r#"[{"nodes":{"03":3600,"11":3600,"20":3000},"addresses":["192.0.2.200"],"ports":[80]}]"#);
         *lists = Lists::restore(serde_json::from_str(&json).unwrap(), world.now);
     }
     assert_eq!(world.observe().reached_from(11), [3, 20]);
     assert_eq!(world.speakers[&11].0.poll_timeout(), None);
     world.now += 100 * RETENTION;
     assert_eq!(world.move_to(&[12]).reached_from(12), [3, 11, 20]);
+}
+
+#[test]
+fn lists_of_release_0_7_get_the_ports_of_the_services() {
+    let mut world = World::new(30);
+    for (lists, _) in world.speakers.values_mut() {
+        let json = r#"[{"nodes":{"03":3600,"11":3600,"20":3000},"addresses":["192.0.2.200"]}]"#;
+        *lists = Lists::restore(serde_json::from_str(json).unwrap(), world.now);
+    }
+    assert_eq!(world.move_to(&[11]).reached_from(11), [3, 20]);
+}
+
+#[test]
+fn segment_is_relayed_only_if_its_first_node_has_ever_seen_its_port() {
+    let mut world = World::new(3);
+    world.move_to(&[2]).view.services.edit(|service| service.ports = [Port::Tcp(443), Port::Udp(80)].into());
+    let saved = world.observe().speakers[&2].0.save(epoch()).unwrap();
+    world.speakers.insert(2, (Lists::restore(saved, world.now), Table::default()));
+    world.speakers.insert(3, Default::default());
+
+    assert_eq!(world.observe().path(2, 64), [3, 1, 2]);
+    assert!(world.path(3, 64).is_empty());
 }
 
 #[test]
@@ -245,6 +273,7 @@ fn network_without_clients_gets_no_self_test() {
             faults: &world.faults,
             running: &world.running,
             is_in_hold_down: false,
+            knows_ports: true,
         };
         let rules = Relay::default().rules(&world.view, &world.speakers[&1].0, host);
         assert_eq!(Vec::from_iter(rules.self_test.tests.into_keys()), [(2, Family::V4)]);

@@ -1,6 +1,7 @@
 //! The election under a profile, where an address prefers the nodes of its pods.
 
 use super::*;
+use crate::view::Port;
 use crate::view::Wait;
 
 const NODES: [&str; 3] = ["a", "b", "c"];
@@ -38,14 +39,14 @@ fn pods_node_preempts_only_if_no_flow_breaks() {
     let mut relayed = single_pod();
     relayed.answering.insert(ip(ADDRESS), "c".into());
     relayed.configuration.settings.node_rules = true;
-    relayed.services[0].is_tcp_only = true;
+    relayed.services[0].ports = [Port::Tcp(53)].into();
     for node in NODES {
         relayed.record(node).relays = true;
     }
     assert_eq!(relayed.withheld("a"), None);
 
     let obstacles: [fn(&mut Facts); 5] = [
-        |facts| facts.services[0].is_tcp_only = false,
+        |facts| facts.services[0].ports = [Port::Tcp(53), Port::Udp(53)].into(),
         |facts| facts.services[0].skips_relay = true,
         |facts| facts.services[0].probing.is_pinned = true,
         |facts| facts.record("b").relays = false,
