@@ -102,6 +102,8 @@ pub(super) fn uninstall(admin: &Admin<'_>) -> Result<()> {
     set_api_address(admin, "add")?;
     let [remove] = admin.manual("docs/operate/uninstall.md", "## Uninstall plain manifests")?;
     admin.shell.run_block(&remove.replace("lbstack manifests", &format!("lbstack manifests {PRIVILEGES}")))?;
+    let [clean] = admin.manual("docs/operate/uninstall.md", "## Remove the conditions")?;
+    admin.shell.run_block(&clean)?;
     wait_no_trace(admin)
 }
 
