@@ -4,11 +4,12 @@
 
 use std::fmt;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
-use std::net::{IpAddr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use socket2::{Domain, Socket, Type};
 
 use crate::network::netns::Netns;
 
@@ -53,8 +54,16 @@ impl Connection {
         self.stream.local_addr().ok().map(|address| address.port())
     }
 
+    /// Each connection gets a port of its own. Linux would otherwise reuse a port for another address, and Cilium
+    /// breaks the older connection if both lead to the same pod.
     fn open(address: IpAddr) -> Result<Self> {
-        let stream = TcpStream::connect_timeout(&(address, 80).into(), HANG_TIMEOUT)?;
+        let server = SocketAddr::new(address, 80);
+        let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let socket = Socket::new(Domain::for_address(server), Type::STREAM, None)?;
+        socket.bind(&SocketAddr::new(any, 0).into())?;
+        socket.connect_timeout(&server.into(), HANG_TIMEOUT)?;
+
+        let stream = TcpStream::from(socket);
         send(&stream, "/")?;
         let page: Value = serde_json::from_slice(&receive(&stream, HANG_TIMEOUT)?)?;
         let field = |name: &str| page[name].as_str().map(str::to_owned).with_context(|| format!("no {name} in {page}"));
