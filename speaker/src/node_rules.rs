@@ -19,17 +19,20 @@ use crate::layer2::announcer::Passes;
 
 mod batch;
 mod conntrack;
+mod dialect;
 mod drain;
 mod expressions;
 mod hangs;
 mod kubelets;
 mod owned_table;
+mod packet_log;
 mod self_test;
 mod tcp;
 pub(crate) mod warnings;
 mod writer;
 
 pub(crate) use drain::Drain;
+use packet_log::PacketLog;
 pub(crate) use warnings::WARNINGS;
 use writer::Writer;
 
@@ -74,13 +77,14 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> (Requ
     let (resets, reset_queue) = mpsc::unbounded_channel();
     let (counts, open_connections) = watch::channel(None);
 
-    let writer = Writer::new(args, inherited_lists);
+    let log = if args.node_rules { PacketLog::open().ok() } else { None };
+    let writer = Writer::new(args, inherited_lists, log.as_ref().map(|log| log.group));
     let outputs = Outputs { warnings: writer.warnings.subscribe(), open_connections };
     let drain = args.node_rules.then(|| Drain { passes, reports, lists: writer.lists.subscribe() });
     if let Some(drain) = &drain {
         tasks.spawn(drain.clone().count(counts));
         tasks.spawn(handover::relay::offer(writer.lists.subscribe()));
-        tasks.spawn(self_test::run(writer.self_tests.subscribe(), self_test_queue, answers.clone()));
+        tasks.spawn(self_test::run(log, writer.unreported.subscribe(), self_test_queue, answers.clone()));
         tasks.spawn(hangs::run(reset_queue, answers.clone()));
     } else {
         ready.set();

@@ -1,5 +1,6 @@
 //! The task that sends the speaker's reachability probes, and publishes their results for the `Speaker` status.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::host::links::Links;
-use crate::host::packet_socket::probes::{ProbeSocket, receive, reserve_port};
+use crate::host::packet_socket::probes::{Listener, Sender, receive, reserve_port};
 
 /// How long a source port stays reserved for a late answer.
 const PORT_LIFETIME: Duration = Duration::from_secs(2);
@@ -31,7 +32,14 @@ pub(crate) fn start(
 ) -> (mpsc::UnboundedSender<Request>, Results) {
     let (sender, requests) = mpsc::unbounded_channel();
     let (results, receiver) = watch::channel(None);
-    let task = Task { links, results, sockets: BTreeMap::new(), ports: VecDeque::new(), is_failing: false };
+    let task = Task {
+        links,
+        results,
+        sender: Sender::default(),
+        listeners: BTreeMap::new(),
+        ports: VecDeque::new(),
+        is_failing: false,
+    };
     tasks.spawn(task.run(requests, answers));
     (sender, receiver)
 }
@@ -39,8 +47,9 @@ pub(crate) fn start(
 struct Task {
     links: watch::Receiver<Links>,
     results: watch::Sender<Option<Vec<ProbeResult>>>,
-    /// The kernel runs a socket's filter on every packet of its family, so it is open only while there are targets.
-    sockets: BTreeMap<Family, ProbeSocket>,
+    sender: Sender,
+    /// Open only while a probe waits for its answer.
+    listeners: BTreeMap<Family, Listener>,
     ports: VecDeque<(Instant, Socket)>,
     /// Whether the last segment could not be sent.
     is_failing: bool,
@@ -55,8 +64,7 @@ impl Task {
                     let Err(segment) = self.carry_out(request) else { continue };
                     Answer::NotSent(segment)
                 }
-                Ok((packet, sender)) = receive(self.sockets.get(&Family::V4)) => Answer::Packet(packet, sender),
-                Ok((packet, sender)) = receive(self.sockets.get(&Family::V6)) => Answer::Packet(packet, sender),
+                Some(Ok((packet, sender))) = receive(&self.listeners) => Answer::Packet(packet, sender),
             };
             let _exiting = answers.send(Input::Probe(answer)).await;
         }
@@ -67,10 +75,8 @@ impl Task {
         self.ports.retain(|(since, _)| since.elapsed() < PORT_LIFETIME);
         match request {
             Request::Report(report) => _ = self.results.send_replace(Some(results(&report))),
-            Request::CloseSockets => {
-                self.sockets.clear();
-                self.ports.clear();
-            }
+            Request::StopListening => std::mem::take(&mut self.listeners).into_values().for_each(Listener::close),
+            Request::ReleasePorts => self.ports.clear(),
             Request::Send(path, segment) => {
                 let sent = self.send(&path, segment);
                 if let Err(error) = &sent
@@ -88,15 +94,17 @@ impl Task {
     fn send(&mut self, path: &Path, mut segment: Segment) -> io::Result<()> {
         let links = Arc::clone(&self.links.borrow());
         let link = links.iter().find(|link| link.name == path.interface.as_str()).ok_or(io::ErrorKind::NetworkDown)?;
-        let family = Family::of(path.source);
-        let socket = self.sockets.remove(&family).map_or_else(|| ProbeSocket::for_probes(family), Ok)?;
-        let socket = self.sockets.entry(family).or_insert(socket);
         if segment.kind == Kind::Syn {
+            let family = Family::of(path.source);
+            if let Entry::Vacant(entry) = self.listeners.entry(family) {
+                entry.insert(Listener::for_probes(family)?);
+            }
+
             let (reservation, source) = reserve_port(path.source, link.vrf.as_deref())?;
             self.ports.push_back((Instant::now(), reservation));
             segment.source = source;
         }
-        socket.send(&segment.encode(), link.index, path.mac)
+        self.sender.send(&segment, link.index, path.mac)
     }
 }
 

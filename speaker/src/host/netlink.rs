@@ -21,8 +21,16 @@ pub(crate) fn open() -> io::Result<Socket> {
 }
 
 /// Visits each reply with its family and its attributes. The request must ask for a dump or for an acknowledgement.
-pub(crate) fn query(request: Writer, mut visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
-    let mut socket = open()?;
+pub(crate) fn query(request: Writer, visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
+    query_on(&open()?, request, visit)
+}
+
+/// [`query`] for a request that configures its own socket.
+pub(crate) fn query_on(
+    mut socket: &Socket,
+    request: Writer,
+    mut visit: impl FnMut(u8, &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
     socket.send(&request.into_bytes())?;
     let mut datagram = vec![0; 32 * 1_024];
     loop {

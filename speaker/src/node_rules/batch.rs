@@ -4,7 +4,8 @@
 
 use speaker_core::node_rules::{Chain, Table};
 
-use super::expressions::{Duplicator, Program};
+use super::dialect::Dialect;
+use super::expressions::Program;
 use crate::host::netlink::{NLM_F_DUMP, NLM_F_REQUEST, Writer};
 
 mod sets;
@@ -79,15 +80,15 @@ pub(super) fn list_tables(family: TableFamily) -> Vec<u8> {
 pub(super) struct Batch<'a> {
     family: TableFamily,
     table: &'a str,
-    duplicator: Duplicator,
+    dialect: Dialect,
     writer: Writer,
 }
 
 impl<'a> Batch<'a> {
-    pub(super) fn new(family: TableFamily, table: &'a str, duplicator: Duplicator) -> Self {
+    pub(super) fn new(family: TableFamily, table: &'a str, dialect: Dialect) -> Self {
         let mut writer = Writer::default();
         writer.message((NFNL_MSG_BATCH_BEGIN, NLM_F_REQUEST), (0, NFNL_SUBSYS_NFTABLES), |_| {});
-        Self { family, table, duplicator, writer }
+        Self { family, table, dialect, writer }
     }
 
     pub(super) fn finish(mut self) -> Vec<u8> {
@@ -167,10 +168,10 @@ impl<'a> Batch<'a> {
     }
 
     fn add_rule(&mut self, chain: &str, write: impl FnOnce(Program<'_>)) {
-        let (is_inet, duplicator) = (matches!(self.family, TableFamily::Inet), self.duplicator);
+        let (is_inet, dialect) = (matches!(self.family, TableFamily::Inet), self.dialect);
         self.add(NEWRULE, |message| {
             message.text(NFTA_RULE_CHAIN, chain).nested(NFTA_RULE_EXPRESSIONS, |list| {
-                write(Program::new(list, is_inet, duplicator));
+                write(Program::new(list, is_inet, dialect));
                 list
             })
         });

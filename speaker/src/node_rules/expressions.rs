@@ -10,6 +10,7 @@ use speaker_core::bgp::Family;
 use speaker_core::node_rules::{Action, Chain, Content, Match, PortSet, Rule, Set};
 use speaker_core::view::Port;
 
+use super::dialect::{Dialect, Duplicator};
 use crate::host::netlink::Writer;
 
 pub(super) const NFTA_LIST_ELEM: u16 = 1;
@@ -117,15 +118,6 @@ const fn protocol(family: Family) -> Protocol {
     }
 }
 
-/// The expression that sends a copy of a packet. Both call the same function of the kernel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Duplicator {
-    /// nftables' own.
-    Dup,
-    /// The target of iptables, through `nft_compat`. The kernel of Talos has only this one.
-    Tee,
-}
-
 /// Appends an attribute that holds a verdict. `NFTA_VERDICT_`: `CODE`, `CHAIN`.
 pub(super) fn verdict<'a>(writer: &'a mut Writer, kind: u16, code: i32, chain: Option<&str>) -> &'a mut Writer {
     writer.nested(kind, |data| {
@@ -168,14 +160,14 @@ pub(super) struct Program<'a> {
     list: &'a mut Writer,
     /// nft cannot load a check of the family outside a table `inet`.
     is_inet: bool,
-    duplicator: Duplicator,
+    dialect: Dialect,
     /// The name in the rule's [`Match::ArrivedOn`].
     interface: Vec<u8>,
 }
 
 impl<'a> Program<'a> {
-    pub(super) fn new(list: &'a mut Writer, is_inet: bool, duplicator: Duplicator) -> Self {
-        Self { list, is_inet, duplicator, interface: Vec::new() }
+    pub(super) fn new(list: &'a mut Writer, is_inet: bool, dialect: Dialect) -> Self {
+        Self { list, is_inet, dialect, interface: Vec::new() }
     }
 
     pub(super) fn rule(mut self, rule: &Rule) {
@@ -253,10 +245,13 @@ impl<'a> Program<'a> {
             Action::Refuse => self.go_to(&Chain::Refuse),
             Action::Relay => self.go_to(&Chain::Relay),
             Action::SetHopLimit(family, limit) => self.constant(NFT_REG_1, &[limit]).store(protocol(family).hop_limit),
-            Action::PassTo(neighbor) if self.duplicator == Duplicator::Tee => self.tee(neighbor).verdict(NF_DROP, None),
+            Action::PassTo(neighbor) if self.dialect.duplicator == Duplicator::Tee => {
+                self.tee(neighbor).verdict(NF_DROP, None)
+            }
             Action::PassTo(neighbor) => {
                 self.meta(NFT_META_IIF).constant(NFT_REG_2, &address_bytes(neighbor)).duplicate().verdict(NF_DROP, None)
             }
+            Action::Report => self.log(),
             Action::Untrack => self.add("notrack", |it| it),
             Action::Reset => self.reject(NFT_REJECT_TCP_RST, 0),
             Action::PortUnreachable => self.reject(NFT_REJECT_ICMPX_UNREACH, NFT_REJECT_ICMPX_PORT_UNREACH),
@@ -431,6 +426,12 @@ impl<'a> Program<'a> {
                 .number(6, NFT_EXTHDR_OP_TCPOPT)
                 .number(7, NFT_REG_1)
         })
+    }
+
+    /// `NFTA_LOG_`: `GROUP`.
+    fn log(&mut self) -> &mut Self {
+        let Some(group) = self.dialect.log_group else { return self };
+        self.add("log", |it| it.bytes(1, &group.to_be_bytes()))
     }
 
     /// `NFTA_DUP_`: `SREG_ADDR`, `SREG_DEV`. Before routing, the kernel lowers the copy's TTL.

@@ -7,11 +7,11 @@ use std::time::Duration;
 use crds::names::object::SPEAKER;
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::Socket;
-use speaker_core::node_rules::Table;
+use speaker_core::node_rules::{Action, Table};
 use tokio::time::Instant;
 
 use super::batch::{Batch, TableFamily, list_tables};
-use super::expressions::Duplicator;
+use super::dialect::Dialect;
 use crate::host::netlink::open;
 
 /// The length of `struct nlmsghdr`. In an error message, the negated `errno` follows it.
@@ -27,19 +27,22 @@ pub(super) struct OwnedTable {
     /// The owning socket and the table's content, while the table exists.
     present: Option<(Socket, Table)>,
     has_deleted_stale: bool,
-    duplicator: Duplicator,
+    best_dialect: Dialect,
+    /// The dialect of the table that exists.
+    dialect: Dialect,
     /// The error of the last attempt, and its time.
     failure: Option<(io::Error, Instant)>,
 }
 
 impl OwnedTable {
-    pub(super) fn new(family: TableFamily, name: &str) -> Self {
+    pub(super) fn new(family: TableFamily, name: &str, best_dialect: Dialect) -> Self {
         Self {
             family,
             name: name.to_owned(),
             present: None,
             has_deleted_stale: false,
-            duplicator: Duplicator::Dup,
+            best_dialect,
+            dialect: best_dialect,
             failure: None,
         }
     }
@@ -47,6 +50,11 @@ impl OwnedTable {
     /// Why the kernel lacks the wanted table.
     pub(super) fn error(&self) -> Option<&io::Error> {
         self.failure.as_ref().map(|(error, _)| error)
+    }
+
+    /// Whether its rules report packets to the packet log.
+    pub(super) fn reports(&self) -> bool {
+        self.present.is_some() && self.dialect.log_group.is_some()
     }
 
     /// Whether [`OwnedTable::apply`] has something to do.
@@ -65,6 +73,13 @@ impl OwnedTable {
         if self.is_due(&wanted) {
             self.failure = self.write(wanted).err().map(|error| (error, Instant::now()));
         }
+
+        // A kernel that cannot relay accepts the table of a node without neighbors. Only a missing table waits for
+        // `RETRY`, and one that only reports protects nothing.
+        if self.failure.is_some() {
+            self.present
+                .take_if(|(_, table)| table.chains.values().flatten().all(|rule| rule.action == Action::Report));
+        }
     }
 
     fn write(&mut self, wanted: Table) -> io::Result<()> {
@@ -72,21 +87,22 @@ impl OwnedTable {
             delete_stale(self.family)?;
             self.has_deleted_stale = true;
         }
-        let batch = || Batch::new(self.family, &self.name, self.duplicator);
+        let batch = |dialect| Batch::new(self.family, &self.name, dialect);
         match &mut self.present {
             _ if wanted.chains.is_empty() => self.present = None,
             Some((_, present)) if *present == wanted => {}
             Some((socket, present)) => {
                 // Some kernels delete an egress chain together with its interface, and then refuse the difference.
-                commit(socket, batch().update(present, &wanted))
-                    .or_else(|_| commit(socket, batch().delete().create(&wanted)))?;
+                // A new rule may also need another dialect.
+                if commit(socket, batch(self.dialect).update(present, &wanted)).is_err() {
+                    self.dialect =
+                        commit_in_any(socket, self.best_dialect, |dialect| batch(dialect).delete().create(&wanted))?;
+                }
                 *present = wanted;
             }
             None => {
                 let socket = open()?;
-                let create =
-                    |with| commit(&socket, Batch::new(self.family, &self.name, with).create(&wanted)).map(|()| with);
-                self.duplicator = create(Duplicator::Dup).or_else(|error| create(Duplicator::Tee).or(Err(error)))?;
+                self.dialect = commit_in_any(&socket, self.best_dialect, |dialect| batch(dialect).create(&wanted))?;
                 self.present = Some((socket, wanted));
             }
         }
@@ -106,11 +122,17 @@ fn delete_stale(family: TableFamily) -> io::Result<()> {
     // A name follows the zero byte of its attribute's type, and ends with another.
     let texts = listing.split(|byte| *byte == 0).filter_map(|bytes| str::from_utf8(bytes).ok());
     for name in texts.filter(|text| text.strip_prefix(SPEAKER).is_some_and(|rest| rest.starts_with('-'))) {
-        if commit(&socket, Batch::new(family, name, Duplicator::Dup).delete()).is_ok() {
+        if commit(&socket, Batch::new(family, name, Dialect::default()).delete()).is_ok() {
             tracing::info!(table = name, "deleted a stale copy of a speaker's nftables table");
         }
     }
     Ok(())
+}
+
+/// Returns the first dialect that the kernel accepts, or its error for the best one.
+fn commit_in_any<'a>(socket: &Socket, best: Dialect, batch: impl Fn(Dialect) -> Batch<'a>) -> io::Result<Dialect> {
+    let Err(error) = commit(socket, batch(best)) else { return Ok(best) };
+    best.fallbacks().into_iter().find(|dialect| commit(socket, batch(*dialect)).is_ok()).ok_or(error)
 }
 
 /// The kernel processes a batch within `send`. No message asks for an acknowledgement, so every reply is an error.

@@ -1,46 +1,58 @@
 //! The task that sends and receives the segments of the relay's self-test.
+//!
+//! A rule reports them through the [packet log](PacketLog). Where the kernel cannot do that, packet sockets on the
+//! node's own interfaces receive them, which costs every packet there a little.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use speaker_core::bgp::Family;
-use speaker_core::node_rules::relay::self_test::{Hop, Plan};
+use futures::future::OptionFuture;
+use speaker_core::node_rules::relay::self_test::{Hop, NetworkId};
 use speaker_core::reachability::Segment;
 use speaker_core::speaker::Input;
 use tokio::sync::{mpsc, watch};
 
-use crate::host::packet_socket::probes::{ProbeSocket, receive};
+use super::packet_log::PacketLog;
+use crate::host::packet_socket::probes::{Listener, Sender, receive};
 
+/// `unreported` has the networks on which no rule reports the segments.
 pub(super) async fn run(
-    mut plans: watch::Receiver<Plan>,
+    log: Option<PacketLog>,
+    mut unreported: watch::Receiver<BTreeSet<NetworkId>>,
     mut segments: mpsc::UnboundedReceiver<(Hop, Segment)>,
     answers: mpsc::Sender<Input>,
 ) {
-    let mut sockets = BTreeMap::new();
+    let mut sender = Sender::default();
+    let mut listeners = BTreeMap::new();
     loop {
-        let (packet, sender) = tokio::select! {
-            // A new plan opens the socket for its first segment, and a flood must not let the queue grow.
+        let received = tokio::select! {
+            // A new network gets its socket before its first segment, and a flood must not let the queue grow.
             biased;
-            Ok(()) = plans.changed() => {
-                let plan = plans.borrow_and_update();
-                let families = BTreeSet::from_iter(plan.subnets.iter().map(|(_, subnet)| Family::of(subnet.addr())));
-                let socket = |family| Some((family, sockets.remove(&family).or_else(|| open(family))?));
-                sockets = families.into_iter().filter_map(socket).collect();
+            Ok(()) = unreported.changed() => {
+                listen_on(&mut listeners, &unreported.borrow_and_update());
                 continue;
             }
             request = segments.recv() => {
                 let Some((hop, segment)) = request else { return };
-                if let Some(socket) = sockets.get(&Family::of(segment.source.ip())) {
-                    let _counts_as_lost = socket.send(&segment.encode(), hop.interface, hop.mac);
-                }
+                let _counts_as_lost = sender.send(&segment, hop.interface, hop.mac);
                 continue;
             }
-            Ok(received) = receive(sockets.get(&Family::V4)) => received,
-            Ok(received) = receive(sockets.get(&Family::V6)) => received,
+            Some(received) = OptionFuture::from(log.as_ref().map(PacketLog::receive)) => received,
+            Some(received) = receive(&listeners) => received,
         };
-        let _exiting = answers.send(Input::SelfTest(packet, sender)).await;
+        match received {
+            Ok((packet, source)) => drop(answers.send(Input::SelfTest(packet, source)).await),
+            Err(error) => tracing::debug!(%error, "cannot receive a segment of the relay's self-test"),
+        }
     }
 }
 
-fn open(family: Family) -> Option<ProbeSocket> {
-    ProbeSocket::for_self_test(family).inspect_err(|error| tracing::warn!(%error, "cannot test the relay")).ok()
+fn listen_on(listeners: &mut BTreeMap<NetworkId, Listener>, networks: &BTreeSet<NetworkId>) {
+    let mut earlier = std::mem::take(listeners);
+    for &network @ (interface, family) in networks {
+        match earlier.remove(&network).map_or_else(|| Listener::for_self_test(interface, family), Ok) {
+            Ok(listener) => drop(listeners.insert(network, listener)),
+            Err(error) => tracing::warn!(%error, "cannot test the relay"),
+        }
+    }
+    earlier.into_values().for_each(Listener::close);
 }

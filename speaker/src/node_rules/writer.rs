@@ -3,6 +3,8 @@
 //! The tables are named after the pod, so the old and the new speaker of a rollout each have their own. A failure becomes
 //! a warning and stops no announcement. Without the privilege, this task only publishes warnings.
 
+use std::collections::BTreeSet;
+
 use crds::announcement::AnnouncementReason;
 use crds::speaker::Warning;
 use runtime::deadline::sleep_until;
@@ -10,7 +12,7 @@ use runtime::health::Part;
 use speaker_core::bgp::Family;
 use speaker_core::node_rules::StaleFlows;
 use speaker_core::node_rules::relay::Lists;
-use speaker_core::node_rules::relay::self_test::Plan;
+use speaker_core::node_rules::relay::self_test::{NetworkId, Plan};
 use speaker_core::speaker::Input;
 use speaker_core::speaker::rules::{THROTTLE, Update};
 use tokio::sync::{mpsc, watch};
@@ -18,6 +20,7 @@ use tokio::task;
 use tokio::time::Instant;
 
 use super::batch::TableFamily;
+use super::dialect::Dialect;
 use super::owned_table::{OwnedTable, RETRY};
 use super::warnings::{self, LimitWarnings};
 use super::{conntrack, publish};
@@ -30,16 +33,18 @@ pub(super) struct Writer {
     /// In the order of [`TABLES`]; `None` without the privilege.
     tables: Option<[OwnedTable; 4]>,
     pub(super) lists: watch::Sender<Lists>,
-    pub(super) self_tests: watch::Sender<Plan>,
+    /// The networks on which no rule reports the segments of the self-test.
+    pub(super) unreported: watch::Sender<BTreeSet<NetworkId>>,
     pub(super) warnings: watch::Sender<Option<Vec<Warning>>>,
 }
 
 impl Writer {
-    pub(super) fn new(args: &Args, lists: Lists) -> Self {
+    pub(super) fn new(args: &Args, lists: Lists, log_group: Option<u16>) -> Self {
+        let dialect = Dialect { log_group, ..Dialect::default() };
         Self {
-            tables: args.node_rules.then(|| TABLES.map(|family| OwnedTable::new(family, &args.pod_name))),
+            tables: args.node_rules.then(|| TABLES.map(|family| OwnedTable::new(family, &args.pod_name, dialect))),
             lists: watch::Sender::new(lists),
-            self_tests: watch::Sender::default(),
+            unreported: watch::Sender::default(),
             warnings: watch::Sender::default(),
         }
     }
@@ -75,7 +80,7 @@ impl Writer {
             }
 
             let plan = self.possible_tests(update.relay.self_test.clone());
-            publish(&self.self_tests, plan.clone());
+            publish(&self.unreported, self.unreported_networks(&plan));
             let _exiting = answers.send(Input::RulesApplied(plan)).await;
         }
     }
@@ -103,13 +108,17 @@ impl Writer {
 
     /// Drops the tests of a family whose table the kernel has refused.
     fn possible_tests(&self, mut plan: Plan) -> Plan {
-        if let Some([.., ip, ip6]) = &self.tables {
-            plan.tests.retain(|(_, family), _| match family {
-                Family::V4 => ip.error().is_none(),
-                Family::V6 => ip6.error().is_none(),
-            });
-        }
+        plan.tests.retain(|(_, family), _| self.relay_table(*family).and_then(OwnedTable::error).is_none());
         plan
+    }
+
+    fn unreported_networks(&self, plan: &Plan) -> BTreeSet<NetworkId> {
+        let networks = plan.subnets.iter().map(|(interface, subnet)| (*interface, Family::of(subnet.addr())));
+        networks.filter(|(_, family)| !self.relay_table(*family).is_some_and(OwnedTable::reports)).collect()
+    }
+
+    fn relay_table(&self, family: Family) -> Option<&OwnedTable> {
+        self.tables.as_ref().map(|[.., ip, ip6]| if family == Family::V4 { ip } else { ip6 })
     }
 
     fn refusals(&self) -> impl Iterator<Item = Warning> {

@@ -232,7 +232,7 @@ impl World {
         }
     }
 
-    /// The speakers' packet sockets see the packet before the node's rules do.
+    /// The speakers get the packet before a rule passes it on or drops it.
     fn deliver_self_test(&mut self, from: NodeId, to: NodeId, mut bytes: Vec<u8>) {
         if !self.cluster.are_connected(from, to) {
             return;

@@ -134,6 +134,11 @@ impl RelayRules {
         }
         let subnets = link.interface.subnets.iter().filter(|it| Family::of(it.addr()) == family);
         self.self_test.subnets.extend(subnets.map(|subnet| (link.index, *subnet)));
+
+        // A node without a partner still responds to the tests of nodes that it has declared dead. In a rollout, only
+        // the newer table gets the segments, and the older speaker keeps its last result.
+        let any = [Match::Tcp, Match::ArrivedOn(link.interface.name.clone())];
+        table.append(Chain::PreroutingRaw, Rule::new(any.clone(), Action::Report));
         let Some(partner) = network.partner(&cluster.view.node) else { return };
 
         // A filter on a network without clients is no fault, but only a test takes a lost partner out of the ring.
@@ -143,7 +148,6 @@ impl RelayRules {
             self.self_test.tests.insert(network.id(), (partner, addresses));
         }
 
-        let any = [Match::Tcp, Match::ArrivedOn(link.interface.name.clone())];
         // The copy has a lower hop limit, so the partner does not copy it again.
         let stray =
             [Match::Source(self_test::stray_source(family).into()), Match::HopLimitIn(family, HOP_LIMIT..=HOP_LIMIT)];

@@ -275,6 +275,8 @@ pub enum Action {
     SetHopLimit(Family, u8),
     /// Sends the packet to this neighbor on the interface of [`Match::ArrivedOn`], and lowers its TTL or hop limit by one.
     PassTo(IpAddr),
+    /// Gives the speaker a copy of the packet, and continues with the next rule.
+    Report,
     /// Hides the packet from connection tracking, and so from NAT.
     Untrack,
 }

@@ -210,6 +210,11 @@ impl Prober {
         self.next_report.map(|_| self.pending.front().map_or(self.next_slot, |probe| probe.expires.min(self.next_slot)))
     }
 
+    /// Whether a probe is under way whose answer may still matter.
+    pub(crate) fn awaits_answer(&self) -> bool {
+        !self.pending.is_empty() && !self.targets.is_empty()
+    }
+
     /// The next effect.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()

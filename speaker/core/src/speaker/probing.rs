@@ -17,8 +17,10 @@ pub enum Request {
     Send(Arc<Path>, Segment),
     /// Publish this.
     Report(Arc<Report>),
+    /// No probe waits for an answer, and listening slows down every packet of the node.
+    StopListening,
     /// Nothing is left to probe.
-    CloseSockets,
+    ReleasePorts,
 }
 
 /// An event of the probes' sockets.
@@ -30,16 +32,24 @@ pub enum Answer {
     NotSent(Segment),
 }
 
+/// What the last requests have left open.
+#[derive(Debug, PartialEq, Eq)]
+enum Sockets {
+    Closed,
+    ReservedPorts,
+    Listening,
+}
+
 #[derive(Debug)]
 pub(super) struct Probing {
     planner: Planner,
     prober: Prober,
-    has_sockets: bool,
+    sockets: Sockets,
 }
 
 impl Probing {
     pub(super) fn new(now: Instant) -> Self {
-        Self { planner: Planner::default(), prober: Prober::new(now), has_sockets: false }
+        Self { planner: Planner::default(), prober: Prober::new(now), sockets: Sockets::Closed }
     }
 
     /// A speaker that runs from its state file probes nothing, because it could report no result.
@@ -78,13 +88,17 @@ impl Probing {
     pub(super) fn poll_request(&mut self) -> Option<Request> {
         match self.prober.poll_output() {
             Some(Output::Send(path, segment)) => {
-                self.has_sockets = true;
+                self.sockets = Sockets::Listening;
                 Some(Request::Send(path, segment))
             }
             Some(Output::Report(report)) => Some(Request::Report(report)),
-            None if self.has_sockets && self.prober.poll_timeout().is_none() => {
-                self.has_sockets = false;
-                Some(Request::CloseSockets)
+            None if self.sockets == Sockets::Listening && !self.prober.awaits_answer() => {
+                self.sockets = Sockets::ReservedPorts;
+                Some(Request::StopListening)
+            }
+            None if self.sockets == Sockets::ReservedPorts && self.prober.poll_timeout().is_none() => {
+                self.sockets = Sockets::Closed;
+                Some(Request::ReleasePorts)
             }
             None => None,
         }

@@ -11,6 +11,8 @@ use std::net::Ipv4Addr;
 
 use socket2::SockFilter;
 use speaker_core::bgp::Family;
+use speaker_core::node_rules::relay::self_test::PORT;
+use speaker_core::reachability::SEQUENCE_TAG;
 
 /// The longest frame that is received: an Ethernet header and a standard payload. The options of a neighbor
 /// solicitation may fill it, and the checksum covers them all.
@@ -102,17 +104,35 @@ fn pass_if_among(addresses: &[Ipv4Addr]) -> impl Iterator<Item = SockFilter> {
     })
 }
 
-/// Passes the TCP segments that have one of these flags, and whose acknowledgment number starts with the tag. The socket has
-/// no link-layer header, and the packets have no IP options.
-pub(super) fn tagged_segments(family: Family, tag: u16, flags: u8) -> [SockFilter; 8] {
-    let (protocol, tcp) = if family == Family::V4 { (9, 20) } else { (6, 40) };
+/// The offsets of the protocol number and of the TCP header, in a packet without a link-layer header and IP options.
+fn offsets(family: Family) -> (u32, u32) {
+    if family == Family::V4 { (9, 20) } else { (6, 40) }
+}
+
+/// Passes the segments of the relay's self-test. No connection has the port discard at both ends.
+pub(super) fn self_test(family: Family) -> [SockFilter; 6] {
+    let (protocol, tcp) = offsets(family);
+    [
+        SockFilter::new(LOAD_WORD, 0, 0, tcp), // both ports
+        SockFilter::new(JUMP_EQUAL, 0, 3, u32::from(PORT) << 16 | u32::from(PORT)),
+        SockFilter::new(LOAD_BYTE, 0, 0, protocol),
+        SockFilter::new(JUMP_EQUAL, 0, 1, libc::IPPROTO_TCP as u32),
+        PASS,
+        DROP,
+    ]
+}
+
+/// Passes the SYNs and resets whose acknowledgment number starts with the probes' tag.
+pub(super) fn probe_answers(family: Family) -> [SockFilter; 8] {
+    const SYN_OR_RST: u32 = 0x06;
+    let (protocol, tcp) = offsets(family);
     [
         SockFilter::new(LOAD_HALF, 0, 0, tcp + 8), // acknowledgement number
-        SockFilter::new(JUMP_EQUAL, 0, 5, tag.into()),
+        SockFilter::new(JUMP_EQUAL, 0, 5, SEQUENCE_TAG.into()),
         SockFilter::new(LOAD_BYTE, 0, 0, protocol),
         SockFilter::new(JUMP_EQUAL, 0, 3, libc::IPPROTO_TCP as u32),
         SockFilter::new(LOAD_BYTE, 0, 0, tcp + 13), // flags
-        SockFilter::new(JUMP_IF_ANY, 0, 1, flags.into()),
+        SockFilter::new(JUMP_IF_ANY, 0, 1, SYN_OR_RST),
         PASS,
         DROP,
     ]

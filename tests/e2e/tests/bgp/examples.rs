@@ -93,13 +93,13 @@ fn wait_sessions(platform: &Platform<'_>, sessions: &str) -> Result<()> {
     })
 }
 
-/// With BGP only, a speaker has no gossip port, and it does not listen on port 179. Its only packet socket gets the IPv4
-/// answers to its probes.
+/// With BGP only, a speaker has no gossip port, and it does not listen on port 179. Its only packet sockets send its probes,
+/// and get their IPv4 answers.
 fn no_layer2_socket(lab: &Lab, node: &str) -> Result<()> {
     let sockets = lab.node(node)?.netns()?.run("ss", &["--listening", "--numeric", "--packet", "--udp", "--tcp"])?;
     ensure!(sockets.contains(":7947 "), "the metrics port is missing on {node}: {sockets}");
     let unwanted = ["p_raw", "p_dgr", ":7945 ", ":179 "];
-    let mut others = sockets.lines().filter(|line| !line.contains(" [2048]:* "));
+    let mut others = sockets.lines().filter(|line| !line.contains(" [0]:* ") && !line.contains(" [2048]:* "));
     ensure!(!others.any(|line| unwanted.iter().any(|socket| line.contains(socket))), "sockets on {node}: {sockets}");
     Ok(())
 }

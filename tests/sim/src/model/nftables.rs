@@ -87,7 +87,11 @@ fn run_chain(table: &Table, chain: &Chain, packet: &mut Packet) -> Option<Decisi
                 packet.ttl = ttl;
                 None
             }
-            Action::LookUpPort(_) | Action::LimitSegmentSize(_) | Action::SendTo(..) | Action::Untrack => None,
+            Action::LookUpPort(_)
+            | Action::LimitSegmentSize(_)
+            | Action::SendTo(..)
+            | Action::Report
+            | Action::Untrack => None,
         };
         if decision.is_some() {
             return decision;

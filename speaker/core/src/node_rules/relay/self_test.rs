@@ -10,7 +10,7 @@
 //!     │ ◀──── Receipt ────────── │
 //! ```
 //!
-//! Only the copy passes a firewall. The speakers send and receive the other segments below netfilter.
+//! Only the copy passes a firewall. The speakers send the other segments below netfilter, and receive them before it filters.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -22,8 +22,8 @@ use crate::bgp::Family;
 use crate::mac::Mac;
 use crate::reachability::{Kind, Segment};
 
-/// The upper half of every segment's acknowledgment number. A kernel filter finds the segments by it.
-pub const TAG: u16 = u16::from_be_bytes(*b"lr");
+/// The upper half of every segment's acknowledgment number. Speakers of 0.7.0 find the segments by it.
+const TAG: u16 = u16::from_be_bytes(*b"lr");
 /// The source and destination port of every segment: discard (RFC 863).
 pub const PORT: u16 = 9;
 
