@@ -1,4 +1,4 @@
-//! `bench connections`: what the rule that keeps open connections costs a direct upload and a relayed one.
+//! `bench connections`: what the relay costs an upload that it passes on.
 //!
 //! One thread drives both ends of one connection. A write carries its packets all the way to the pod, so the throughput
 //! reflects the CPU time of the path, and the other core is left to the cluster.
@@ -24,8 +24,7 @@ use crate::results::quantile;
 
 pub(crate) const AREA: Area = Area { name: "connections", parts: PARTS, lab: LabOptions::default, tools: &[] };
 
-const PARTS: &[Part] =
-    &[Part { name: "uploads", what: "an upload without the rule, with it, and relayed", measure: uploads }];
+const PARTS: &[Part] = &[Part { name: "uploads", what: "a direct upload and a relayed one", measure: uploads }];
 
 const PORT: u16 = 9000;
 /// This fits into the sockets' buffers, so a write never waits for the reader.
@@ -47,26 +46,16 @@ fn uploads(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Resul
     platform.wait_node_rules(true)?;
     let served = Served::dual_stack(platform)?;
     let upload = Upload::connect(platform.lab, served.address().parse()?)?;
-    let without_rule = || {
-        platform.keep_connections((NAMESPACE, "web"), false)?;
-        until("the annotation to remove the tables", DEFAULT_TIMEOUT, || platform.ensure_no_relaying())?;
-        upload.megabits_per_second()
-    };
     let through = |owner: &str| {
         platform.lab.set_draining("c", owner != "c")?;
         served.wait_owner_is(owner, DEFAULT_TIMEOUT)?;
         platform.wait_relaying(owner, served.addresses())?;
         upload.megabits_per_second()
     };
-    let mut before = without_rule()?;
     for _ in 0..2 * rounds {
-        platform.keep_connections((NAMESPACE, "web"), true)?;
         platform.wait_relaying("b", served.addresses())?;
         report.sample("relayed_throughput_mbit", through("b")?);
         report.sample("direct_throughput_mbit", through("c")?);
-        let after = without_rule()?;
-        report.sample("no_relay_throughput_mbit", f64::midpoint(before, after));
-        before = after;
     }
     Ok(())
 }

@@ -20,6 +20,7 @@ mod bgp;
 mod connections;
 mod control_plane;
 mod cut_off;
+mod data_path;
 mod fast_failover;
 mod idle;
 mod large;

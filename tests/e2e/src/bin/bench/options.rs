@@ -7,16 +7,17 @@ use e2e::lab::LabOptions;
 use e2e::platform::Platform;
 
 use crate::report::Report;
-use crate::{allocation, bgp, connections, control_plane, cut_off, fast_failover, large, layer2, many};
+use crate::{allocation, bgp, connections, control_plane, cut_off, data_path, fast_failover, large, layer2, many};
 
 /// The rounds of a run whose figures are published.
 pub(crate) const ROUNDS: usize = 3;
 
-const AREAS: [&Area; 8] = [
+const AREAS: [&Area; 9] = [
     &allocation::AREA,
     &layer2::AREA,
     &layer2::ON_CILIUM,
     &bgp::AREA,
+    &data_path::AREA,
     &connections::AREA,
     &fast_failover::AREA,
     &control_plane::AREA,
