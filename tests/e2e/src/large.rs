@@ -60,7 +60,7 @@ pub struct Cluster<'lab> {
     /// How many nodes there have been. Names are never used twice.
     created: u32,
     configured: u8,
-    has_node_rules: bool,
+    is_production: bool,
     /// The operator.
     pub operator: Process,
 }
@@ -88,7 +88,7 @@ impl<'lab> Cluster<'lab> {
             free,
             created: 0,
             configured: 0,
-            has_node_rules: false,
+            is_production: false,
             operator,
         };
         cluster.configure()?;
@@ -112,14 +112,16 @@ impl<'lab> Cluster<'lab> {
         self.configure()
     }
 
-    /// Turns `nodeRules` on. Call it before the first node starts.
+    /// Sets the profile `Production`, with its privileges. Call it before the first node is added.
     ///
     /// # Errors
     /// A request fails.
-    pub fn use_node_rules(&mut self) -> Result<()> {
-        let component = repository().join("kustomize/components/node-rules");
-        self.lab.kubectl(&["apply", "--server-side", "-k", &component.to_string_lossy()])?;
-        self.has_node_rules = true;
+    pub fn use_production(&mut self) -> Result<()> {
+        for name in ["node-rules", "fast-failover"] {
+            let component = repository().join("kustomize/components").join(name);
+            self.lab.kubectl(&["apply", "--server-side", "-k", &component.to_string_lossy()])?;
+        }
+        self.is_production = true;
         self.configure()?;
         // Without a kubelet, a pod of the DaemonSet's old template would never end, and the stack never become Ready.
         until("the DaemonSet to have node rules", DEFAULT_TIMEOUT, || {
@@ -138,8 +140,10 @@ impl<'lab> Cluster<'lab> {
         self.configured = (self.configured + 1) % 100;
         let spare = json!({"name": "spare", "addresses": [format!("172.30.{}.0/24", 100 + self.configured)], "autoAssign": false});
         let mut spec = json!({"pools": [{"name": "main", "addresses": [POOL]}, spare]});
-        if self.has_node_rules {
-            spec["nodeRules"] = json!(true);
+        if self.is_production {
+            spec["profile"] = json!("Production");
+            // Each new configuration removes the unused range of the one before.
+            spec["requireApproval"] = json!(false);
         }
         if self.protocol == Protocol::Bgp {
             let router = network::Host::router(ROUTER)?.ipv4();

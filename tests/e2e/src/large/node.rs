@@ -132,7 +132,7 @@ impl Speaker {
         let mut command = lab.site().command("chrt");
         command.args(["--fifo", "1"]).arg(&cluster.binary).args(arguments);
         command.arg("--probe-socket").arg(&probe_socket).arg("--state-dir").arg(&directory);
-        command.args(cluster.has_node_rules.then_some("--node-rules")).env("KUBECONFIG", kubeconfig);
+        command.args(cluster.is_production.then_some("--node-rules")).env("KUBECONFIG", kubeconfig);
         plug.netns().enter(&mut command);
         let process = lab.spawn(&pod, &mut command)?;
         PUNCTUAL_THREADS.iter().try_for_each(|thread| give_priority(&process, thread))?;

@@ -1,4 +1,4 @@
-//! `bench many`: a few speakers with node rules among thousands of Services.
+//! `bench many`: a few speakers with the profile `Production` among thousands of Services.
 //!
 //! The nodes have no kubelets and no kube-proxies, which would use all CPU time. The Services are stored with their
 //! addresses in etcd itself, and the operator adopts them.
@@ -43,7 +43,7 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
     };
     in_lab(|lab| {
         let (mut cluster, mut report) = (Cluster::install(lab)?, Report::begin(format!("many.{}", parts[0])));
-        cluster.use_node_rules()?;
+        cluster.use_production()?;
         cluster.grow_to(SPEAKERS)?;
         measure(&cluster, &mut report)?;
         Ok(report.save(&crate::versions(lab)?)?)
