@@ -34,6 +34,7 @@ const TESTS: &[(&str, Test)] = &[
     ("long::ipvs", |lab| check(lab, &Setup { proxy_mode: "ipvs", ..PLAIN }, Stack::Layer2)),
     ("long::vrf", |lab| check(lab, &VRF, Stack::WithPeer(json!({"vrf": "red", "defaultGateway": "IPv4"})))),
     ("long::kernel_without_dup_keeps_connections_with_tee", |lab| check(lab, &WITHOUT_DUP, Stack::Layer2)),
+    ("long::kernel_without_log_still_tests_its_relay", |lab| without_relay(lab, &BLOCKED_WITHOUT_LOG, RelayBlocked)),
     ("long::kernel_without_dup_and_tee_gets_a_note", |lab| without_relay(lab, &WITHOUT_DUP_AND_TEE, RelayUnsupported)),
     ("long::fq_with_chrony_turns_the_relay_off", |lab| without_relay(lab, &FQ_WITH_CHRONY, RelayBlocked)),
 ];
@@ -98,6 +99,14 @@ const WITHOUT_DUP: Setup =
 
 const WITHOUT_DUP_AND_TEE: Setup =
     Setup { script: "rm /lib/modules/*/kernel/net/ipv?/netfilter/nf*_dup_*; untagged eth0", ..PLAIN };
+
+/// An outbound firewall drops the relay's copies, which only the self-test can find.
+const BLOCKED_WITHOUT_LOG: Setup = Setup {
+    script: "rm /lib/modules/*/kernel/net/netfilter/nft_log*; untagged eth0
+        nft 'table inet firewall { chain output { type filter hook output priority 0; \
+            meta l4proto tcp ct state untracked drop; }; }'",
+    ..PLAIN
+};
 
 /// chrony makes the kernel stamp each packet with its arrival time, and `fq` takes that for the departure time of a copy.
 /// The guest has no time server, so `allow` gives chrony a socket.

@@ -6,6 +6,7 @@ use e2e::lab::LabOptions;
 mod addresses;
 pub(crate) mod cluster;
 mod connections;
+pub(crate) mod costs;
 mod hangs;
 mod lifecycle;
 mod packets;

@@ -107,6 +107,7 @@ impl<'lab> Cluster<'lab> {
         for node in &self.survivors {
             let rules = node.netns()?.run("nft", &["list", "ruleset", "inet"])?;
             ensure!(rules.contains("chain pods_") == are_wanted, "node {} has {rules}", node.name());
+            crate::node_rules::cluster::ensure_loads_at_boot(self.platform.lab, &rules)?;
         }
         Ok(())
     }

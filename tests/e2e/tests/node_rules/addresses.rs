@@ -1,4 +1,4 @@
-//! Wrong ports and ping, with layer 2 and BGP. The short test also holds connections through one move.
+//! Wrong ports and ping, with layer 2 and BGP. The short test also counts what packets pay, and holds connections through one move.
 
 use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
@@ -18,6 +18,7 @@ use e2e::wait::until;
 use serde_json::json;
 
 use crate::node_rules::cluster::{FRR, create_service, delete_service, patch_service, pods, prepare};
+use crate::node_rules::costs::ensure_packets_pay_little;
 use crate::node_rules::packets::{Ping, ensure_reset, send_datagram};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
@@ -59,6 +60,8 @@ fn layer2(lab: &Lab) -> Result<()> {
     if lab.cilium().is_some() {
         return Ok(());
     }
+    lab.all_nodes().iter().try_for_each(|node| ensure_packets_pay_little(&node.netns()?))?;
+
     let (owner, mut held) = (served.wait_owner()?, Connections::open(lab.client().netns(), served.addresses(), 5)?);
     lab.set_draining(&owner, true)?;
     served.wait_other_owner(&owner)?;

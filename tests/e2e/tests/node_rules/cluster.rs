@@ -7,6 +7,7 @@ use e2e::lab::Lab;
 use e2e::network::netns::Netns;
 use e2e::platform::served::NAMESPACE as SERVED;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec, workload};
+use e2e::system::command;
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -74,4 +75,13 @@ pub(crate) fn pods(lab: &Lab) -> Result<Vec<Netns>> {
 pub(crate) fn wait_degraded(platform: &Platform<'_>, words: &[&str]) -> Result<()> {
     if words.is_empty() { platform.wait_not_degraded() } else { platform.wait_degraded(words) }?;
     platform.wait_settled(DEFAULT_TIMEOUT).map(drop)
+}
+
+/// Loads the speakers' tables of a listing on a new host that has only `eth0`, as a saved firewall does at boot.
+pub(crate) fn ensure_loads_at_boot(lab: &Lab, listing: &str) -> Result<()> {
+    let file = lab.site().directory.join("saved.nft");
+    let ours: String = listing.split_inclusive("\n}\n").filter(|table| table.contains(" lbstack-speaker-")).collect();
+    std::fs::write(&file, ours)?;
+    let boot = format!("ip link add eth0 type veth peer other && nft -f {}", file.display());
+    command::run("unshare", &["--net", "sh", "-c", &boot]).map(drop)
 }

@@ -89,13 +89,9 @@ fn through_second_interface(platform: &Platform<'_>, router: &Netns, client: &Ne
 
 /// At boot, a host loads its saved ruleset before it creates its VLANs, so the host here has no `eth1`.
 fn ensure_listing_loads_at_boot(lab: &Lab) -> Result<()> {
-    let (listing, file) =
-        (lab.node("a")?.netns()?.run("nft", &["list", "ruleset"])?, lab.site().directory.join("saved.nft"));
-    let ours = listing.split_inclusive("\n}\n").filter(|table| table.contains(" lbstack-speaker-"));
-    let ours: String = ours.collect();
-    ensure!(ours.contains("fwd ip"), "{listing}");
-    std::fs::write(&file, ours)?;
-    lab.add_client("rebooted", 4)?.netns().run("nft", &["-f", &file.display().to_string()]).map(drop)
+    let listing = lab.node("a")?.netns()?.run("nft", &["list", "ruleset"])?;
+    ensure!(listing.contains("fwd ip"), "{listing}");
+    crate::node_rules::cluster::ensure_loads_at_boot(lab, &listing)
 }
 
 fn stack(node_rules: bool, gateways: &[&str]) -> Value {
