@@ -201,6 +201,7 @@ crds-fresh: ## Check that the committed CRDs and their reference page match the 
 test-long: ## Run the cores' tests with their large simulations and all random cases, optimized
 	@LBSTACK_SEQUENCES=2000 $(CARGO) test $(LOCKED) --profile long -p operator-core -p speaker-core --tests -- --include-ignored
 	@$(CARGO) test $(LOCKED) --profile sim -p sim --test scenarios -- --include-ignored
+	@$(CARGO) test $(LOCKED) --lib -- --ignored memory_levels_off
 
 # `test` runs the same cases without kubectl.
 kustomize: ## Test `plan` with the real kustomize and Helm: the recorded cases, and a sample of their mutations

@@ -17,6 +17,7 @@ mod bgp;
 mod cluster;
 mod draining;
 mod interrupted;
+mod memory;
 mod neighbors;
 mod rollout;
 mod stackless;

@@ -116,6 +116,13 @@ impl Api {
         self.lock().refusals.clear();
     }
 
+    /// Frees the events and the list of writes. Every watch must have caught up.
+    pub(super) fn forget_history(&self) {
+        let mut state = self.lock();
+        state.log = Vec::new();
+        state.writes = Vec::new();
+    }
+
     fn lock(&self) -> std::sync::MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -110,3 +110,41 @@ fn event_evaluates_only_the_services_that_it_concerns() {
         );
     }
 }
+
+/// Each commit comes with 50 Services that have new names, and that live for a minute.
+async fn churn(world: &mut World, commits: std::ops::Range<u32>) {
+    for commit in commits {
+        let names = Vec::from_iter((0..50).map(|number| format!("brief-{commit}-{number}")));
+        world.configure_pool(&format!("10.0.0.0-10.1.0.{}", commit % 100));
+        for name in &names {
+            world.create(name, "");
+            world.see_service(name);
+        }
+        world.run().await;
+        let number = |name: &String| world.addresses(name)[0].parse::<Ipv4Addr>().unwrap().to_bits() - (10 << 24);
+        let numbers = BTreeSet::from_iter(names.iter().map(number).chain((0..30).step_by(2)));
+        announce(world, "a", numbers.into_iter());
+        run_for_a_minute(world).await;
+
+        for name in &names {
+            world.controller.handle_event(WatchEvent::Service(Box::new(Event::Delete(world.view(name)))));
+            world.server().services.remove(name);
+        }
+        announce(world, "a", (0..30).step_by(2));
+        run_for_a_minute(world).await;
+        world.server().forget_history();
+    }
+}
+
+#[test]
+#[ignore = "slow; `make test-long` runs it"]
+fn memory_levels_off_over_10_000_services_and_200_commits() {
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let mut world = runtime.block_on(settled(30));
+    world.server().forget_history();
+    let [first, second] = [100..200, 200..300]
+        .map(|commits| allocation_counter::measure(|| runtime.block_on(churn(&mut world, commits))));
+    println!("the heap has grown by {} bytes, and then by {}", first.bytes_current, second.bytes_current);
+    // The limit is two bytes for each Service.
+    assert!(second.bytes_current < 10_000);
+}

@@ -189,6 +189,12 @@ impl World {
 }
 
 impl Server {
+    pub(super) fn forget_history(&mut self) {
+        self.patches = Vec::new();
+        self.tried = Vec::new();
+        self.events = Vec::new();
+    }
+
     pub(super) fn edit(&mut self, name: &str, edit: impl FnOnce(&mut Value)) {
         self.version += 1;
         let version = self.version.to_string();

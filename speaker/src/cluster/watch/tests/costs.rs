@@ -186,3 +186,39 @@ fn death_and_configuration_cost_in_proportion_to_the_services() {
         );
     }
 }
+
+/// Each commit comes with 50 Services that have new names and addresses, and that live for a minute.
+async fn churn(speaker: &mut Speaker, commits: std::ops::Range<u32>) {
+    for commit in commits {
+        let numbers = commit * 50..(commit + 1) * 50;
+        speaker.watches.list::<ConfigMapObject>(&[configuration(commit.into())]);
+        for number in numbers.clone() {
+            speaker.watches.set_endpoints(&format!("s{number}"), &NODES);
+            speaker.watches.send(Event::Apply(object::<ServiceObject>(&numbered(number))));
+        }
+        speaker.run_for_a_minute().await;
+
+        for number in numbers {
+            speaker.watches.send(Event::Delete(object::<ServiceObject>(&numbered(number))));
+            speaker.watches.send(Event::Delete(object::<SliceObject>(&slice(
+                "default",
+                &format!("s{number}"),
+                &NODES,
+            ))));
+        }
+        speaker.run_for_a_minute().await;
+    }
+}
+
+#[test]
+#[ignore = "slow; `make test-long` runs it"]
+fn memory_levels_off_over_10_000_services_and_200_commits() {
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let mut speaker = runtime.block_on(Speaker::start(30));
+    let [first, second] = [2..102, 102..202]
+        .map(|commits| allocation_counter::measure(|| runtime.block_on(churn(&mut speaker, commits))));
+    // Caches fill and are emptied in turn, so the peaks are compared. The limit is two bytes for each Service.
+    let growth = first.bytes_current + second.bytes_max.cast_signed() - first.bytes_max.cast_signed();
+    println!("the peak of {} bytes has grown by {growth}", first.bytes_max);
+    assert!(EVALUATED_ADDRESSES.get() >= 20_000 && growth < 10_000, "{first:?}, {second:?}");
+}
