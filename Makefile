@@ -27,7 +27,7 @@ MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
 # `bench --help` also lists the areas that run only on request.
-BENCH_AREAS := many layer2 large allocation bgp data-path connections failover control-plane plan allocator
+BENCH_AREAS := many layer2 cilium large allocation bgp data-path connections failover control-plane plan allocator
 # The areas and parts that measure the README's rows.
 HEADLINE_BENCHES := layer2:power-cuts bgp:power-cuts allocation:address many:resources
 # With the image's flags and package, the benchmarks share most compiled dependencies with it.
@@ -295,7 +295,7 @@ else
 endif
 
 # An area that fails does not stop the others. After `make bench AREA=NAME` for it, `make bench-page` completes the run.
-bench-all: bench-programs ## Measure the rows of docs/operate/performance.md
+bench-all: bench-programs ## Measure the rows of docs/development/benchmarks.md
 	@$(MAKE) --keep-going $(addprefix measure-,$(BENCH_AREAS))
 	@$(MAKE) bench-page
 
@@ -306,7 +306,7 @@ bench-compare: bench-programs ## Measure an area of the lab on an earlier commit
 compare-%:
 	@tests/benches/compare $(WITH) $* $(PART)
 
-bench-page: ## Update the rows of docs/operate/performance.md that have samples in target/bench
+bench-page: ## Update the rows of docs/development/benchmarks.md that have samples in target/bench
 	@$(BENCH) page
 
 bench-programs: setup tools image

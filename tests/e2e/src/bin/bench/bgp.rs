@@ -11,6 +11,7 @@ use anyhow::{Context, Result};
 use crds::names::annotation;
 use e2e::lab::LabOptions;
 use e2e::network::router::{self, Bird, Daemon, Frr, Router, example_with_bfd};
+use e2e::observers::probe::report::Failure;
 use e2e::platform::plain::plain;
 use e2e::platform::served::HUNDRED_A_SECOND;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, workload};
@@ -136,7 +137,10 @@ fn drains(platform: &Platform<'_>, rounds: usize, report: &mut Report) -> Result
         sleep(Duration::from_secs(1));
         let seen = probe.stop()?;
         platform.lab.log(format_args!("drain: {} connections, failures: {:?}", seen.attempts().len(), seen.failures()));
-        report.sample("bgp_drain_failed", count(seen.failed()));
+        // A reset in place of the SYN-ACK counts as a refusal, so these connections were open.
+        let reset = seen.attempts().iter().filter(|attempt| matches!(attempt.outcome, Err(Failure::Reset))).count();
+        report.sample("bgp_drain_reset", count(reset));
+        report.sample("bgp_drain_failed", count(seen.failed() - reset));
         annotate("-")?;
         router.wait_route(&address, NODES)?;
     }

@@ -1,4 +1,4 @@
-//! The benchmarks of `make bench`, and the tables of `docs/operate/performance.md`.
+//! The benchmarks of `make bench`, and the tables of `docs/development/benchmarks.md`.
 //!
 //! Each area starts one lab with the release image, and each of its parts writes its samples to a file (`report.rs`).
 //! `rows.rs` gives every series a row and its target, and `page.rs` writes the tables. Frames are recorded and checked as

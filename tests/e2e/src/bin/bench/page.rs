@@ -1,7 +1,8 @@
-//! Writes the tables of `docs/operate/performance.md` and of the README.
+//! Writes the tables of `docs/development/benchmarks.md`, and those that repeat some of its figures.
 //!
 //! Each stands between the lines `<!-- generated: NAME -->` and `<!-- end -->`.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Context, Result};
@@ -12,8 +13,9 @@ use crate::results::Results;
 use crate::rows::{HEADLINE, SUMMARY, TABLES, UNPUBLISHED};
 use crate::table::{Figure, Row, cells, markdown};
 
-const PAGE: &str = "docs/operate/performance.md";
-const HEADER: [&str; 7] = ["what", "target", "samples", "median", "worst", "benchmark", "commit"];
+const PAGE: &str = "docs/development/benchmarks.md";
+const USERS_PAGE: &str = "docs/operate/performance.md";
+const HEADER: [&str; 6] = ["what", "target", "samples", "median", "worst", "benchmark"];
 
 /// Prints the measured rows of one area.
 pub(crate) fn show(area: &str) -> Result<()> {
@@ -33,33 +35,73 @@ pub(crate) fn write() -> Result<()> {
     let is_measured = |series: &str| Figure::of(&results, series).is_some();
     let machine = machine()?;
     replace(PAGE, "machine", |_| machine)?;
+    let measured = results.series.values().map(|series| (&*series.benchmark, &*series.commit));
+    replace(PAGE, "commits", |old| commits(old, measured))?;
     for (name, rows) in TABLES {
         let rows = rows.iter().map(|row| (is_measured(row.1), cells(&results, row)));
         replace(PAGE, name, |old| merge(old, &HEADER, rows))?;
     }
     replace(PAGE, "large", |old| large::table::by_protocol(&results).unwrap_or_else(|| old.to_owned()))?;
     let page = fs::read_to_string(repository().join(PAGE))?;
-    let (all, headline) = (summary(&page, &SUMMARY)?, summary(&page, &SUMMARY[..HEADLINE])?);
-    replace(PAGE, "summary", |_| all)?;
+    let (summary, headline) = (summary(&page)?, headline(&page)?);
+    replace(USERS_PAGE, "summary", |_| summary)?;
     replace("README.md", "headline", |_| headline)
 }
 
-/// A table that repeats some figures of the page.
-fn summary(page: &str, rows: &[(&str, &str)]) -> Result<String> {
-    let row = |(what, series): &(&str, &str)| {
-        let start = format!("| {} |", all_rows().find(|row| row.1 == *series)?.0);
-        let line = page.lines().rfind(|line| line.starts_with(&start))?;
-        let [_, _, count, median, worst, ..] = Vec::from_iter(line.split(" | "))[..] else { return None };
-        Some([*what, median, worst, count].map(str::to_owned))
-    };
-    let rows = rows.iter().map(|it| row(it).with_context(|| format!("{PAGE} has no row of {}", it.1)));
-    Ok(markdown(&["what", "median", "worst", "samples"], rows.collect::<Result<Vec<_>>>()?))
+fn summary(page: &str) -> Result<String> {
+    let mut rows = Vec::new();
+    for ((what, series), (reference, reference_series)) in SUMMARY {
+        let [median, worst, _] = published(page, series)?;
+        let [reference_median, ..] = published(page, reference_series)?;
+        rows.push([what.to_owned(), median, worst, format!("{reference}: {reference_median}")]);
+    }
+    Ok(markdown(&["what", "median", "worst", "for comparison"], rows))
+}
+
+fn headline(page: &str) -> Result<String> {
+    let mut rows = Vec::new();
+    for (what, series) in HEADLINE {
+        let [median, worst, count] = published(page, series)?;
+        rows.push([what.to_owned(), median, worst, count]);
+    }
+    Ok(markdown(&["what", "median", "worst", "samples"], rows))
+}
+
+/// The median, the worst case and the number of samples that the page has for a series.
+fn published(page: &str, series: &str) -> Result<[String; 3]> {
+    let (what, ..) = all_rows().find(|row| row.1 == series).with_context(|| format!("{series} has no row"))?;
+    let cells =
+        rows_of(page).find(|cells| cells[0] == *what).with_context(|| format!("{PAGE} lacks the row {what}"))?;
+    Ok([3, 4, 2].map(|column| cells[column].to_owned()))
+}
+
+/// The table that names each commit once. `measured` has the benchmarks that have run again, each with its commit.
+fn commits<'a>(old: &str, measured: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    let mut commit_of = BTreeMap::new();
+    for cells in rows_of(old).skip(1) {
+        commit_of.extend(cells[1].split(", ").map(|benchmark| (benchmark.trim_matches('`'), cells[0])));
+    }
+    for (benchmark, commit) in measured {
+        // The table of this area is only ever replaced whole.
+        commit_of.insert(if benchmark.starts_with("large ") { "large" } else { benchmark }, commit);
+    }
+
+    let mut benchmarks_of = BTreeMap::<_, Vec<_>>::new();
+    for (benchmark, commit) in commit_of {
+        benchmarks_of.entry(commit).or_default().push(format!("`{benchmark}`"));
+    }
+    let rows = benchmarks_of.into_iter().map(|(commit, benchmarks)| [commit.to_owned(), benchmarks.join(", ")]);
+    markdown(&["commit", "benchmarks"], rows)
+}
+
+/// The cells of each table row in a text, with the headers.
+fn rows_of(text: &str) -> impl Iterator<Item = Vec<&str>> {
+    text.lines().filter_map(|line| Some(line.strip_prefix("| ")?.strip_suffix(" |")?.split(" | ").collect()))
 }
 
 /// A table of `rows`, in which each row that was not measured is the row of `old` with the same description.
 fn merge<const N: usize>(old: &str, header: &[&str; N], rows: impl Iterator<Item = (bool, [String; N])>) -> String {
-    let old_rows = old.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
-    let old_rows = Vec::from_iter(old_rows.map(|line| Vec::from_iter(line.split(" | ").map(str::to_owned))));
+    let old_rows = Vec::from_iter(rows_of(old).map(|cells| Vec::from_iter(cells.into_iter().map(str::to_owned))));
     let row = |(is_measured, new): (bool, [String; N])| {
         old_rows.iter().find(|old| !is_measured && old[0] == new[0]).cloned().unwrap_or_else(|| new.into())
     };
@@ -98,7 +140,7 @@ mod tests {
     #[test]
     fn page_has_a_place_for_every_table() {
         let page = fs::read_to_string(repository().join(PAGE)).unwrap();
-        for name in TABLES.iter().map(|(name, _)| *name).chain(["large"]) {
+        for name in TABLES.iter().map(|(name, _)| *name).chain(["large", "commits", "machine"]) {
             assert!(page.contains(&format!("<!-- generated: {name} -->\n")), "{PAGE} has no table {name}");
         }
     }
@@ -126,6 +168,12 @@ mod tests {
     #[test]
     fn summary_repeats_rows_of_the_page() {
         let page = fs::read_to_string(repository().join(PAGE)).unwrap();
-        assert!(page.contains(&summary(&page, &SUMMARY).unwrap()));
+        assert!(fs::read_to_string(repository().join(USERS_PAGE)).unwrap().contains(&summary(&page).unwrap()));
+    }
+
+    #[test]
+    fn benchmark_that_has_run_again_moves_to_its_new_commit() {
+        let old = commits("", [("a", "old"), ("b c", "old"), ("d", "old")].into_iter());
+        assert!(commits(&old, [("d", "new")].into_iter()).ends_with("| new | `d` |\n| old | `a`, `b c` |\n"));
     }
 }

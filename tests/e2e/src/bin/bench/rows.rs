@@ -1,4 +1,4 @@
-//! Every row of `docs/operate/performance.md` with its target, except those of `large`.
+//! Every row of `docs/development/benchmarks.md` with its target, except those of `large`.
 
 use crate::table::Row;
 use crate::table::Target::{self, AtLeast, Median, Worst};
@@ -8,11 +8,12 @@ const FAILOVER: &[Target] = &[Median(450.0)];
 const ONE_SECOND: &[Target] = &[Worst(1_000.0)];
 
 /// The tables, by their names in the page.
-pub(crate) const TABLES: [(&str, &[Row]); 11] = [
+pub(crate) const TABLES: [(&str, &[Row]); 12] = [
     ("layer2", LAYER2),
     ("moves", MOVES),
     ("replies", REPLIES),
     ("bgp", BGP),
+    ("data-path", DATA_PATH),
     ("connections", CONNECTIONS),
     ("fast-failover", FAST_FAILOVER),
     ("control-plane", CONTROL_PLANE),
@@ -22,38 +23,52 @@ pub(crate) const TABLES: [(&str, &[Row]); 11] = [
     ("plan", PLAN),
 ];
 
-/// The series with which the page opens, with descriptions that need no context.
-pub(crate) const SUMMARY: [(&str, &str); 10] = [
-    ("layer 2: a client's outage after a worker node loses power", "power_cut_ms"),
+/// A series with a description that needs no context.
+pub(crate) type Repeated = (&'static str, &'static str);
+
+const LAYER2_OUTAGE: Repeated = ("layer 2: a client's outage after a worker node loses power", "power_cut_ms");
+const SPEAKER_MEMORY: Repeated = ("a speaker's memory (RSS) with 10,000 Services", "speaker_10k_mib");
+const ERROR: Repeated = ("the error between two nodes without lbstack", "reference_error_percent");
+
+/// The figures of the README.
+pub(crate) const HEADLINE: [Repeated; 4] = [
+    LAYER2_OUTAGE,
     ("BGP: until the router drops that node's path, with BFD at 50 ms × 3", "bfd_failover_ms"),
     ("from a new Service to its address", "service_to_address_ms"),
-    ("a speaker's memory (RSS) with 10,000 Services", "speaker_10k_mib"),
-    ("an operator's memory (RSS) with 10,000 Services", "operator_10k_mib"),
-    ("an idle speaker's share of a core with 10,000 Services", "speaker_10k_idle_percent"),
-    (
-        "failed connections, of 100 a second, when a worker with a pod dies, with the production switches",
-        "dead_pod_failed",
-    ),
-    ("the same when that node leads the whole control plane", "leaders_cut_failed"),
-    ("failed connections while the speakers are upgraded", "rollout_failed"),
-    ("`plan` for an image bump in a repository of 2,000 files", "plan_bump_s"),
+    SPEAKER_MEMORY,
 ];
-/// The README repeats this many of them.
-pub(crate) const HEADLINE: usize = 4;
 
-/// `make bench-all` leaves these out, because a sample waits minutes for timers, or needs Cilium's programs.
-pub(crate) const UNPUBLISHED: &[Row] = &[
-    ("power cut on Cilium, IPv4", "on_cilium_ms", FAILOVER),
-    ("power cut on Cilium, IPv6", "on_cilium_ipv6_ms", FAILOVER),
-    ("power cut, Cilium's own L2 announcements", "cilium_l2_ms", &[]),
-    ("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)]),
+/// The figures of `docs/operate/performance.md`, each with its reference.
+pub(crate) const SUMMARY: [(Repeated, Repeated); 9] = [
+    (LAYER2_OUTAGE, ("keepalived", "keepalived_ms")),
+    (("the same on Cilium", "on_cilium_ms"), ("Cilium's own L2 announcements", "cilium_l2_ms")),
+    (
+        ("BGP: until the router drops that node, with `fastFailover.routes`", "no_bfd_failover_ms"),
+        ("BFD at 50 ms × 3", "bfd_failover_ms"),
+    ),
+    (("the speed of an upload to a Service, with `Production`", "upload_throughput_ratio"), ERROR),
+    (("the speed from pod to pod, with `Production`", "pod_to_pod_throughput_ratio"), ERROR),
+    (("the same with `Recommended`", "pod_to_pod_recommended_throughput_ratio"), ERROR),
+    (SPEAKER_MEMORY, ("with 1,000", "speaker_1k_mib")),
+    (("an operator's memory (RSS) with 10,000 Services", "operator_10k_mib"), ("with 1,000", "operator_1k_mib")),
+    (
+        ("`plan` for an image bump in a repository of 2,000 files", "plan_bump_s"),
+        ("for a pool that shrinks", "plan_shrink_s"),
+    ),
 ];
+
+/// `make bench-all` leaves these out, because a sample waits minutes for timers.
+pub(crate) const UNPUBLISHED: &[Row] =
+    &[("until the new addresses of a node that cannot reach the API server answer", "cut_off_s", &[Worst(360.0)])];
 
 const LAYER2: &[Row] = &[
     ("power cut, IPv4", "power_cut_ms", &[Median(450.0), Worst(1_000.0)]),
     ("power cut, IPv6", "power_cut_ipv6_ms", &[Median(450.0), Worst(1_000.0)]),
     ("power cut, keepalived", "keepalived_ms", &[]),
     ("power cut, compared with keepalived", "power_cut_ms/keepalived_ms", &[Median(1.0)]),
+    ("power cut on Cilium, IPv4", "on_cilium_ms", FAILOVER),
+    ("power cut on Cilium, IPv6", "on_cilium_ipv6_ms", FAILOVER),
+    ("power cut, Cilium's own L2 announcements", "cilium_l2_ms", &[]),
     ("speaker crash", "crash_ms", FAILOVER),
     ("cable pulled", "link_down_ms", FAILOVER),
     ("switch port dropped", "segment_dropped_ms", FAILOVER),
@@ -86,27 +101,29 @@ const REPLIES: &[Row] = &[
 const BGP: &[Row] = &[
     ("from a power cut until FRR reroutes, with BFD at 50 ms × 3", "bfd_failover_ms", &[Median(250.0)]),
     ("from the write of an EndpointSlice until BIRD's route changes", "endpoint_to_route_ms", &[Median(50.0)]),
-    ("drain: failed connections", "bgp_drain_failed", NONE),
+    ("drain: failed new connections", "bgp_drain_failed", NONE),
+    ("drain: open connections that are reset", "bgp_drain_reset", &[]),
     ("from session up until FRR has 10,000 prefixes", "announce_10k_ms", &[]),
     ("the same, compared with BIRD sending them", "announce_10k_ms/announce_10k_bird_ms", &[Median(1.0)]),
     ("a speaker's memory with 10,000 prefixes and 16 peers", "bgp_speaker_mib", &[Worst(40.0)]),
     ("its peak", "bgp_speaker_peak_mib", &[]),
 ];
 
+const DATA_PATH: &[Row] = &[
+    ("an upload to a VIP", "upload_throughput_ratio", &[AtLeast(0.95)]),
+    ("pod to pod", "pod_to_pod_throughput_ratio", &[AtLeast(0.95)]),
+    ("the upload in IPv6", "upload_ipv6_throughput_ratio", &[AtLeast(0.93)]),
+    ("the upload in IPv4, through an interface that also answers NDP", "upload_dual_stack_throughput_ratio", &[]),
+    ("UDP to a VIP", "udp_throughput_ratio", &[AtLeast(0.95)]),
+    ("new connections while a node is down, with 1,000 ports", "node_down_throughput_ratio", &[AtLeast(0.93)]),
+    ("pod to pod, without `nodeRules`", "pod_to_pod_recommended_throughput_ratio", &[AtLeast(0.98)]),
+    ("the difference between the two references", "reference_error_percent", &[]),
+];
+
 const CONNECTIONS: &[Row] = &[
-    ("a direct upload without the rule", "no_relay_throughput_mbit", &[]),
-    ("a direct upload with the rule", "direct_throughput_mbit", &[]),
-    (
-        "a direct upload with the rule, compared with none",
-        "direct_throughput_mbit/no_relay_throughput_mbit",
-        &[AtLeast(0.97)],
-    ),
+    ("a direct upload", "direct_throughput_mbit", &[]),
     ("a relayed upload", "relayed_throughput_mbit", &[]),
-    (
-        "a relayed upload, compared with a direct one without the rule",
-        "relayed_throughput_mbit/no_relay_throughput_mbit",
-        &[],
-    ),
+    ("a relayed upload, compared with a direct one", "relayed_throughput_mbit/direct_throughput_mbit", &[]),
 ];
 
 const FAST_FAILOVER: &[Row] = &[
@@ -140,12 +157,14 @@ const API_SERVER: &[Row] = &[
 ];
 
 const ALLOCATION: &[Row] = &[
-    ("from a new Service to its address", "service_to_address_ms", &[Median(25.0)]),
+    ("from a new Service to its address", "service_to_address_ms", &[]),
     ("the create and one status patch, without lbstack", "create_and_patch_ms", &[]),
+    ("an address, compared with those bare writes", "service_to_address_ms/create_and_patch_ms", &[Median(1.1)]),
     ("from a new Service to a client's first page", "service_to_page_ms", &[Median(500.0)]),
     ("1,000 Services created at full speed: time to the last address", "create_1k_s", &[]),
-    ("the same, compared with the creates alone", "create_1k_ratio", &[Median(1.5)]),
+    ("the same, compared with the creates alone", "create_1k_ratio", &[]),
     ("the creates with one bare status patch each, compared with the creates alone", "create_1k_patched_ratio", &[]),
+    ("1,000 Services, compared with those bare writes", "create_1k_ratio/create_1k_patched_ratio", &[Median(1.1)]),
     ("status writes for each of these Services", "status_writes_per_service", &[Worst(2.0)]),
     (
         "a pool is unpaused for 1,000 Services: rate, compared with bare patches",

@@ -86,8 +86,8 @@ pub(crate) fn value(series: &str, value: f64) -> String {
     text + if series.contains('/') { " ×" } else { unit }
 }
 
-/// The cells of a row: the description, the targets, the count, the median, the worst case, the benchmark and the commit.
-pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 7] {
+/// The cells of a row: the description, the targets, the count, the median, the worst case and the benchmark.
+pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 6] {
     let figure = Figure::of(results, series);
     let source = series.split('/').next().and_then(|name| results.series.get(name));
     [
@@ -97,7 +97,6 @@ pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String;
         figure.map_or_else(|| "not measured".to_owned(), |figure| value(series, figure.median)),
         figure.map(|figure| value(series, figure.worst)).unwrap_or_default(),
         source.map(|source| format!("`{}`", source.benchmark)).unwrap_or_default(),
-        source.map(|source| source.commit.clone()).unwrap_or_default(),
     ]
 }
 

@@ -84,13 +84,13 @@ fn with_commits(table: &str, commits: BTreeSet<&str>) -> String {
 
 /// The published table.
 pub(crate) fn by_protocol(results: &Results) -> Option<String> {
-    let (sizes, commits): (BTreeSet<_>, _) = PROTOCOLS.into_iter().flat_map(|it| measured(results, it)).unzip();
+    let sizes = BTreeSet::from_iter(PROTOCOLS.into_iter().flat_map(|it| measured(results, it)).map(|(nodes, _)| nodes));
     let nodes = *sizes.first().filter(|_| sizes.len() == 1)?;
     let rows = ROWS.iter().map(|(what, name, _)| {
         let figures = PROTOCOLS.map(|protocol| Figure::of(results, &series(protocol, nodes, name)));
         [vec![(*what).to_owned()], cells(name, &figures)].concat()
     });
-    Some(with_commits(&markdown(&[&format!("at {nodes} nodes"), "samples", "layer 2", "BGP"], rows), commits))
+    Some(markdown(&[&format!("at {nodes} nodes"), "samples", "layer 2", "BGP"], rows))
 }
 
 fn by_size(results: &Results, protocol: Protocol) -> Option<String> {
