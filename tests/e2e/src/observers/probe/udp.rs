@@ -56,8 +56,14 @@ impl Probe {
     }
 }
 
+/// Takes the ports below the kernel's own range in turn. The kernel would soon repeat a port, and a node would then take
+/// the request for a part of the earlier flow.
 fn connect(address: IpAddr) -> io::Result<UdpSocket> {
-    let socket = UdpSocket::bind(if address.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;
+    const FIRST_PORT: usize = 10_000;
+    const PORTS: usize = 20_000;
+    static USED: AtomicUsize = AtomicUsize::new(0);
+    let port = FIRST_PORT + USED.fetch_add(1, Ordering::Relaxed) % PORTS;
+    let socket = UdpSocket::bind(format!("{}:{port}", if address.is_ipv4() { "0.0.0.0" } else { "[::]" }))?;
     socket.connect((address, PORT))?;
     socket.set_read_timeout(Some(CONNECT_TIMEOUT))?;
     Ok(socket)
