@@ -27,6 +27,7 @@ mod kubelets;
 mod owned_table;
 mod packet_log;
 mod self_test;
+mod stale_flows;
 mod tcp;
 pub(crate) mod warnings;
 mod writer;
@@ -75,6 +76,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> (Requ
     let (kubelets, kubelet_queue) = mpsc::unbounded_channel();
     let (self_test, self_test_queue) = mpsc::unbounded_channel();
     let (resets, reset_queue) = mpsc::unbounded_channel();
+    let (stale_flows, stale_flow_queue) = mpsc::unbounded_channel();
     let (counts, open_connections) = watch::channel(None);
 
     let log = if args.node_rules { PacketLog::open().ok() } else { None };
@@ -90,7 +92,8 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> (Requ
         ready.set();
     }
     tasks.spawn(kubelets::run(kubelet_queue, answers.clone()));
-    tasks.spawn(writer.run(update_queue, answers, ready));
+    tasks.spawn(stale_flows::run(stale_flow_queue));
+    tasks.spawn(writer.run(update_queue, stale_flows, answers, ready));
 
     (Requests { updates, kubelets, self_test, resets }, outputs, drain)
 }

@@ -123,6 +123,8 @@ impl NodeRules {
         let changes = self.tracker.changes(input.view, input.links.to_vec());
         let changes = changes.and(self.layer2.follow(&input.layer2.addresses)).and(self.bgp.follow(input.bgp));
         let (pools, return_paths) = (Pools::new(&input.view.configuration), ReturnPaths::new(input));
+        // The previous speaker of this node may have answered the pings of any address.
+        let is_first_pass = self.sets.is_empty();
         for address in changes.addresses {
             let (mut contents, mut unused) = (Vec::new(), None);
             if let Some((holding, pool)) = input.with_rules(&pools, address) {
@@ -135,7 +137,7 @@ impl NodeRules {
                     Err(why) => unused = Some(why),
                 }
             }
-            if contents.contains(&Content::Silent) && self.answers_ping(address) {
+            if contents.contains(&Content::Silent) && (is_first_pass || self.answers_ping(address)) {
                 self.newly_silent.insert(address);
             }
             assign(&mut self.sets, address, &Vec::from_iter(contents.into_iter().map(|it| it.set_for(address))));

@@ -22,8 +22,8 @@ use tokio::time::Instant;
 use super::batch::TableFamily;
 use super::dialect::Dialect;
 use super::owned_table::{OwnedTable, RETRY};
+use super::publish;
 use super::warnings::{self, LimitWarnings};
-use super::{conntrack, publish};
 use crate::args::Args;
 use crate::cluster::observe;
 
@@ -53,6 +53,7 @@ impl Writer {
     pub(super) async fn run(
         mut self,
         mut updates: mpsc::UnboundedReceiver<Box<Update>>,
+        stale_flows: mpsc::UnboundedSender<StaleFlows>,
         answers: mpsc::Sender<Input>,
         ready: Part,
     ) {
@@ -67,7 +68,9 @@ impl Writer {
 
             self.lists.send_replace(update.lists.clone());
             self.write(&update).await;
-            delete_flows(std::mem::take(&mut update.stale_flows));
+            if !update.stale_flows.is_empty() {
+                let _exiting = stale_flows.send(std::mem::take(&mut update.stale_flows));
+            }
 
             let started = Instant::now();
             if let Some(warnings) = limit_warnings.of(&update) {
@@ -145,15 +148,4 @@ impl Writer {
         }
         publish(&self.warnings, Some(current));
     }
-}
-
-fn delete_flows(stale: StaleFlows) {
-    if stale.is_empty() {
-        return;
-    }
-    task::spawn_blocking(move || {
-        if let Err(error) = conntrack::delete_flows(&stale) {
-            tracing::warn!(%error, "cannot delete outdated conntrack entries; load the module nf_conntrack_netlink");
-        }
-    });
 }

@@ -17,6 +17,12 @@ pub struct StaleFlows {
 }
 
 impl StaleFlows {
+    /// Adds the flows of a later change.
+    pub fn merge(&mut self, later: Self) {
+        self.pods.extend(later.pods);
+        self.pings.extend(later.pings);
+    }
+
     /// Whether no conntrack entry is stale.
     #[must_use]
     pub fn is_empty(&self) -> bool {
