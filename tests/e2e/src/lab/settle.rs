@@ -20,11 +20,7 @@ impl Lab {
     /// A part does not settle. The error names it.
     pub fn settle(&self) -> Result<()> {
         let nodes = self.all_nodes();
-        for node in nodes.iter().filter(|_| self.cilium.is_some()) {
-            until(&format!("Cilium's programs on {}", node.name()), cilium::COMPILE_TIMEOUT, || {
-                node.path(cilium::LAST_PROGRAM)?.metadata().map_err(Into::into)
-            })?;
-        }
+        nodes.iter().try_for_each(|node| self.wait_cilium(node.name()))?;
         nodes.iter().try_for_each(|node| self.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
         self.restore_api_servers()?;
         self.block_on(registration::wait_service_account(&self.kube(), DEFAULT_TIMEOUT))?;
@@ -62,5 +58,18 @@ impl Lab {
     pub fn repair(&self) -> Result<()> {
         self.all_nodes().iter().filter(|node| !node.is_on()).try_for_each(|node| node.power_on())?;
         self.settle()
+    }
+
+    /// Waits until Cilium has attached its programs to a node's interface, if the lab runs Cilium.
+    ///
+    /// # Errors
+    /// [`cilium::COMPILE_TIMEOUT`] expires.
+    pub fn wait_cilium(&self, node: &str) -> Result<()> {
+        if self.cilium.is_none() {
+            return Ok(());
+        }
+        until(&format!("Cilium's programs on {node}"), cilium::COMPILE_TIMEOUT, || {
+            Ok(self.node(node)?.path(cilium::LAST_PROGRAM)?.metadata().map(drop)?)
+        })
     }
 }

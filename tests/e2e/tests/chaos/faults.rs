@@ -65,7 +65,17 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
             matches!(operation, Some(Operation::Drain(_) | Operation::Reboot(_) | Operation::NewNode(_)));
         let is_marked = world.variant.is_production
             && world.size.nodes > 2 + u8::from(is_in_maintenance)
-            && !world.lab.node(node)?.has_api_server();
+            && !world.lab.node(node)?.has_api_server()
+            && !is_marking_paused(world, node, span.from);
+        if matches!(injection.fault, Fault::Unplug(_) | Fault::Hang(_)) {
+            let mut false_alarms = lock(&world.false_alarms);
+            let count = false_alarms.get(node).map_or(1, |(earlier, _)| earlier + 1);
+            false_alarms.insert(node.clone(), (count, span.to));
+        } else if world.variant.has_cilium {
+            // After a boot, a pod can be ready before Cilium has attached its programs to the node's interface.
+            let affects = |target: &Target| !target.is_single && !target.is_local;
+            effects.outages.push(Outage { from: span.to, to: Timestamp::now(), affects, is_partial: true });
+        }
         effects.outages.extend(dead_pods(
             *span,
             is_marked && span.from + CATCH_UP < span.to,
@@ -79,6 +89,12 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
         }
     }
     Ok(effects)
+}
+
+/// The operator's pause after a false alarm lasts a minute, and doubles each time.
+fn is_marking_paused(world: &World<'_>, node: &str, at: Timestamp) -> bool {
+    let Some(&(count, ended)) = lock(&world.false_alarms).get(node) else { return false };
+    at < ended + STATUS_SYNC + Duration::from_mins(1 << (count - 1).min(6))
 }
 
 /// Without the node rule, a dead pod fails its share until it is marked, or else until its kubelet has reported again.

@@ -119,7 +119,8 @@ pub(super) fn boot(world: &World<'_>, node: &str) -> Result<()> {
 }
 
 pub(super) fn wait_ready(world: &World<'_>, node: &str) -> Result<()> {
-    eventually("the node to be Ready", || world.lab.wait_node(node, true, e2e::wait::DEFAULT_TIMEOUT))
+    eventually("the node to be Ready", || world.lab.wait_node(node, true, e2e::wait::DEFAULT_TIMEOUT))?;
+    world.lab.wait_cilium(node)
 }
 
 fn replace(world: &World<'_>, place: Place) -> Result<()> {

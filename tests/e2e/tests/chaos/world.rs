@@ -66,6 +66,8 @@ pub(super) struct World<'lab> {
     /// The name of the node at each [`Place`].
     pub(super) nodes: Mutex<Vec<String>>,
     pub(super) servers: Mutex<Servers>,
+    /// How many short outages each node's pods have survived, and when the last one ended.
+    pub(super) false_alarms: Mutex<BTreeMap<String, (u32, Timestamp)>>,
     /// The steps that have begun.
     pub(super) steps: Mutex<Vec<String>>,
     pub(super) findings: Mutex<Vec<String>>,
@@ -119,6 +121,7 @@ impl<'lab> World<'lab> {
             nodes: Mutex::new(lab.all_nodes().iter().map(|node| node.name().to_owned()).collect()),
             servers: Mutex::default(),
             steps: Mutex::default(),
+            false_alarms: Mutex::default(),
             findings: Mutex::default(),
             timeline: Mutex::default(),
         };
