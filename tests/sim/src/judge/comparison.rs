@@ -40,7 +40,12 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         }
 
         // Without the node rules, any move may break a connection. That is harm only if the move was not needed.
-        let moves_all = |fault: Fault| fault.stops_forwarding() || matches!(fault, Fault::OtherAnnouncer(_));
+        // The guarantees state that a node with hanging processes loses its routes, although its kernel forwards.
+        let moves_all = |fault: Fault| {
+            fault.stops_forwarding()
+                || matches!(fault, Fault::OtherAnnouncer(_))
+                || (service.is_routed && matches!(fault, Fault::Hang(_)))
+        };
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
             || without.entries.len() > 1
             || !without.lost.is_zero();
