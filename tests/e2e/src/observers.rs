@@ -111,12 +111,14 @@ impl Observers {
         &self.audit
     }
 
-    /// Starts an observation and clears the declared exceptions.
+    /// Starts an observation and clears the declared exceptions. The past partitions stay, for an enclosing observation.
     ///
     /// # Errors
     /// There is no audit log.
     pub fn begin(&self) -> Result<Mark> {
-        *lock(&self.declared) = Declared::default();
+        self.declare(|declared| {
+            *declared = Declared { partitions: std::mem::take(&mut declared.partitions), ..Declared::default() }
+        });
         *lock(&self.lost_before) = self.recorder.lost();
         Ok(Mark { at: Timestamp::now(), audit: self.audit.mark()? })
     }
