@@ -119,6 +119,8 @@ pub(super) fn boot(world: &World<'_>, node: &str) -> Result<()> {
 }
 
 pub(super) fn wait_ready(world: &World<'_>, node: &str) -> Result<()> {
+    // Without its service proxy, a speaker cannot replace the status from before the boot.
+    let _unknown = world.variant.has_cilium.then(|| e2e::faults::status::unknown("Cilium starts"));
     eventually("the node to be Ready", || world.lab.wait_node(node, true, e2e::wait::DEFAULT_TIMEOUT))?;
     world.lab.wait_cilium(node)
 }
