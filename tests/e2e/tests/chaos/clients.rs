@@ -47,6 +47,8 @@ struct Long {
     path: Option<Path>,
     /// A second node remembers an earlier connection from the same port, and delays a reset until that entry expires.
     has_stale_entry: bool,
+    /// A forecast covers only the connections that exist when it is made.
+    precedes_step: bool,
     /// Dropping this makes the connection send its last request.
     end: mpsc::Sender<()>,
     thread: JoinHandle<History>,
@@ -68,7 +70,8 @@ impl<'w, 'lab> Clients<'w, 'lab> {
             None => Probe::start(&target.client, &url(target), SHORT_INTERVAL),
             Some(ports) => Probe::start_udp(&target.client, target.address, ports, SHORT_INTERVAL),
         });
-        let (short, long) = (short.collect::<Result<_>>()?, open(world, step));
+        let short = short.collect::<Result<_>>()?;
+        let long = Vec::from_iter(open(world, step).into_iter().map(|long| Long { precedes_step: true, ..long }));
         let missing = world.tcp_targets().count() * PAUSES.len() - long.len();
         world.report((missing > 0).then(|| format!("{missing} long connections did not open before the step")));
         Ok(Self { world, step, short, long })
@@ -120,7 +123,17 @@ fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
         let limit = hang_limit(world, step, &world.targets[target], &connection.node);
         let pod_node = connection.node.clone();
         let thread = thread::spawn(move || keep_using(held, pause, limit, &ended));
-        Some(Long { description, target, pod, pod_node, path, has_stale_entry: entries.len() > 1, end, thread })
+        Some(Long {
+            description,
+            target,
+            pod,
+            pod_node,
+            path,
+            has_stale_entry: entries.len() > 1,
+            precedes_step: false,
+            end,
+            thread,
+        })
     };
     opened.into_iter().filter_map(hold).collect()
 }
@@ -168,6 +181,7 @@ impl Long {
         let first_node = self.path.as_ref().map(|path| &path.first_node);
         let has_lost_first_node = events.failed_node.as_ref().is_some_and(|(node, _)| Some(node) == first_node);
         if let Some(prediction) = &events.prediction
+            && self.precedes_step
             && prediction.node != self.pod_node
             && prediction.keeps_connections(target)
             && !has_lost_first_node

@@ -70,10 +70,12 @@ impl History {
 
     /// A UDP flow keeps its terminating pod, until the service proxy learns that the pod has exited.
     fn ends_of_flows(&self) -> impl Iterator<Item = Outage> {
-        let terminating = self.0.iter().filter(|sample| sample.is_replica_terminating || sample.is_single_terminating);
-        terminating.map(|sample| Outage {
+        // Samples are seconds apart while the API server is slow.
+        let pairs = self.0.iter().zip(self.0.iter().skip(1));
+        let terminating = pairs.filter(|(sample, _)| sample.is_replica_terminating || sample.is_single_terminating);
+        terminating.map(|(sample, next)| Outage {
             from: sample.at,
-            to: sample.at + FAILOVER,
+            to: next.at + FAILOVER,
             affects: |target| target.udp == Some(Ports::Same),
             is_partial: false,
         })
