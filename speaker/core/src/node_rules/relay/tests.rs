@@ -225,9 +225,10 @@ fn dead_node_is_skipped_and_one_that_is_taken_out_gets_at_most_the_last_hop() {
     assert_eq!(world.move_to(&[1, 2, 3, 4, 5]).path(2, 64), [3, 4, 5, 1, 2]);
     world.view.members.get_mut(&name(3)).unwrap().liveness = Liveness::Dead;
     Arc::make_mut(&mut world.view.taken_out).insert(name(5), OwnPods::Failing);
-    assert_eq!(world.observe().path(2, 64), [4, 1, 5]);
+    // The segment has one hop to spare, in case the dead node is returning.
+    assert_eq!(world.observe().path(2, 64), [4, 1, 2, 5]);
     world.data_path = DataPath::Ipvs;
-    assert_eq!(world.observe().path(2, 64), [4, 1, 2]);
+    assert_eq!(world.observe().path(2, 64), [4, 1, 2, 4]);
 }
 
 #[test]

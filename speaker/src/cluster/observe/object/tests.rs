@@ -255,7 +255,7 @@ fn service_whose_meaning_no_rule_can_keep_has_no_ports_to_translate() {
         (spec["type"], spec["ports"]) = (json!("LoadBalancer"), json!([{"port": 53, "protocol": "UDP"}]));
         let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
         let object = serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap();
-        super::service(&object, &[]).unwrap().ports.len()
+        super::service(&object, &[]).unwrap().named_ports.len()
     };
     let annotated = |value| ports(json!({"annotations": {"lbstack.dev/fast-failover": value}}), json!({}));
     assert_eq!([" True", "false", "off"].map(annotated), [1, 0, 0]);
