@@ -121,7 +121,9 @@ fn wait_no_trace(admin: &Admin<'_>) -> Result<()> {
         for machine in &admin.cluster.machines {
             let files = "find / /run -xdev -path /var/log -prune -o -path /var/lib/containerd -prune -o -print";
             let all = machine.run(&format!("ps -eo comm; nft list ruleset; {files}"))?;
-            let traces = Vec::from_iter(all.lines().filter(|line| line.contains("lbstack")));
+            // kube-proxy empties the chains of a deleted Service, and deletes them with its next change.
+            let is_emptied = |line: &str| line.starts_with("\tchain ") && all.contains(&format!("{line}\n\t}}"));
+            let traces = Vec::from_iter(all.lines().filter(|line| line.contains("lbstack") && !is_emptied(line)));
             ensure!(traces.is_empty(), "node {} has {traces:?}", machine.name());
         }
         Ok(())
